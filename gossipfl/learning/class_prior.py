@@ -9,6 +9,7 @@ model without inputs. So predictions remain right for the whole cluster, and nei
 versions learn the same model.
 """
 
+import math
 from typing import Final
 
 import numpy as np
@@ -18,11 +19,12 @@ from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
 
 Vector = NDArray[np.float32]
+Exact = NDArray[np.float64]
 # Share of equal frequencies that is mixed with the node's own. Without it, a cluster in which each
 # node has only one class would learn nothing.
 SMOOTHING: Final = 0.125
 # Step of the shared biases per round. Learning rates of Adam would be too small for them.
-RATE: Final = 0.3
+BIAS_RATE: Final = 0.3
 
 
 class ClassPrior:
@@ -31,13 +33,9 @@ class ClassPrior:
     counts: number of training rows of each class, f64[classes], weighted if classes have weights.
     """
 
-    def __init__(self, counts: NDArray[np.float64]) -> None:
-        classes, rows = len(counts), counts.sum()
-        self._biases = slice(-classes, None)
-        self._shares = counts / rows
-        smoothed = (1 - SMOOTHING) * self._shares + SMOOTHING / classes
-        # Equal frequencies give 0, like the initial biases.
-        self._own = np.log(smoothed * classes).astype(np.float32)
+    def __init__(self, counts: Exact) -> None:
+        self._biases = slice(-len(counts), None)
+        self._shares, self._own = shares_and_biases(counts)
 
     def enter(self, parameters: Vector) -> Vector:
         """A copy of `parameters` f32[d] with the node's own biases, to train from."""
@@ -52,10 +50,19 @@ class ClassPrior:
         of the learning rates.
         """
         shared = parameters[self._biases].astype(np.float64)
-        expected = np.exp(shared - shared.max())
-        expected /= expected.sum()
-        learned = RATE * (self._shares - expected)
-        reached[self._biases] = shared + learned + step * correction[self._biases]
+        # Kernels of simulations get the same bits from these, but not from NumPy's exp and sum.
+        odds = np.array([*map(math.exp, shared - shared.max())])
+        learned = BIAS_RATE * (self._shares - odds / odds.cumsum()[-1])
+        pushed = step * correction[self._biases].astype(np.float64)
+        reached[self._biases] = shared + learned + pushed
+
+
+def shares_and_biases(counts: Exact) -> tuple[Exact, Exact]:
+    """The frequencies and the own biases for numbers of rows f64[..., classes]."""
+    classes, shares = counts.shape[-1], counts / counts.sum(-1, keepdims=True)
+    smoothed = (1 - SMOOTHING) * shares + SMOOTHING / classes
+    # Equal frequencies give 0, like the initial biases.
+    return shares, np.log(smoothed * classes)
 
 
 def has_output_biases(spec: Sequential) -> bool:

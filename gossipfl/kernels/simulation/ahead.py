@@ -35,7 +35,7 @@ LINES_MAX = 64
 @numba.njit
 def load_next(state, tasks, nodes, links, data):
     """nodes, links, data: as for `do_tasks`."""
-    (numbers, reals, vectors, _, _), (features, targets, orders) = nodes, data
+    (numbers, reals, vectors, _, _), (features, targets, orders, _) = nodes, data
     if state[NEXT_TASK] + NUMBERS_AHEAD >= state[TASKS]:
         return
     task = tasks[state[NEXT_TASK] + NUMBERS_AHEAD]

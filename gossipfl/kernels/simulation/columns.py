@@ -76,6 +76,10 @@ NODE_REALS = 8
 MODEL, CONTROL, ANCHORED, AVERAGE = range(4)
 NODE_VECTORS = 4
 
+# Nodes, float64[classes] each, or empty; see learning/class_prior.py. SHARED_BIASES: their place
+# while the node trains with its own ones.
+SHARES, OWN_BIASES, SHARED_BIASES = range(3)
+
 # Links, int32. SIDES: the messages of LOW and HIGH in exchanges with an even number, then those in
 # exchanges with an odd one. ANCHOR: its row, or -1 before the first exchange. REQUEST_BYTES,
 # REPLY_BYTES: length of the last one of LOW, then of HIGH, in case it is repeated.

@@ -24,19 +24,22 @@ from gossipfl.kernels.simulation.columns import (
     KEPT_EPOCH,
     LOSS_MAX,
     MODEL,
+    OWN_BIASES,
     PACES,
     PLACE,
     PLAN,
     ROWS,
     SAMPLE_ROWS,
     SEED,
+    SHARED_BIASES,
+    SHARES,
     SIZE,
     START,
     STEP_SIZE,
     STEPS,
     ZERO_LOSS,
 )
-from gossipfl.kernels.simulation.rules import COMPARED_ROWS, EXPLOSION, KEPT_EVERY, RUIN
+from gossipfl.kernels.simulation.rules import BIAS_RATE, COMPARED_ROWS, EXPLOSION, KEPT_EVERY, RUIN
 from gossipfl.kernels.training.orders import draw_order
 from gossipfl.kernels.training.steps import fill, forward, load, make_steps, unload
 
@@ -49,11 +52,12 @@ CLEARLY = 0.99
 def fit(node, settings, nodes, data, training, scratch):
     """One round of training. Returns whether its result was stored.
 
-    nodes: (numbers, reals, vectors, moments, sound models).  data: (features, targets, orders).
+    nodes: (numbers, reals, vectors, moments, sound models).
+    data: (features, targets, orders, class priors).
     training: (tables of the plans, kernels of their rows, shared kernels, (batch, start of the
     workspace) of each plan, workspaces, learning rates, step sizes).
     """
-    (numbers, reals, vectors, moments, sounds), (features, targets, orders) = nodes, data
+    (numbers, reals, vectors, moments, sounds), (features, targets, orders, priors) = nodes, data
     tables, kernels, shared, plans, workspaces, rates, step_sizes = training
     picks, keys, starts, drawn, state, reached, new_moments, squares = scratch
     own, plan, steps = numbers[node], numbers[node, PLAN], settings[STEPS]
@@ -63,27 +67,35 @@ def fit(node, settings, nodes, data, training, scratch):
     source, size = (at(features, 0), at(targets, 0)), vectors.shape[2]
     _draw_rows(own, orders, picks, steps * batch, (keys, starts, drawn))
     start = vectors[node, ANCHORED if own[HAS_EXCHANGED] else MODEL]
+    prior, first = priors[node], size - priors.shape[2]
+    for i in range(size - first):
+        prior[SHARED_BIASES, i], start[first + i] = start[first + i], prior[OWN_BIASES, i]
     load((start, start, vectors[node, CONTROL], moments[node]), at(state, 0), state.shape[1])
     pace = own[FITS] if settings[PACES] > 1 else 0
     moment = own[FITS] * steps + 1, own[SEED]
     now, shape = at(rates, pace * steps * SETTINGS), (steps, batch)
     loss = make_steps(code, now, moment, source, at(picks, 0), shape, state, room)
     unload(at(state, 0), state.shape[1], (reached, new_moments, squares))
-    if not (math.isfinite(loss) and math.isfinite(squares[0])):
+    is_sound = math.isfinite(loss) and math.isfinite(squares[0])
+    if not is_sound:
         # Otherwise these numbers could affect a later round.
         clear(room, plans[plan, SIZE])
-        return False
-    if loss > reals[node, LOSS_MAX]:
+    elif loss > reals[node, LOSS_MAX]:
         compared = picks, min(steps * batch, COMPARED_ROWS)
         before = _loss(code, at(start, 0), size, source, compared, batch, room)
         after = _loss(code, at(reached, 0), size, source, compared, batch, room)
-        if not max(loss, after) <= CLEARLY * EXPLOSION * before:
-            return False
-    if (own[FITS] + 1) % KEPT_EVERY == 0:
+        is_sound = max(loss, after) <= CLEARLY * EXPLOSION * before
+    for i in range(size - first):
+        start[first + i], reached[first + i] = prior[SHARED_BIASES, i], prior[OWN_BIASES, i]
+    is_kept = (own[FITS] + 1) % KEPT_EVERY == 0
+    if is_sound and is_kept:
         found = _sample(own, settings[SAMPLE_ROWS], picks)
         loss = _loss(code, at(reached, 0), size, source, (picks, found), batch, room)
-        if not loss <= CLEARLY * RUIN * reals[node, ZERO_LOSS]:
-            return False
+        is_sound = loss <= CLEARLY * RUIN * reals[node, ZERO_LOSS]
+    if not is_sound:
+        return False
+    _learn_biases(prior, at(reached, first), vectors[node, CONTROL, first:], step_sizes[pace])
+    if is_kept:
         copy(reached, sounds[node], size)
         own[HAS_SOUND] = 1
     add_change(vectors[node, MODEL], start, reached)
@@ -92,6 +104,19 @@ def fit(node, settings, nodes, data, training, scratch):
     own[PLACE] += steps * batch
     reals[node, STEP_SIZE] = step_sizes[pace]
     return True
+
+
+@numba.njit
+def _learn_biases(prior, biases, correction, step):
+    """`learning.class_prior.ClassPrior.leave`."""
+    shared, largest, total = prior[SHARED_BIASES], -math.inf, 0.0
+    for bias in shared:
+        largest = max(largest, bias)
+    for bias in shared:
+        total += math.exp(bias - largest)
+    for i in range(len(shared)):
+        learned = BIAS_RATE * (prior[SHARES, i] - math.exp(shared[i] - largest) / total)
+        biases[i] = shared[i] + learned + step * correction[i]
 
 
 @numba.njit

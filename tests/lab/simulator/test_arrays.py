@@ -16,7 +16,7 @@ from gossipfl.lab.simulation.experiment import start_arrays, start_objects, suit
 from gossipfl.lab.simulation.network import Conditions
 from gossipfl.lab.simulation.population import Rows, split_rows
 from gossipfl.lab.simulation.run import Run
-from gossipfl.learning import rate_control, training
+from gossipfl.learning import class_prior, rate_control, training
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.gossip import activity, choice, guard, replica
@@ -31,6 +31,8 @@ ADAM = TrainingSettings(
 VARIED = Conditions(latency_s=0.3, latency_spread=3.0, jitter_s=0.6, loss=0.1, duplication=0.1)
 TRACE = Trace.of_sessions([Session(0, 2.0, 9.0), Session(0, 12.0, 99.0), Session(3, 0.0, 20.0)])
 WILD = TrainingSettings(learning_rate=9.0, momentum=0.9, local_steps=5)
+# Nodes of such clusters train with their own class frequencies.
+TABLE = Schema(columns=6, target="y", classes=tuple("abcd"), knots=[(-1500, 0, 1500)] * 6)
 
 
 def contents(run: Run) -> list[Any]:
@@ -65,6 +67,10 @@ def values() -> Rows:
         {"training": WILD, "layers": perceptron((16, 16)), "rounds": 80},
         {"own_validation": 0.2, "keep_ratio": 0.01, "standardise": "local:feature"},
         {"schema": Schema(columns=6, target="y"), "partition": "quantity:1"},
+        {
+            **{"schema": TABLE, "training": TrainingSettings(local_steps=10)},
+            **{"partition": "dirichlet:0.3", "rounds": 60},
+        },
     ],
     ids=[
         "long",
@@ -78,10 +84,11 @@ def values() -> Rows:
         "diverging",
         "own rows",
         "values",
+        "table with classes",
     ],
 )
 def test_arrays_and_objects_give_equal_bits(changes):
-    data = values() if "schema" in changes else rows()
+    data = rows() if changes.get("schema", TABLE).classes else values()
     names = {field.name for field in attrs.fields(type(manifest()))}
     agreed = {name: value for name, value in changes.items() if name in names}
     others = {name: value for name, value in changes.items() if name not in names}
@@ -125,7 +132,7 @@ def test_the_kernels_constants_are_those_of_real_nodes():
     ours = {name: value for name, value in vars(rules).items() if name.isupper()}
     names = {"PHI_MEMORY": "MEMORY", "GUARD_MEMORY": "MEMORY"}
     found = {}
-    for module in (replica, activity, guard, training, rate_control, choice):
+    for module in (replica, activity, guard, training, rate_control, class_prior, choice):
         own = {name for name in ours if hasattr(module, names.get(name, name))}
         own -= {"PHI_MEMORY"} if module is not activity else {"GUARD_MEMORY"}
         found |= {name: getattr(module, names.get(name, name)) for name in own}

@@ -5,10 +5,12 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.basis import Identity
 from gossipfl.data.partition import Parts
 from gossipfl.data.pipeline import prepare
 from gossipfl.lab.simulation.population import Population
+from gossipfl.learning.class_prior import has_output_biases, shares_and_biases
 from gossipfl.learning.model_rows import ModelRows, model_rows
 
 Floats = NDArray[np.float32]
@@ -30,6 +32,18 @@ def stack_rows(population: Population) -> tuple[Floats, Floats, NDArray[np.int64
         features[start:end], targets[start:end] = rows.features, rows.targets
         counts += sizes
     return features[:end], targets[:end], np.array(counts, np.int64)
+
+
+def stack_priors(
+    manifest: Manifest, targets: Floats, counts: NDArray[np.int64]
+) -> NDArray[np.float64]:
+    """f64[nodes, 3, classes]: see SHARES in `columns`. It has no classes if nodes use no prior."""
+    nodes, spec = len(counts), manifest.model()
+    if not (manifest.has_class_prior and has_output_biases(spec)):
+        return np.zeros((nodes, 3, 0))
+    cells = np.repeat(np.arange(nodes) * spec.outputs, counts) + targets[:, 0].astype(np.int64)
+    rows = np.bincount(cells, minlength=nodes * spec.outputs).reshape(nodes, -1).astype(np.float64)
+    return np.stack([*shares_and_biases(rows), np.zeros_like(rows)], 1)
 
 
 def _prepared(population: Population) -> Iterator[tuple[list[int], ModelRows]]:

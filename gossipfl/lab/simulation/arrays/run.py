@@ -24,7 +24,7 @@ from gossipfl.lab.simulation.arrays.constants import (
 from gossipfl.lab.simulation.arrays.links import find_latencies, make_links
 from gossipfl.lab.simulation.arrays.mail import Mail, grow_ways
 from gossipfl.lab.simulation.arrays.memory import aligned_zeros
-from gossipfl.lab.simulation.arrays.rows import stack_rows
+from gossipfl.lab.simulation.arrays.rows import stack_priors, stack_rows
 from gossipfl.lab.simulation.arrays.switches import Switches, make_switches
 from gossipfl.lab.simulation.chance import seeds_of_streams, stream, words_of, ziggurat
 from gossipfl.lab.simulation.churn import Churn
@@ -91,7 +91,8 @@ class ArrayRun:
         self._courses, self._links, self._neighbours = make_links(adjacency, self._clocks)
         self._anchors = self._make_anchors(size)
         features, targets, counts = stack_rows(population)
-        self._rows = features, targets, np.empty(len(features), np.int32)
+        priors = stack_priors(manifest, targets, counts)
+        self._rows = features, targets, np.empty(len(features), np.int32), priors
         self._prepare_nodes(counts)
         self.agreement_bytes = population.agreement_bytes(adjacency)
         self._state = np.zeros(c.RUN_NUMBERS, np.int64)
