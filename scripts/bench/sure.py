@@ -15,7 +15,7 @@ import numpy as np
 from attrs import frozen
 from figures import Figures, progress
 from numpy.typing import NDArray
-from tables import read_table, write_simulated, write_table
+from table_parts.tasks import read_table, write_simulated, write_table
 
 import gossipfl
 from gossipfl.api.data import find_data

@@ -1,170 +1,183 @@
-"""Compares models of ordinary tables with LightGBM: one model, and a mesh of eight nodes.
+"""Compares models of ordinary tables with LightGBM and a random forest: one model, and eight nodes.
 
 Run it as scripts/bench/tables [FOLDER] [--quick]. FOLDER has .csv or .csv.gz files, each with a
 column `target` of words (classes) or numbers (values). Without it, two tables are simulated.
+
+A column `device` divides the rows among the nodes. Without it, each node has an eighth of the time
+if FOLDER/tables.json has {"NAME": {"in_order_of_time": true}}. Otherwise the nodes get different
+shares of the classes, or of low and high values (Dirichlet 0.5).
 """
 
 import argparse
-import csv
-import gzip
-import io
-import itertools
+import hashlib
 import json
+import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
-from attrs import frozen
-from environments import environment
+from environments import CACHE, environment
 from figures import Figures, progress
+from table_parts.meshes import EVERY, simulate
+from table_parts.tasks import FEW_ROWS, PARTS, Task, read_tasks, write_simulated
 
 import gossipfl
 from gossipfl.errors import GossipFLError
 
-NODES: Final = 8
-ROUNDS: Final = 150
-RIVALS: Final = Path(__file__).parent / "table_rivals.py"
-# Blocks of successive rows, of which every fifth is for testing: neighbouring rows are often alike.
-# Each block is tested once, because the result of a single table depends much on the blocks.
-BLOCKS, PARTS = 50, 5
-QUICK: Final = 5
+SCRIPTS: Final = Path(__file__).parent / "table_parts"
+RIVALS: Final = ("lightgbm==4.7.0", "pandas==3.1.2", "scikit-learn==1.9.1")
+QUICK: Final = 3
+EARLY: Final = (10, 20, 50, 100)  # rounds
+
+# Scores in percent, and kilobytes, by name. Curves are arrays.
+Results = dict[str, Any]
 
 
-@frozen
-class Task:
-    """Rows for training and testing, and whether the target has classes."""
-
-    name: str
-    train: Path
-    test: Path
-    kind: str
-
-
-def read_tasks(folder: Path, out: Path, parts: int) -> Iterator[Task]:
-    """Divides each table of a folder in the first `parts` ways.
-
-    Test rows are used once, after all training.
-    """
-    for path in sorted(folder.glob("*.csv*")):
-        header, rows = read_table(path)
-        kind, blocks = _kind(rows, header.index("target")), np.arange(len(rows)) * BLOCKS
-        for part in range(parts):
-            name = f"{path.name.partition('.')[0]}-{part + 1}"
-            is_test = blocks // len(rows) % PARTS == part
-            task = Task(name, out / f"{name}.csv", out / f"{name}-test.csv", kind)
-            write_table(task.train, header, itertools.compress(rows, ~is_test))
-            write_table(task.test, header, itertools.compress(rows, is_test))
-            yield task
+def score_rivals(python: Path, task: Task) -> dict[str, float]:
+    """The scores of `rivals.py`. They take most of the time and never change, so they are kept."""
+    files = SCRIPTS / "rivals.py", task.train, task.few, task.test
+    content = b"".join([str(RIVALS).encode(), *(each.read_bytes() for each in files)])
+    kept = CACHE / "tables" / f"{hashlib.sha256(content).hexdigest()}.json"
+    if not kept.exists():
+        command = [python, *files, task.kind]
+        kept.write_bytes(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
+    found: dict[str, float] = json.loads(kept.read_bytes())
+    return found
 
 
-def read_table(path: Path) -> tuple[list[str], list[list[str]]]:
-    """The names of the columns, and the rows."""
-    content = path.read_bytes()
-    text = (gzip.decompress(content) if path.suffix == ".gz" else content).decode()
-    header, *rows = csv.reader(io.StringIO(text))
-    return header, rows
-
-
-def write_table(path: Path, header: list[str], rows: Iterable[list[str]]) -> None:
-    with path.open("w", newline="") as file:
-        writer = csv.writer(file)
-        writer.writerow(header)
-        writer.writerows(rows)
-
-
-def write_simulated(folder: Path) -> None:
-    """Writes a table with values, after Friedman 1991, and one whose classes depend on steps."""
-    rng = np.random.default_rng(0)
-    inputs = rng.uniform(size=(3000, 6))
-    a, b, c, d, e, _ = inputs.T
-    values = 10 * np.sin(np.pi * a * b) + 20 * (c - 0.5) ** 2 + 10 * d + 5 * e
-    targets = {
-        "friedman": (values + rng.normal(size=len(values))).round(3),
-        "steps": np.where(a > 0.7, "hot", np.where((b > 0.3) == (c > 0.6), "ok", "wet")),
+def measure_task(python: Path, task: Task) -> Results:
+    model = gossipfl.train(task.train, target="target", predict=task.kind, without="device")
+    mesh, few = simulate(task, task.train), simulate(task, task.few)
+    plain = simulate(task, task.train, pieces=0)
+    scores = score_rivals(python, task) | {
+        "model": max(0.0, model.evaluate(task.test).score),
+        "curve": mesh.scores,
+        "own": mesh.own,
+        "own shared": mesh.own_shared,
+        "others": mesh.others,
+        "rare": np.mean(mesh.rare, 0) if mesh.rare else np.full(2, np.nan),
+        "few": few.own,
+        "plain curve": plain.scores,
+        "plain own": plain.own_shared,
     }
-    for name, target in targets.items():
-        rows = ([*row, goal] for row, goal in zip(inputs.round(4), target, strict=True))
-        write_table(folder / f"{name}.csv", [*"abcdef", "target"], rows)
+    sent = {"sent": mesh.kilobytes, "plain sent": plain.kilobytes}
+    return {name: 100 * score for name, score in scores.items()} | sent
 
 
-def _kind(rows: list[list[str]], place: int) -> str:
-    try:
-        float(rows[0][place])
-    except ValueError:
-        return "class"
-    return "value"
+def measure_table(python: Path, parts: int, path: Path) -> Results:
+    """The means over the divisions of a table. Test rows are used once, after all training."""
+    with tempfile.TemporaryDirectory() as folder:
+        tasks = read_tasks(path, Path(folder), parts)
+        try:
+            found = mean_of([measure_task(python, task) for task in tasks])
+        except GossipFLError as error:
+            sys.exit(f"{path}: {error}")
+    for rows in ("alone", "few"):
+        found[f"rival {rows}"] = max(found[f"boosting {rows}"], found[f"forest {rows}"])
+    return found
 
 
-def score_rival(task: Task) -> float:
-    """The score of LightGBM with its defaults, trained on all rows."""
-    python = environment("tables", "lightgbm==4.7.0", "pandas==3.1.2", "scikit-learn==1.9.1")
-    command = [python, RIVALS, task.train, task.test, task.kind]
-    result = subprocess.run(command, check=True, capture_output=True, text=True)
-    return float(json.loads(result.stdout.splitlines()[-1]))
+def mean_of(results: Sequence[Results]) -> Results:
+    """NaN does not count."""
+    masked = {name: np.ma.masked_invalid([each[name] for each in results]) for name in results[0]}
+    return {name: np.ma.filled(each.mean(0), np.nan) for name, each in masked.items()}
 
 
-def score_model(task: Task) -> float:
-    """The score of `gossipfl.train` with its defaults."""
-    model = gossipfl.train(task.train, target="target", predict=task.kind)
-    return max(0.0, model.evaluate(task.test).score)
-
-
-def score_mesh(task: Task) -> tuple[float, float]:
-    """The mean score of eight nodes with different rows, and the kB that each has sent."""
-    found = gossipfl.simulate(
-        task.train,
-        NODES,
-        target="target",
-        predict=task.kind,
-        test=task.test,
-        partition="dirichlet:0.5" if task.kind == "class" else "iid",
-        rounds=ROUNDS,
+def print_table(name: str, found: Results) -> None:
+    print(
+        f"{name}: all rows: LightGBM {found['pooled']:.1f}, one model {found['model']:.1f}, nodes "
+        f"{found['curve'][-1]:.1f}; own rows: alone {found['rival alone']:.1f}, nodes "
+        f"{found['own']:.1f}; {found['sent'][-1]:.0f} kB a node",
+        flush=True,
     )
-    return max(0.0, found.score), found.sent_bytes[-1] / 1000
+
+
+def print_details(mean: Results) -> None:
+    """What has no target: the first rounds, and what pieces and offsets gain and cost."""
+    for rounds in (*EARLY, (len(mean["curve"]) - 1) * EVERY):
+        ours, plain = (
+            f"{mean[f'{kind}curve'][rounds // EVERY] - mean['pooled']:+.1f} with "
+            f"{mean[f'{kind}sent'][rounds // EVERY]:.1f} kB"
+            for kind in ("", "plain ")
+        )
+        print(f"after {rounds} rounds, beside LightGBM: {ours}; with --pieces 0: {plain}")
+    print(f"own rows with --pieces 0: {mean['plain own'] - mean['rival alone']:+.1f}")
+    print(
+        f"own offsets: {mean['own'] - mean['own shared']:+.1f} for own rows, "
+        f"{mean['others'] - mean['curve'][-1]:+.1f} for the rows of all nodes"
+    )
+    if np.isfinite(mean["rare"]).all():
+        shared, own = mean["rare"]
+        print(f"classes that are rare on a node: {own:.0f} % found, {shared:.0f} % without offsets")
+
+
+def kilobytes_to_plain(mean: Results) -> float:
+    """What a node has sent when the mean score is the last one of models without pieces."""
+    is_reached = mean["curve"] >= mean["plain curve"][-1]
+    return float(mean["sent"][is_reached.argmax()]) if is_reached.any() else np.inf
+
+
+def step_speed() -> float:
+    """The time of PyTorch's training step, divided by that of gossipfl."""
+    pythons = {
+        "torch": environment("tables-torch", "torch==2.13.0", "numpy"),
+        "gossipfl": sys.executable,
+    }
+    torch_s, ours_s = (
+        float(subprocess.check_output([python, SCRIPTS / "steps.py", name]))
+        for name, python in pythons.items()
+    )
+    print(f"a training step: {ours_s * 1e6:.0f} µs, with PyTorch {torch_s * 1e6:.0f} µs")
+    return torch_s / ours_s
+
+
+def report(results: Sequence[Results], figures: Figures) -> None:
+    mean, lost = mean_of(results), [each["own"] < each["rival alone"] - 1 for each in results]
+    print_details(mean)
+    figures.add("one-model-over-lightgbm", mean["model"] - mean["pooled"], "points", ">=", 0)
+    figures.add("mesh-over-lightgbm", mean["curve"][-1] - mean["pooled"], "points", ">=", -1)
+    figures.add("own-rows-over-alone", mean["own"] - mean["rival alone"], "points", ">=", 0)
+    figures.add("tables-lost-to-alone", sum(lost), "tables", "<=", len(results) * 6 // 25)
+    gain = mean["few"] - mean["rival few"]
+    figures.add(f"own-rows-over-alone-with-{FEW_ROWS}-rows", gain, "points", ">=", 0)
+    figures.add("sent-until-as-good-as-without-pieces", kilobytes_to_plain(mean), "kB", "<=", 10)
+    figures.add("sent-by-a-node", mean["sent"][-1], "kB", "<=", 40)
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument(
         "folder", type=Path, nargs="?", metavar="FOLDER", help="tables with a column `target`"
     )
     parser.add_argument(
-        "--quick", action="store_true", help=f"only the first {QUICK} tables, each tested once"
+        "--quick",
+        action="store_true",
+        help=f"only the first {QUICK} tables, each tested once, and without PyTorch",
     )
-    arguments, figures = parser.parse_args(), Figures()
-    gaps, sent = [], []
-    with tempfile.TemporaryDirectory() as simulated, tempfile.TemporaryDirectory() as folder:
+    arguments, figures, results = parser.parse_args(), Figures(), []
+    with tempfile.TemporaryDirectory() as simulated, ProcessPoolExecutor(os.cpu_count()) as pool:
         if arguments.folder is None:
             write_simulated(Path(simulated))
-        parts = 1 if arguments.quick else PARTS
-        tasks = [*read_tasks(arguments.folder or Path(simulated), Path(folder), parts)]
-        if not tasks:
+        paths = sorted((arguments.folder or Path(simulated)).glob("*.csv*"))
+        if not paths:
             parser.error(f"{arguments.folder} has no .csv file")
-        for task in tasks[: QUICK if arguments.quick else None]:
-            progress(task.name)
-            try:
-                rival, model, (mesh, kilobytes) = (
-                    score_rival(task),
-                    score_model(task),
-                    score_mesh(task),
-                )
-            except GossipFLError as error:
-                sys.exit(f"{task.name}: {error}")
-            print(
-                f"{task.name}: LightGBM {rival:.1%}, one model {model:.1%}, mesh {mesh:.1%} with "
-                f"{kilobytes:.0f} kB a node",
-                flush=True,
-            )
-            gaps.append((100 * (model - rival), 100 * (mesh - rival)))
-            sent.append(kilobytes)
-    model, mesh = np.mean(gaps, 0).tolist()
-    figures.add("one-model-over-lightgbm", model, "points", ">=", 0)
-    figures.add("mesh-over-lightgbm", mesh, "points", ">=", -1)
-    figures.add("sent-by-a-node", float(np.mean(sent)), "kB", "<=", 40)
+        paths, parts = (paths[:QUICK], 1) if arguments.quick else (paths, PARTS)
+        measure = partial(measure_table, environment("tables", *RIVALS), parts)
+        progress(f"{len(paths)} tables, of which each can take minutes")
+        for path, found in zip(paths, pool.map(measure, paths), strict=True):
+            print_table(path.name.partition(".")[0], found)
+            results.append(found)
+    report(results, figures)
+    if not arguments.quick:
+        figures.add("step-over-pytorch", step_speed(), "x", ">=", 5)
     figures.finish()
 
 
