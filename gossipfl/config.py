@@ -307,6 +307,12 @@ class NodeConfig:
         "the number of examples. 0: all rows count equally, as always in private clusters.",
         ge(0),
     )
+    own_offsets: bool = setting(
+        True,
+        "Adapt the predictions for a table to this device's labelled rows: to how often it has "
+        "each class, or by the mean error of a value. Switch it off if a rare state must be "
+        "found even at the price of more false alarms.",
+    )
     folder_interval_s: float = setting(
         10.0,
         "Seconds between checks for new files and rows. Appended rows are read when they are a "

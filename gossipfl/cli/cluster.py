@@ -119,7 +119,7 @@ def create(
     operator = Operator.create(path, manifest)
     click.echo(f"Created cluster {name} in {path}")
     print_agreement(operator.manifest)
-    _print_classes(operator.manifest)
+    _print_limits(operator.manifest)
     if show_predictions:
         click.echo(
             "All members see what the model says about each device, unless its owner refuses."
@@ -147,13 +147,15 @@ def _admit_devices(former: "Operator", operator: "Operator", folder: Path) -> No
     click.echo(f"Until then, the devices stay in {former.path.name}.")
 
 
-def _print_classes(manifest: "Agreement") -> None:
-    """Devices can have classes that the file of the cluster lacks."""
+def _print_limits(manifest: "Agreement") -> None:
+    """Devices can have classes that the file of the cluster lacks, or an older version."""
     from gossipfl.cluster.manifest import Manifest
 
     if isinstance(manifest, Manifest) and manifest.schema.classes:
         classes = shorten(", ".join(manifest.schema.classes), CLASSES_LENGTH, placeholder=" ...")
         click.echo(f"Classes: {classes}. The cluster cannot learn others later.")
+    if isinstance(manifest, Manifest) and manifest.schema.knots:
+        click.echo("Devices with an older version of gossipfl need an update, or --pieces 0 here.")
 
 
 @command.command()

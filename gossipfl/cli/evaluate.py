@@ -5,13 +5,13 @@ from typing import Any, Final
 
 import click
 
-from gossipfl.cli.options import AS_JSON, int8_option, model_source_options
+from gossipfl.cli.options import AS_JSON, int8_option, model_source_options, shared_option
 from gossipfl.cli.reading_options import FORMAT_SECTION, format_options, take_format
 from gossipfl.cli.sections import SectionedCommand
 from gossipfl.errors import ConfigError
 
 SECTIONS: Final = {
-    "Usual options": ("model", "events", "as_json", "state", "best", "int8"),
+    "Usual options": ("model", "events", "as_json", "state", "best", "shared", "int8"),
     **FORMAT_SECTION,
 }
 
@@ -19,6 +19,7 @@ SECTIONS: Final = {
 @click.command(cls=SectionedCommand, sections=SECTIONS, rest="Other options")
 @click.argument("file", type=click.Path(path_type=Path))
 @model_source_options
+@shared_option
 @int8_option
 @click.option(
     "--events",
@@ -33,6 +34,7 @@ def command(
     model: Path | None,
     state: Path,
     best: bool,
+    shared: bool,
     int8: bool,
     events: str | None,
     as_json: bool,
@@ -58,7 +60,7 @@ def command(
     from gossipfl.standalone.source import find_model
     from gossipfl.standalone.textinput import file_of
 
-    trained = find_model(model, state, best=best, int8=int8)
+    trained = find_model(model, state, best=best, int8=int8, shared=shared)
     if not int8:
         prepare_model(trained.manifest)
     schema, given = trained.manifest.schema, take_format(settings).after(trained.known)

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from gossipfl.cli.options import int8_option, model_source_options
+from gossipfl.cli.options import int8_option, model_source_options, shared_option
 
 if TYPE_CHECKING:
     from gossipfl.standalone.export import Form
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     "otherwise c]",
 )
 @model_source_options
+@shared_option
 @int8_option
 @click.option("--name", help="Prefix of the C identifiers.  [default: the file's name]")
 def command(
@@ -29,6 +30,7 @@ def command(
     model: Path | None,
     state: Path,
     best: bool,
+    shared: bool,
     int8: bool,
     name: str | None,
 ) -> None:
@@ -57,6 +59,6 @@ def command(
     from gossipfl.standalone.export import export_model
     from gossipfl.standalone.source import find_model
 
-    found = find_model(model, state, best=best, int8=int8)
+    found = find_model(model, state, best=best, int8=int8, shared=shared)
     for line in export_model(found, output, form, name):
         click.echo(line)

@@ -159,10 +159,10 @@ _with_settings = together(
     click.option(
         "--pieces",
         type=click.IntRange(0, PIECES_MAX),
-        help="Number of parts of a column's range, each with an input of its own. With 8, small "
+        help="Number of parts of a column's range, each with an input of its own. With them, small "
         "models learn curves and steps, as boosted trees do. They have more parameters.  0: the "
-        "column is one input.  [default: 8 for tables of up to 48 inputs, unless you choose the "
-        "layers or another scaling]",
+        "column is one input.  [default: 16 to 4 for tables of 1 to 48 inputs, unless you choose "
+        "the layers or another scaling]",
     ),
     click.option(
         "--loss-function",

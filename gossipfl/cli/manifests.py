@@ -47,8 +47,10 @@ CLASSES_TRAINING: Final = MappingProxyType[str, Any](
     {"learning_rate": 0.2, "batch_size": 32, "local_steps": 10}
 )
 VALUES_TRAINING: Final = MappingProxyType[str, Any](
-    {"learning_rate": 0.2, "batch_size": 32, "weight_decay": 0.005}
+    {"learning_rate": 0.2, "batch_size": 32, "weight_decay": 0.002, "clip_norm": 1.0}
 )
+# Messages are too short to undo large random weights of so many inputs.
+PIECES_FIRST_SCALE: Final = 0.35
 # Wider rows are usually images or other data whose single numbers say little.
 PIECED: Final = 48
 
@@ -122,7 +124,7 @@ def _manifest(name: str, schema: "Schema", settings: dict[str, Any]) -> "Manifes
     defaults: dict[str, Any] = (
         {"clip_norm": VALUES_CLIP_NORM} if schema.target_scale and not privacy else {}
     )
-    if not training.keys() - {"class_weights"}:
+    if not privacy and not training.keys() - {"class_weights"}:
         defaults |= _usual_training(schema)
     parts: dict[str, Any] = {
         "standardise": settings["standardise"]
@@ -135,6 +137,7 @@ def _manifest(name: str, schema: "Schema", settings: dict[str, Any]) -> "Manifes
             **{each.name: settings[each.name] for each in attrs.fields(Personalisation)}
         ),
         "training": TrainingSettings(**{**defaults, **training}),
+        "first_scale": PIECES_FIRST_SCALE if schema.knots else 1.0,
     }
     if privacy:
         schema = attrs.evolve(schema, independent=True)
@@ -263,7 +266,7 @@ def _with_scale(schema: "Schema", examples: "Dataset", settings: dict[str, Any])
 
 def _pieces(schema: "Schema", settings: dict[str, Any]) -> int:
     """Number of pieces of each column, from the option or the kind of the data."""
-    from gossipfl.data.pieces import PIECES
+    from gossipfl.data.pieces import usual_pieces
 
     if settings["pieces"] is not None:
         return int(settings["pieces"])
@@ -275,9 +278,10 @@ def _pieces(schema: "Schema", settings: dict[str, Any]) -> int:
         and not schema.dimensions
         and schema.width <= PIECED
     )
-    is_scaled = (settings["standardise"] or "feature").removeprefix("local:") == "feature"
-    plain = is_scaled and settings["basis"] == "identity" and not settings.get("privacy")
-    return PIECES if is_table and plain and not own_layers else 0
+    usual = "example" if settings.get("privacy") else "feature"
+    is_scaled = (settings["standardise"] or usual).removeprefix("local:") == usual
+    plain = is_scaled and settings["basis"] == "identity"
+    return usual_pieces(schema.width) if is_table and plain and not own_layers else 0
 
 
 def _schema_of(features: int, classes: int, settings: dict[str, Any]) -> "Schema":

@@ -88,7 +88,8 @@ SECTIONS: Final = {
     ),
     **FORMAT_SECTION,
     "Readings and evaluation": (
-        *("validation", "rows_max", "newest_rows", "folder_interval_s", "drift_warning"),
+        *("validation", "rows_max", "newest_rows", "own_offsets", "folder_interval_s"),
+        "drift_warning",
         *("stop_after", "rounds"),
         *("checkpoint_interval_s", "seed"),
     ),

@@ -207,6 +207,15 @@ def model_source_options(function: F) -> F:
     return model(state(best(function)))
 
 
+def shared_option(function: F) -> F:
+    """Adds --shared."""
+    help = (
+        "Use the node's model without the offsets that adapt it to this device's rows, for "
+        "example for the readings of other devices."
+    )
+    return click.option("--shared", is_flag=True, help=help)(function)
+
+
 def int8_option(function: F) -> F:
     """Adds --int8."""
     help = "Run the model in 8-bit integers. It must have been trained with --quantise int8."

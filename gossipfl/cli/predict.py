@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TextIO
 import click
 from attrs import frozen
 
-from gossipfl.cli.options import int8_option, model_source_options
+from gossipfl.cli.options import int8_option, model_source_options, shared_option
 from gossipfl.cli.reading_options import FORMAT_SECTION, format_options, take_format
 from gossipfl.cli.sections import SectionedCommand
 from gossipfl.errors import ConfigError
@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 SECTIONS: Final = {
     "Usual options": (
-        *("model", "output", "time", "sure", "level", "top", "as_json", "state", "best", "int8"),
+        *("model", "output", "time", "sure", "level", "top", "as_json"),
+        *("state", "best", "shared", "int8"),
     ),
     **FORMAT_SECTION,
 }
@@ -34,6 +35,7 @@ SECTIONS: Final = {
 @click.command(cls=SectionedCommand, sections=SECTIONS, rest="Other options")
 @click.argument("file", type=click.Path(path_type=Path))
 @model_source_options
+@shared_option
 @int8_option
 @click.option(
     "--top",
@@ -70,6 +72,7 @@ def command(
     model: Path | None,
     state: Path,
     best: bool,
+    shared: bool,
     int8: bool,
     top: int,
     sure: float | None,
@@ -108,7 +111,7 @@ def command(
     check_place(output)
     if output is not None and output.exists() and file.exists() and output.samefile(file):
         raise ConfigError(f"{output} has the readings: choose another file for --output")
-    trained = find_model(model, state, best=best, int8=int8)
+    trained = find_model(model, state, best=best, int8=int8, shared=shared)
     if not int8:
         prepare_model(trained.manifest)
     if trained.is_initial:

@@ -178,7 +178,7 @@ def _print(
     from gossipfl.cli.reports import plain, print_report, print_rounding
     from gossipfl.learning.models.sequential import VALUE_LOSSES
     from gossipfl.learning.quality import describe_classes, doubt
-    from gossipfl.standalone.baseline import compared, quality
+    from gossipfl.standalone.baseline import compared, compared_with_linear, quality
 
     schema = outcome.model.manifest.schema
     if as_json:
@@ -203,8 +203,8 @@ def _print(
     click.echo(f"{result} on {rows} ({kept})" if result else f"kept {kept}")
     if classes := describe_classes(_hits(outcome)):
         click.echo(f"recognised: {classes}")
-    comparison = compared(outcome.validation, outcome.naive, schema.value_names)
-    if comparison:
+    guessed = compared(outcome.validation, outcome.naive, schema.value_names)
+    for comparison in filter(None, (guessed, compared_with_linear(outcome))):
         click.echo(comparison)
     if report is not None:
         print_report(report, schema, as_json=False)
@@ -220,7 +220,7 @@ def _hits(outcome: "Outcome") -> "Hits":
 
 
 def _plain(outcome: "Outcome", course: "Course") -> dict[str, Any]:
-    validation, naive = outcome.validation, outcome.naive
+    validation, naive, linear = outcome.validation, outcome.naive, outcome.linear
     return {
         f"{course.unit}s": outcome.fits,
         "best": outcome.best,
@@ -235,5 +235,6 @@ def _plain(outcome: "Outcome", course: "Course") -> dict[str, Any]:
             "recognised": _hits(outcome),
         },
         "naive": None if naive is None else attrs.asdict(naive),
+        "linear": linear and {"accuracy": linear.accuracy, "errors": linear.errors},
         **({} if outcome.forecasts is None else {"forecasts": attrs.asdict(outcome.forecasts)}),
     }

@@ -116,7 +116,8 @@ world_options: Final = together(
         "--own-validation",
         type=SHARE,
         default=0.0,
-        help="Share of each node's rows that are used to evaluate its own model.",
+        help="Share of each node's rows that are used to evaluate its own model, with its "
+        "offsets and private layers.",
     ),
     click.option(
         "--latency-s",

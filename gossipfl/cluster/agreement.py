@@ -49,7 +49,7 @@ def _check_name(_: object, attribute: "attrs.Attribute[str]", value: object) -> 
         )
 
 
-def _check_share(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
+def check_share(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
     if not 0 < value <= 1:
         raise ConfigError(f"{attribute.name} is above 0 and at most 1, not {value!r}")
 
@@ -91,7 +91,7 @@ class Agreement(ABC):
     scheme: Literal["anchored", "plain"] = field(
         default="anchored", validator=one_of("anchored", "plain")
     )
-    keep_ratio: float = field(default=0.02, validator=_check_share)
+    keep_ratio: float = field(default=0.02, validator=check_share)
     bits: Literal[1, 2, "auto"] = field(default="auto", validator=one_of(1, 2, "auto"))
     trust: Literal["closed", "open"] = field(
         default="closed", validator=[one_of("closed", "open"), _check_trust]

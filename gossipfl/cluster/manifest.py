@@ -12,7 +12,7 @@ from cattrs.errors import ClassValidationError
 from cattrs.gen import make_dict_unstructure_fn, override
 from numpy.typing import NDArray
 
-from gossipfl.cluster.agreement import Agreement, converter, one_of
+from gossipfl.cluster.agreement import Agreement, check_share, converter, one_of
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.privacy.refusals import check_private
 from gossipfl.cluster.privacy.terms import Privacy
@@ -89,6 +89,7 @@ class Manifest(Agreement):
         "dct1:TxC" or "dct2:HxW" for their frequencies; see models/frequencies.py.
     show_predictions: whether programs that watch the cluster see what the model says about each
         device.
+    first_scale: factor of the first layer's initial weights.
     Raises ConfigError for a value outside its range, and for parts that do not fit together.
     """
 
@@ -107,6 +108,7 @@ class Manifest(Agreement):
     trains: tuple[str, ...] = field(default=(), converter=_names)
     exchange_basis: str = PLAIN
     show_predictions: bool = field(default=False, validator=one_of(False, True))
+    first_scale: float = field(default=1.0, validator=check_share)
 
     def __attrs_post_init__(self) -> None:
         if self.groups > STANDARDISED_MAX:
@@ -114,9 +116,7 @@ class Manifest(Agreement):
                 f"at most {STANDARDISED_MAX} inputs are standardised one by one; "
                 'use standardise "channel:C" for windows, or "none"'
             )
-        if self.schema.knots and (
-            self.basis != "identity" or self.standardise in (*NO_STATISTICS,)
-        ):
+        if self.schema.knots and (self.basis != "identity" or self.standardise in ("none", ROW)):
             raise ConfigError("pieces need inputs that are standardised, and no --basis")
         if self.standardise == EXAMPLE and not self.schema.input_scale:
             raise ConfigError("standardise example takes the scale of a file: give --like FILE")
@@ -186,6 +186,16 @@ class Manifest(Agreement):
         return (self.trust == "open" or drifts) and not self.has_own_parts
 
     @property
+    def has_offsets(self) -> bool:
+        """Whether nodes adapt the model to their own rows (see learning/offsets.py).
+
+        Older clusters, without pieces of columns, stay as they are. In private clusters, exported
+        models would reveal something about the rows.
+        """
+        is_whole = self.split().is_plain and not self.has_own_parts
+        return bool(self.schema.knots) and is_whole and not self.privacy
+
+    @property
     def is_personal(self) -> bool:
         """Whether the nodes' models differ at the end."""
         return self.personal != Personalisation() or is_local(self.standardise)
@@ -235,10 +245,15 @@ class Manifest(Agreement):
 
     def input_basis(self) -> Basis:
         """The transform of the inputs."""
-        basis = Pieces(self.schema.knots) if self.schema.knots else parse_basis(self.basis)
+        basis = self.pieces() if self.schema.knots else parse_basis(self.basis)
         if self.standardise == EXAMPLE:
             return ExampleScale(basis, self.schema.input_scale)
         return UnitRows(basis) if self.standardise == ROW else basis
+
+    def pieces(self) -> Pieces:
+        """The pieces of the columns, at the scale of the features."""
+        size = ExampleScale.factor(self.schema.inputs) if self.standardise == EXAMPLE else 1.0
+        return Pieces(self.schema.knots, size)
 
     def model(self) -> Sequential:
         """The model. Raises ConfigError if it is too large or its parts do not fit."""
@@ -279,7 +294,9 @@ class Manifest(Agreement):
 
     def initial_model(self) -> NDArray[np.float32]:
         """w0 including private layers, which also have the same initial values on all devices."""
-        return self.model().initial(self.seed) if self.start is None else self.start.vector
+        if self.start is not None:
+            return self.start.vector
+        return self.model().initial(self.seed, self.first_scale)
 
 
 def _omitted(*names: str) -> dict[str, Any]:
@@ -314,6 +331,7 @@ converter.register_unstructure_hook(
         Manifest,
         converter,
         **_omitted("privacy", "start", "trains", "exchange_basis", "show_predictions"),
+        **_omitted("first_scale"),
     ),
 )
 converter.register_unstructure_hook(
@@ -340,12 +358,24 @@ def open_manifest(signed: bytes, authority: bytes) -> Agreement:
 
 def decode_manifest(body: bytes) -> Agreement:
     """The agreement in signed bytes. Raises Untrusted for bytes that are not a valid `body`."""
+    lacking: list[str] = []
     try:
         plain: Any = msgpack.unpackb(body)
         kind = ForeignManifest if "framework" in plain else Manifest
+        lacking = _unknown(plain, Manifest, kind) or _unknown(plain.get("schema", {}), Schema)
         manifest: Agreement = converter.structure(plain, kind)
         if manifest.body == body:
             return manifest
     except (ValueError, TypeError, AttributeError, ClassValidationError):
         pass  # cattrs raises type and attribute errors if the body is not a map
+    if lacking:
+        raise Untrusted(
+            f"the cluster uses {lacking[0]!r:.40}, which this version lacks: update gossipfl here"
+        )
     raise Untrusted("the manifest is damaged or of another version: ask for a new one")
+
+
+def _unknown(plain: Any, *kinds: Any) -> list[str]:
+    """The names in a map that are no fields of these classes."""
+    known = {each.name for kind in kinds for each in attrs.fields(kind)}
+    return sorted(key for key in plain.keys() - known if isinstance(key, str))

@@ -21,14 +21,21 @@ Knots = tuple[tuple[int, ...], ...]
 
 # Knots are whole thousandths of a deviation, which are short in a manifest.
 UNIT: Final = 1000
-PIECES: Final = 8
+# Usual number of pieces: of a whole row, and the least and the most of a column. Narrow tables gain
+# from finer pieces, and wide ones only cost bytes with them (scripts/bench/tables).
+ROW_PIECES, FEWEST, MOST = 160, 4, 16
 PIECES_MAX: Final = 64
 KNOT_MAX: Final = 1_000_000
 # The outer pieces go on beyond their knots, by this multiple of their width.
 BEYOND: Final = 1.0
 
 
-def measure_knots(features: Floats, pieces: int = PIECES) -> Knots:
+def usual_pieces(width: int) -> int:
+    """The default number of pieces of each column, for rows with `width` features."""
+    return min(max(ROW_PIECES // width, FEWEST), MOST)
+
+
+def measure_knots(features: Floats, pieces: int) -> Knots:
     """The knots for features f32[n, width]. Columns with two values have none.
 
     Faults, such as one 3e9 among 21 °C, are ignored.
@@ -57,9 +64,14 @@ def check_knots(knots: Knots, width: int) -> None:
 
 @attrs.frozen
 class Pieces:
-    """A `Basis` that adds the pieces to standardised features."""
+    """A `Basis` that adds the pieces to standardised features.
+
+    size: the deviation of the features, and how much a piece rises.
+    table: f32[5, pieces]: start, slope, least and most input, and its mean.
+    """
 
     knots: Knots
+    size: float = 1.0
     columns: NDArray[np.int64] = attrs.field(init=False, eq=False, repr=False)
     table: Floats = attrs.field(init=False, eq=False, repr=False)
 
@@ -72,7 +84,8 @@ class Pieces:
                 most = 1 + BEYOND if place == last else 1.0
                 # The pieces have equal numbers of rows, so this is the mean.
                 mean = 1 - (place + 0.5) / (last + 1)
-                rows.append((low / UNIT, UNIT / (high - low), least, most, mean))
+                start, *levels = (self.size * each for each in (low / UNIT, least, most, mean))
+                rows.append((start, UNIT / (high - low), *levels))
                 columns.append(column)
         object.__setattr__(self, "columns", np.array(columns, np.int64))
         object.__setattr__(self, "table", np.array(rows, np.float32).reshape(-1, 5).T)

@@ -17,6 +17,7 @@ from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.model_rows import ModelRows, model_rows
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Loss, Sequential, perceptron
+from gossipfl.learning.offsets import find_offsets
 from gossipfl.learning.sampling import SEED_MAX, Rows, Sampler
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.snapshot import TrainerState, decode_state, encode_state
@@ -277,6 +278,10 @@ class Trainer:
         if self._held is None:
             return NOT_JUDGED
         return self._held.judge(parameters)
+
+    def own_offsets(self, parameters: Vector) -> Vector:
+        """What adapts `parameters` f32[d] to the training rows, or the newest; see offsets.py."""
+        return find_offsets(self._rows.take(slice(-self._newest, None)), parameters)
 
     def predict(self, parameters: Vector, features: Vector) -> Vector:
         """f32[n, outputs]: logits, or values in their unit, for `features` f32[n, inputs]."""

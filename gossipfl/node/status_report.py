@@ -68,6 +68,7 @@ class StatusReport:
         usual: what is usual here, in clusters without labels.
         ranges: what is known about the errors of forecasts, in clusters that make them.
         temperature: corrects the probabilities of `average`, see learning/calibration.py.
+        offsets: what `average` has in its last biases for this device, see learning/offsets.py.
 
         average: the whole model to predict with; a release on trial takes its place.
         parameters: the gossiped part in its present state.
@@ -85,6 +86,7 @@ class StatusReport:
             "mean": None if scale is None else encode_vector(scale.mean),
             "inverse_deviation": None if scale is None else encode_vector(scale.inverse_deviation),
             "temperature": self._predictions.temperature,
+            "offsets": self._progress.offsets.tolist() if self._releases.in_use is None else [],
             "usual": None if usual is None else base64.b64encode(usual.encode()).decode(),
             "ranges": None if ranges is None else base64.b64encode(ranges.encode()).decode(),
         }

@@ -56,8 +56,8 @@ def _schema(model: Schema, cluster: Schema) -> Iterator[str]:
     if model.anomalies != cluster.anomalies:
         kinds = (each.anomalies or "no anomalies" for each in (model, cluster))
         yield "it judges {}, not {}".format(*kinds)
-    if bool(model.knots) != bool(cluster.knots):
-        yield f"its columns are {'' if model.knots else 'not '}divided into pieces: see --pieces"
+    if model.knots and not cluster.knots:
+        yield "its columns are divided into pieces: use --pieces 0"
     if {*model.increases} != {*cluster.increases}:
         increases = _listed(model.increases), _listed(cluster.increases)
         yield f"it uses the increase of {increases[0]}, not of {increases[1]}"

@@ -21,7 +21,7 @@ from gossipfl.data.pieces import Pieces
 from gossipfl.data.schema import Schema
 from gossipfl.data.statistics import EXAMPLE, REACH, ROW, Scale
 from gossipfl.errors import ConfigError
-from gossipfl.learning.models.layers import Dense
+from gossipfl.learning.models.layers import Dense, Dropout, FakeQuantise
 from gossipfl.operator.differences import find_differences
 
 Floats = NDArray[np.float32]
@@ -83,23 +83,27 @@ def fitted(model: TrainedModel, cluster: Manifest) -> Floats:
 
     if same_knots and are_near(EQUAL) and all(len(each.factors) == 1 for each in sources):
         return found
-    first, is_linear = spec.layers[0], cluster.basis == "identity" and cluster.standardise != ROW
-    if not (is_linear and isinstance(first, Dense) and not first.each):
-        if not are_near(NEAR):
+    first = next(each for each in spec.layers if not isinstance(each, (FakeQuantise, Dropout)))
+    is_linear = cluster.basis == "identity" and cluster.standardise != ROW
+    is_dense = is_linear and isinstance(first, Dense) and not first.each
+    if not (is_dense and first is spec.layers[0]):
+        if not are_near(NEAR) or not (same_knots or is_dense):
             _refuse(["its inputs have another order or scale, which only a Dense layer can undo"])
-        return found
-    (_, _, middle), (_, _, end) = spec.tensors[:2]
-    weights = found[:middle].reshape(-1, spec.inputs).astype(np.float64)
+        if same_knots:
+            return found
+    skipped = int(isinstance(spec.layers[0], FakeQuantise))  # its one parameter stays
+    (_, start, middle), (_, _, end) = spec.tensors[skipped : skipped + 2]
+    weights = found[start:middle].reshape(-1, spec.inputs).astype(np.float64)
     fresh, bias = np.zeros((len(weights), width)), found[middle:end].astype(np.float64)
     for column, source in zip(weights.T, sources, strict=False):
         bias += source.constant * column
         for place, factor in source.factors.items():
             fresh[:, place] += factor * column
     if cluster.schema.knots:
-        pieces = Pieces(model.manifest.schema.knots), Pieces(cluster.schema.knots)
+        pieces = model.manifest.pieces(), cluster.pieces()
         more, constants = _fitted_pieces(*pieces, weights[:, len(sources) :], sources)
         fresh, bias = np.hstack([fresh, more]), bias + constants
-    return np.concatenate([fresh.ravel(), bias, found[end:]]).astype(np.float32)
+    return np.concatenate([found[:start], fresh.ravel(), bias, found[end:]]).astype(np.float32)
 
 
 def _fitted_pieces(
@@ -118,9 +122,10 @@ def _fitted_pieces(
         place, factor = next(iter(source.factors.items()))
         there = wanted.columns == place
         low, slope, *_, mean = wanted.table[:, there].astype(np.float64)
-        knots = np.append(low, low[-1:] + 1 / slope[-1:]) if there.any() else np.zeros(1)
+        end = low[-1:] + wanted.size / slope[-1:]
+        knots = np.append(low, end) if there.any() else np.zeros(1)
         curves = weights[:, here] @ own.curves(column, factor * knots + source.constant)
-        fresh[:, there] = np.diff(curves)
+        fresh[:, there] = np.diff(curves) / wanted.size
         constants += curves[:, 0] + fresh[:, there] @ mean if there.any() else curves[:, 0]
     return fresh, constants
 

@@ -1,6 +1,7 @@
 """Trains one model from a data file, and reports on it."""
 
 import sys
+from collections import deque
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +27,7 @@ from gossipfl.data.sources import check_trainable
 from gossipfl.errors import ConfigError
 from gossipfl.learning.baseline import Baseline, Progress, steps_per_epoch
 from gossipfl.learning.learner import Evaluation
+from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.training import Trainer
 from gossipfl.standalone.evaluation import AnyReport, evaluate_model
 from gossipfl.standalone.hours import measure_forecasts, split_newest
@@ -79,6 +81,7 @@ class Outcome:
     validation: evaluation of the kept model. It has no samples without validation rows.
     held: the validation rows, as they were read.
     naive: the best guess without a model for them, or None without validation rows.
+    linear: the evaluation of a linear model on them, if the model has pieces of columns.
     learning_rate: at the end.
     warnings: about the data, for the user.
     given: format of the data files.
@@ -92,6 +95,7 @@ class Outcome:
     validation: Evaluation
     held: Dataset | None
     naive: Guess | None
+    linear: Evaluation | None
     learning_rate: float
     warnings: tuple[str, ...]
     given: FileFormat = PLAIN
@@ -155,6 +159,7 @@ def train_baseline(
         validation=validation,
         held=held,
         naive=None if held is None or ahead else best_guess(train, held, manifest.schema, usual),
+        linear=_judge_linear(manifest, train, held, course),
         forecasts=forecasts,
         learning_rate=rate,
         warnings=(
@@ -163,6 +168,29 @@ def train_baseline(
         ),
         given=given,
     )
+
+
+def _judge_linear(
+    manifest: Manifest, train: Dataset, held: Dataset | None, course: Course
+) -> Evaluation | None:
+    """The result of the simplest rival for a table: a weighted sum of its columns."""
+    if held is None or not manifest.schema.knots:
+        return None
+    given = manifest.training
+    settings = TrainingSettings(class_weights=given.class_weights, clip_norm=given.clip_norm)
+    linear = Manifest(
+        cluster=manifest.cluster,
+        schema=attrs.evolve(manifest.schema, knots=()),
+        layers=(),
+        loss=manifest.loss,
+    )
+    scale = own_scale(linear.standardise, train)
+    rows, judged = (prepare(linear.input_basis(), each, scale) for each in (train, held))
+    steps = steps_per_epoch(settings, train)
+    trainer = Trainer(linear.model(), rows, judged, steps, seed=manifest.seed)
+    baseline = Baseline(trainer, linear.initial_model(), course.patience)
+    deque(baseline.run(min(course.fits, EPOCHS)), maxlen=0)
+    return trainer.evaluate(baseline.parameters)
 
 
 def _draw_validation(
@@ -225,15 +253,31 @@ def quality(evaluation: Evaluation, names: tuple[str, ...] = ()) -> str:
 
 def compared(evaluation: Evaluation, naive: Guess | None, names: tuple[str, ...]) -> str:
     """A sentence that compares a validation result with a guess, or "" without validation rows."""
-    if naive is None or not evaluation.samples:
-        return ""
-    if evaluation.accuracy is not None and naive.accuracy is not None:
-        found, better = f"{naive.accuracy:.2%}", evaluation.accuracy > naive.accuracy
-    elif evaluation.errors and names:
-        pairs = zip(naive.errors, names, strict=True)
-        found = ", ".join(f"{error:.4g} in {name}" for error, name in pairs)
-        better = sum(evaluation.errors) < sum(naive.errors)
-    else:
+    found, is_beaten = _compare(evaluation, naive, names)
+    if naive is None or not found:
         return ""
     text = f"without a model, {naive.what} gives {found}"
-    return text if better else f"{text}: this model is no better than that guess"
+    return text if is_beaten else f"{text}: this model is no better than that guess"
+
+
+def compared_with_linear(outcome: Outcome) -> str:
+    """The same for a linear model, or "" if none was trained."""
+    names = outcome.model.manifest.schema.value_names
+    found, is_beaten = _compare(outcome.validation, outcome.linear, names)
+    text = found and f"a linear model gives {found}"
+    return text if is_beaten or not text else f"{text}: --linear is as good here, and far smaller"
+
+
+def _compare(
+    evaluation: Evaluation, rival: Guess | Evaluation | None, names: tuple[str, ...]
+) -> tuple[str, bool]:
+    """The rival's result in words or "", and whether the evaluated model is better."""
+    if rival is None or not evaluation.samples:
+        return "", False
+    if evaluation.accuracy is not None and rival.accuracy is not None:
+        return f"{rival.accuracy:.2%}", evaluation.accuracy > rival.accuracy
+    if not (evaluation.errors and names):
+        return "", False
+    pairs = zip(rival.errors, names, strict=True)
+    found = ", ".join(f"{error:.4g} in {name}" for error, name in pairs)
+    return found, sum(evaluation.errors) < sum(rival.errors)

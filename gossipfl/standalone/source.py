@@ -17,6 +17,7 @@ from gossipfl.data.statistics import MomentSet, Scale
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.learning.anomalies.usual import decode_usual
 from gossipfl.learning.models.personalisation import Personalisation
+from gossipfl.learning.offsets import with_offsets
 from gossipfl.learning.personal import decode_own
 from gossipfl.learning.ranges import decode_ranges
 from gossipfl.node.state.format_file import FormatFile
@@ -31,18 +32,21 @@ FOREIGN: Final = (".onnx", ".tflite", ".npz")
 
 
 def find_model(
-    file: Path | None, state: Path, *, best: bool = False, int8: bool = False
+    file: Path | None, state: Path, *, best: bool = False, int8: bool = False, shared: bool = False
 ) -> UsableModel:
     """The model in `file`, or that of the node with the state directory `state`.
 
     best: the model with the best result on the node's validation rows, not the newest.
     int8: in 8-bit integers.
+    shared: without the offsets that adapt it to the node's rows.
     Raises StateError if there is no readable model, and ConfigError if it was not trained for int8.
     """
+    if shared and (best or file is not None):
+        raise ConfigError("--shared is for a node's newest model: leave out --best and --model")
     if file is None:
         home = expand(state)
         known = FormatFile(home / "format").load()
-        model: UsableModel = attrs.evolve(_model_of_node(home, best), known=known)
+        model: UsableModel = attrs.evolve(_model_of_node(home, best, shared), known=known)
     elif best:
         raise ConfigError("a model file holds one model: leave out --best, or --model")
     else:
@@ -69,7 +73,7 @@ def write_model_file(path: Path, model: UsableModel) -> None:
     write_private(path, model.encode())
 
 
-def _model_of_node(state: Path, best: bool) -> TrainedModel:
+def _model_of_node(state: Path, best: bool, shared: bool) -> TrainedModel:
     if not (state / "admission.join").exists():
         raise StateError(
             f"there is no model in {state}. Name a model file with --model, or the directory of a "
@@ -81,8 +85,8 @@ def _model_of_node(state: Path, best: bool) -> TrainedModel:
     try:
         answer = trio.run(ask, home.status_socket, "model")
     except StateError:  # no node is running
-        return _stored(home, _of_layers(manifest), best)
-    return answered_model(answer, manifest, best=best)
+        return _stored(home, _of_layers(manifest), best, shared)
+    return answered_model(answer, manifest, best=best, shared=shared)
 
 
 def _of_layers(manifest: Agreement) -> Manifest:
@@ -92,7 +96,7 @@ def _of_layers(manifest: Agreement) -> Manifest:
 
 
 def answered_model(
-    answer: dict[str, Any], agreement: Agreement, *, best: bool = False
+    answer: dict[str, Any], agreement: Agreement, *, best: bool = False, shared: bool = False
 ) -> TrainedModel:
     """The model in a running node's answer. Raises StateError."""
     manifest = _of_layers(agreement)
@@ -100,6 +104,8 @@ def answered_model(
         if best and answer["best"] is None:
             raise _nothing_judged()
         parameters, scale = decode_vector(answer["best" if best else "average"]), None
+        if shared:
+            parameters = with_offsets(parameters, -np.array(answer.get("offsets", ()), np.float32))
         if answer["mean"] is not None:
             mean, inverse = decode_vector(answer["mean"]), answer["inverse_deviation"]
             scale = Scale(mean=mean, inverse_deviation=decode_vector(inverse))
@@ -119,9 +125,9 @@ def _nothing_judged() -> StateError:
     return StateError("the node has judged no model on held-back readings yet: leave out --best")
 
 
-def _stored(home: Home, manifest: Manifest, best: bool) -> TrainedModel:
+def _stored(home: Home, manifest: Manifest, best: bool, shared: bool) -> TrainedModel:
     """The averaged model that was stored last, which is the one for predictions."""
-    from gossipfl.node.mixing.checkpoints import TEMPERATURE
+    from gossipfl.node.mixing.checkpoints import OFFSETS, TEMPERATURE
 
     saved = None
     if home.database.exists():
@@ -137,6 +143,9 @@ def _stored(home: Home, manifest: Manifest, best: bool) -> TrainedModel:
     if best and saved.best is None:
         raise _nothing_judged()
     parameters = saved.best.parameters if best and saved.best else completed(saved, manifest)
+    if not (best or shared):
+        offsets = read_kept(home.database, manifest.id, OFFSETS) or ()
+        parameters = with_offsets(parameters, np.array(offsets, np.float32))
     temperature = read_kept(home.database, manifest.id, TEMPERATURE) or 1.0
     scale = _stored_scale(saved, manifest)
     model = TrainedModel(manifest, parameters, scale, temperature=temperature)

@@ -226,6 +226,7 @@ def test_every_flag_reaches_its_setting(key):
         "mdns": (None, False),
         "interface": ("10.0.0.1", ("10.0.0.1",)),
         "hints": (None, False),
+        "own_offsets": (None, False),
         "advertise": ("h:9", ("h:9",)),
         "probe_timeout_s": ("0.5", 0.5),
         "page": ("[::1]:9", "[::1]:9"),

@@ -40,7 +40,7 @@ def test_the_output_contains_a_table_traffic_and_duration(data):
     assert shown.exit_code == 0, shown.output
     assert re.search(r"round +kB per node +validation +test +worst node +spread", shown.stdout)
     assert re.search(
-        r"sent per node: [\d.]+ of the model's 1,904 bytes, \d+ bytes a frame", shown.stdout
+        r"sent per node: [\d.]+ of the model's 3,440 bytes, \d+ bytes a frame", shown.stdout
     )
     assert re.search(r"\d+ node-rounds in [\d.]+ s: \d+ a second", shown.stdout)
     assert "54 Dense 8 ReLU 8 Dense 4" in shown.stderr

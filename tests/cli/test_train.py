@@ -38,7 +38,7 @@ def test_a_trained_model_can_be_evaluated_and_used(run, ok, data, held_back, tmp
         *("--test", held_back, "--output", "all.model", "--json"),
     )
     assert status == 0
-    assert "; 170 parameters" in errors
+    assert "; 298 parameters" in errors
     assert "wrote all.model" in errors
     found = json.loads(out)
     assert found["test"]["accuracy"] > 0.95
@@ -49,6 +49,22 @@ def test_a_trained_model_can_be_evaluated_and_used(run, ok, data, held_back, tmp
     assert again == found["test"]
     assert len(ok("predict", held_back, "--model", "all.model").splitlines()) == 201
     assert read_model_file(tmp_path / "all.model").scale is not None
+
+
+def test_a_linear_model_is_the_rival_on_the_same_rows(run, data, tmp_path):
+    def train(*arguments: str) -> str:
+        return run("train", *arguments)[1]
+
+    found, linear = json.loads(train(data, "--json")), json.loads(train(data, "--json", "--linear"))
+    assert found["linear"]["accuracy"] == linear["validation"]["accuracy"]
+    assert linear["linear"] is None
+    assert "--linear is as good here" in train(written(tmp_path / "v.csv", 400, 0, values=True))
+    rows = np.random.default_rng(0).uniform(-1, 1, (400, 2))
+    lines = (f"{a:.3f},{b:.3f},{'hi' if a * b > 0 else 'lo'}\n" for a, b in rows)
+    (tmp_path / "crossed.csv").write_text("a,b,y\n" + "".join(lines))
+    out = train(str(tmp_path / "crossed.csv"))
+    assert "\na linear model gives " in out
+    assert "--linear" not in out
 
 
 def test_the_output_shows_the_kept_round_and_the_accuracy(run, data, held_back):
@@ -170,7 +186,7 @@ def test_two_classes_can_be_learnt_with_one_output(run, ok, data, held_back):
         *("--schedule", "cosine:200", "--weight-decay", "0.01", "--clip-norm", "5"),
     )
     assert status == 0, errors
-    assert "; 161 parameters, 644 bytes; loss binary" in errors
+    assert "; 289 parameters, 1,156 bytes; loss binary" in errors
     found = json.loads(ok("evaluate", held_back, "--model", "one", "--json"))
     assert found["accuracy"] > 0.95
     assert found["classes"] == ["hi", "lo"]

@@ -146,6 +146,15 @@ def test_both_schemes_can_be_made(scheme, kind):
     assert type(make(scheme=scheme).make_scheme()) is kind
 
 
+def test_only_the_first_weights_are_scaled_and_other_manifests_keep_their_bytes():
+    usual, small = make(), make(first_scale=0.25)
+    (_, _, end), *_ = usual.model().tensors
+    np.testing.assert_array_equal(small.initial()[:end], usual.initial()[:end] / 4)
+    np.testing.assert_array_equal(small.initial()[end:], usual.initial()[end:])
+    assert b"first_scale" not in usual.body
+    assert decode_manifest(small.body) == small
+
+
 def test_older_nodes_refuse_only_clusters_with_an_exchange_basis():
     """They refuse unknown keys."""
     assert "exchange_basis" not in msgpack.unpackb(SIMPLE.body)
@@ -184,7 +193,6 @@ def changed(**changes: object) -> bytes:
         msgpack.packb("text"),
         msgpack.packb({}),
         msgpack.packb({1: 2}),
-        changed(invented=1),
         changed(cluster=None),
         changed(cluster="../up"),
         changed(schema=None),
@@ -219,6 +227,13 @@ def changed(**changes: object) -> bytes:
 def test_a_body_of_another_version_is_untrusted(body):
     with pytest.raises(Untrusted, match="ask for a new one"):
         decode_manifest(body)
+
+
+def test_a_node_names_what_its_version_lacks():
+    schema = msgpack.unpackb(SIMPLE.body)["schema"]
+    for body in (changed(invented=1), changed(schema=schema | {"invented": 1})):
+        with pytest.raises(Untrusted, match="uses 'invented', which this version lacks: update"):
+            decode_manifest(body)
 
 
 @given(st.data())

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossipfl.data.pieces import Pieces, measure_knots
+from gossipfl.data.pieces import Pieces, measure_knots, usual_pieces
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError
@@ -24,6 +24,16 @@ def test_an_input_rises_within_its_piece_and_the_outer_ones_beyond():
     found = pieces.transform(np.array([[-9], [-1.5], [-0.5], [0], [1], [3], [9]], "f4"))
     np.testing.assert_allclose(found[:, 1] + 0.75, [-1, -0.5, 0.5, 1, 1, 1, 1])
     np.testing.assert_allclose(found[:, 2] + 0.25, [0, 0, 0, 0, 0.5, 1.5, 2])
+
+
+def test_pieces_of_smaller_features_are_smaller_by_the_same_factor():
+    knots, features = [(-1000, 0, 2000)], np.linspace(-4, 5, 19, dtype="f4")[:, None]
+    expected = 0.25 * Pieces(knots).transform(features)
+    np.testing.assert_allclose(Pieces(knots, 0.25).transform(0.25 * features), expected)
+
+
+def test_wider_tables_have_fewer_pieces_in_each_column():
+    assert [usual_pieces(width) for width in (1, 10, 20, 48)] == [16, 16, 8, 4]
 
 
 def test_columns_with_two_values_and_constant_ones_have_no_pieces():

@@ -80,8 +80,32 @@ def test_curves_of_a_released_model_fit_the_clusters_pieces(tmp_path):
     assert np.abs(found.outputs(rows) - expected).max() < 0.1 * expected.std()
 
 
-def with_pieces(manifest: Manifest, path: Path) -> Manifest:
-    knots = measure_knots(rows_of(path, manifest).features)
+@pytest.mark.parametrize("pieces", [0, 4])
+@pytest.mark.parametrize(
+    "parts",
+    [{}, {"standardise": "example"}, {"quantise": "int8"}],
+    ids=["plain", "private", "int8"],
+)
+def test_a_model_with_fewer_pieces_or_none_fits_the_cluster(tmp_path, parts, pieces):
+    path = write(tmp_path / "a", 0, 0.0)
+    plain = manifest_for(path, Choices(), **parts)
+    own, cluster = with_pieces(plain, path, pieces) if pieces else plain, with_pieces(plain, path)
+    model = attrs.evolve(trained(own, path), parameters=own.initial_model())
+    found = TrainedModel(cluster, fitted(model, cluster), model.scale)
+    rows = rows_of(path, own).features
+    expected = model.outputs(rows)
+    assert np.abs(found.outputs(rows) - expected).max() < 0.1 * expected.std()
+
+
+def test_a_model_with_pieces_does_not_fit_a_cluster_without(tmp_path):
+    path = write(tmp_path / "a", 0, 0.0)
+    cluster = manifest_for(path, Choices())
+    with pytest.raises(ConfigError, match="use --pieces 0"):
+        fitted(trained(with_pieces(cluster, path), path), cluster)
+
+
+def with_pieces(manifest: Manifest, path: Path, pieces: int = 8) -> Manifest:
+    knots = measure_knots(rows_of(path, manifest).features, pieces)
     return attrs.evolve(manifest, schema=attrs.evolve(manifest.schema, knots=knots))
 
 

@@ -20,7 +20,7 @@ from gossipfl.data.statistics import moments_of
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.learning.best import BestModel
 from gossipfl.node.device import take_join_file
-from gossipfl.node.mixing.checkpoints import TEMPERATURE
+from gossipfl.node.mixing.checkpoints import OFFSETS, TEMPERATURE
 from gossipfl.node.state.format_file import FormatFile
 from gossipfl.node.state.home import Home, write_private
 from gossipfl.node.state.store import Kept, ModelCheckpoint, Store, read_model
@@ -118,6 +118,18 @@ def test_the_model_of_a_node_has_its_temperature(state):
     answer |= {"inverse_deviation": encode_vector(AVERAGE[:2]), "temperature": 1.2}
     with answering(state, answer):
         assert find_model(None, state).temperature == 1.2
+
+
+def test_the_model_of_a_stopped_node_has_its_offsets_unless_the_shared_one_is_wanted(state):
+    stored(state)
+    store = Store(state / "state.db", MANIFEST.id)
+    store.write([Kept(OFFSETS, [0.5, -1.0])])
+    store.close()
+    assert (find_model(None, state).parameters - AVERAGE).tolist() == [0, 0, 0, 0, 0.5, -1]
+    np.testing.assert_array_equal(find_model(None, state, shared=True).parameters, AVERAGE)
+    np.testing.assert_array_equal(find_model(None, state, best=True).parameters, AVERAGE + 7)
+    with pytest.raises(ConfigError, match="leave out --best"):
+        find_model(None, state, best=True, shared=True)
 
 
 def test_the_model_of_a_node_knows_the_format_of_its_files(state):

@@ -71,6 +71,9 @@ class Owner(Protocol):
     def complete(self, parameters: Floats) -> Floats:
         """The whole model, from the part that is gossiped."""
 
+    def adapt(self, parameters: Floats) -> Floats:
+        """The same, with the offsets for the node's own rows."""
+
 
 class Vectors(Protocol):
     """The part of a node's model that is gossiped.  See `gossip.replica.Replica`, which is one."""
@@ -134,7 +137,7 @@ class Measurement:
             self._part(predict(self._spec, whole, held.features), _targets(held))
             for each in self._judged(candidates)
             if (held := each.member.held) is not None
-            for whole in [each.member.complete(each.replica.average)]
+            for whole in [each.member.adapt(each.replica.average)]
         ]
         return _summary(scores) if scores else None
 

@@ -173,7 +173,8 @@ class Population:
             learner = personalise(trainer, manifest.split(), manifest.personal, self.initial)
         activity = 2 * manifest.keep_ratio
         robust = manifest.make_robust_mixing(seed, learner)
-        return Member(learner, rows, self.shared, activity, scale, judged, robust)
+        own = scale, judged, robust, manifest.has_offsets
+        return Member(learner, rows, self.shared, activity, *own)
 
     def members(self) -> list[Member]:
         """All members. Those of a private cluster can begin their steps."""

@@ -16,8 +16,9 @@ from gossipfl.lab.simulation.threat import NO_THREAT, Threat
 from gossipfl.lab.simulation.views import Views
 from gossipfl.learning.learner import Learner
 from gossipfl.learning.models.sequential import Sequential
+from gossipfl.learning.offsets import with_offsets
 from gossipfl.learning.rate_control import RateControl
-from gossipfl.learning.training import TrainingDiverged
+from gossipfl.learning.training import Trainer, TrainingDiverged
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.gossip.robust_mixing import RobustMixing
 
@@ -31,6 +32,7 @@ class Member:
     scale: standardises its inputs; None if they are not standardised.
     held: its own validation rows, prepared for the model, if it has any.
     rates: lowers the learning rate if training diverges, as on a real node.
+    has_offsets: whether it adapts the model to its own rows, see learning/offsets.py.
     """
 
     def __init__(
@@ -42,7 +44,9 @@ class Member:
         scale: Scale | None = None,
         held: Dataset | None = None,
         caution: RobustMixing | None = None,
+        has_offsets: bool = False,
     ) -> None:
+        self.has_offsets = has_offsets
         self.learner = learner
         self.rows = rows
         self.scale = scale
@@ -79,6 +83,12 @@ class Member:
         # this also fine-tunes the model, if the manifest requires it
         self.learner.evaluate(parameters)
         return self.learner.complete(parameters)
+
+    def adapt(self, parameters: Vector) -> Vector:
+        """Like `complete`, for the node's own rows."""
+        if self.has_offsets and isinstance(self.learner, Trainer):
+            parameters = with_offsets(parameters, self.learner.own_offsets(parameters))
+        return self.complete(parameters)
 
     def end_round(self) -> None:
         """End a round: count it and update the averaged model."""

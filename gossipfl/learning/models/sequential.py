@@ -146,16 +146,21 @@ class Sequential:
             for tensor in bound.tensors
         ]
 
-    def initial(self, seed: int) -> NDArray[np.float32]:
+    def initial(self, seed: int, first_scale: float = 1.0) -> NDArray[np.float32]:
         """The initial parameters f32[d].
 
         They have the same bits on all platforms, because nodes never send them.
 
         Uniform random numbers and their product with a rounded limit are exact. Normal ones would
         need a logarithm.
+
+        first_scale: factor of the first random weights.
         """
         rng = np.random.Generator(np.random.PCG64(seed))
-        parts = [_start(tensor, rng) for _, tensor in self._named()]
+        parts = []
+        for _, tensor in self._named():
+            parts.append(_start(tensor, rng) * np.float32(first_scale if tensor.limit else 1))
+            first_scale = 1.0 if tensor.limit else first_scale
         return np.concatenate(parts) if parts else np.zeros(0, np.float32)
 
     @property

@@ -1,7 +1,7 @@
 """The main loop of a node: train, choose a neighbour, exchange models."""
 
 import math
-from typing import Any, Final
+from typing import Final
 
 import trio
 
@@ -9,6 +9,8 @@ from gossipfl.cluster.manifest import Manifest, steps_ahead
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.conditions.language import Pause
 from gossipfl.errors import PeerError, TrainingFailed
+from gossipfl.learning.learner import Evaluation
+from gossipfl.learning.offsets import Vector, with_offsets
 from gossipfl.learning.rate_control import RateControl
 from gossipfl.learning.training import TrainingDiverged
 from gossipfl.node.context import Context
@@ -56,7 +58,7 @@ class Rounds:
         self._peers = peers
         self._mesh, self._topology_view = peers.mesh, peers.topology_view
         self._learner, self._inputs = model.training.learner, model.training.inputs
-        self._best = model.training.best
+        self._best, self._find_offsets = model.training.best, model.training.find_offsets
         self._mixer, self._checkpoints = model.mixer, model.checkpoints
         self._releases = releases
         self._fallback = SeedFallback(context, peers, model.mixer)
@@ -204,7 +206,7 @@ class Rounds:
         replica, progress = self._mixer.replica, self._progress
         average, rounds = replica.average.copy(), replica.rounds
         try:
-            found: Any = await self._run_blocking(self._learner.evaluate, average)
+            progress.offsets, found = await self._run_blocking(self._judge, average)
         except TrainingFailed as error:
             self._observer.emit("evaluation.failed", error=str(error))
             return
@@ -216,7 +218,7 @@ class Rounds:
             progress.error, progress.errors = found.error, found.errors
         progress.validation_rows, progress.hits = found.samples, found.hits
         progress.temperature = found.temperature
-        whole = self._learner.complete(average)
+        whole = self._learner.complete(with_offsets(average, progress.offsets))
         self._best.note(found, whole, rounds, self._inputs.edition)
         # Nodes with private steps never rest, because others would notice it.
         stop_after = 0 if self._is_private else self._config.stop_after
@@ -235,6 +237,11 @@ class Rounds:
             neighbours=len(self._mesh),
             exchanges=self._mixer.applied,
         )
+
+    def _judge(self, average: Vector) -> tuple[Vector, Evaluation]:
+        """The offsets for this model, and its evaluation with them. It can block."""
+        offsets = self._find_offsets(average)
+        return offsets, self._learner.evaluate(with_offsets(average, offsets))
 
     def _note_pause(self) -> None:
         """Report when training pauses or continues. The conditions of the device come first."""

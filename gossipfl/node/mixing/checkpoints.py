@@ -13,11 +13,12 @@ from gossipfl.node.context import Context
 from gossipfl.node.links.peers import MEMBERS, Peers
 from gossipfl.node.mixing.mixer import Mixer
 from gossipfl.node.state.store import Kept, ModelCheckpoint, Save
-from gossipfl.node.training.local_training import LocalTraining
+from gossipfl.node.training.local_training import LocalTraining, uses_offsets
 from gossipfl.protocol.gossip.replica import Replica
 
-# Name under which the store keeps the temperature of the model.
+# Names under which the store keeps what adapts the model to this device.
 TEMPERATURE: Final = "temperature"
+OFFSETS: Final = "offsets"
 LINKS_INTERVAL_S: Final = 300.0
 ROWS_MAX: Final = 2_000
 ROWS_BYTES_MAX: Final = 16_000_000
@@ -55,6 +56,8 @@ class Checkpoints:
         self._wall_clock = context.environment.wall_clock
         self._agreement, self._progress = context.agreement, context.progress
         self._progress.temperature = context.saved.kept.get(TEMPERATURE, 1.0)
+        if uses_offsets(context):
+            self._progress.offsets = np.array(context.saved.kept.get(OFFSETS, ()), np.float32)
         self._trace = Trace()
         slower = max(1.0, self._agreement.parameters / PARAMETERS_ADVISED)
         self._interval_s = slower * context.config.checkpoint_interval_s
@@ -99,6 +102,7 @@ class Checkpoints:
         )
         self._journal.put(checkpoint)
         self._journal.put(Kept(TEMPERATURE, self._progress.temperature, can_wait=True))
+        self._journal.put(Kept(OFFSETS, self._progress.offsets.tolist(), can_wait=True))
 
     def _trail(self) -> Trail:
         agreement, progress = self._agreement, self._progress

@@ -6,10 +6,12 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.manifest import steps_ahead
 from gossipfl.data.statistics import Scale
+from gossipfl.learning.offsets import with_offsets
 from gossipfl.node.context import Context
 from gossipfl.node.links.peers import Peers
 from gossipfl.node.mixing.checkpoints import Checkpoints, restore_replica
 from gossipfl.node.mixing.mixer import Mixer
+from gossipfl.node.runtime.progress import Progress
 from gossipfl.node.training.local_training import LocalTraining, relative_loss
 from gossipfl.protocol.gossip.health import Health
 from gossipfl.protocol.gossip.replica import Replica
@@ -25,13 +27,15 @@ class NodeModel:
     training: LocalTraining
     mixer: Mixer
     checkpoints: Checkpoints
+    progress: Progress
 
     def to_predict_with(self, released: Vector | None) -> tuple[Vector, Scale | None]:
-        """The whole model f32[d] with private layers, and the input statistics that it needs.
+        """The whole model f32[d] with the device's own parts, and its input statistics.
 
         released: a model on trial, which takes the place of the node's own.
         """
-        average = self.mixer.replica.average if released is None else released
+        own = with_offsets(self.mixer.replica.average, self.progress.offsets)
+        average = own if released is None else released
         moments = self.training.moments
         scale = moments.scale() if moments.groups else None
         return self.training.learner.complete(average), scale
@@ -40,7 +44,8 @@ class NodeModel:
 def open_model(context: Context, peers: Peers, training: LocalTraining) -> NodeModel:
     """Restore the model from the store, or begin with the cluster's initial one."""
     mixer = _open_mixer(context, training)
-    return NodeModel(training, mixer, Checkpoints(context, peers, training, mixer))
+    checkpoints = Checkpoints(context, peers, training, mixer)
+    return NodeModel(training, mixer, checkpoints, context.progress)
 
 
 def _open_mixer(context: Context, training: LocalTraining) -> Mixer:

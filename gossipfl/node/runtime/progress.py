@@ -7,6 +7,7 @@ from attrs import Factory, define
 
 from gossipfl.common.conditions.language import Pause
 from gossipfl.fleet.columns import ColumnProblem
+from gossipfl.learning.offsets import NO_OFFSETS, Vector
 from gossipfl.protocol.coordinator.fallback import Mode
 
 
@@ -19,6 +20,7 @@ class Progress:
     validation_rows: number of the validation rows, or None before the first evaluation.
     hits: for each class, the validation rows with a correct prediction, and all of them.
     temperature: corrects the probabilities of the model, see learning/calibration.py.
+    offsets: adapt the model to this device, see learning/offsets.py.
     constant_loss: the approximate validation loss of a model that always predicts the same. None
         if a model need not be better, as in clusters without labels.
     learning_rate: None if an application chooses it.
@@ -47,6 +49,7 @@ class Progress:
     validation_rows: int | None = None
     hits: tuple[tuple[int, int], ...] = ()
     temperature: float = 1.0
+    offsets: Vector = NO_OFFSETS
     constant_loss: float | None = None
     state: Literal["settling", "training", "following", "resting", "coordinating"] = "settling"
     mode: Mode = Mode.GOSSIP

@@ -15,6 +15,7 @@ from gossipfl.data.statistics import MomentSet
 from gossipfl.errors import LocalProtocolError
 from gossipfl.learning.best import BestWatch
 from gossipfl.learning.learner import Learner
+from gossipfl.learning.offsets import NO_OFFSETS
 from gossipfl.learning.personal import personalise
 from gossipfl.learning.rate_control import RateLimited
 from gossipfl.learning.training import Trainer
@@ -39,12 +40,14 @@ class LocalTraining:
 
     moments: input statistics of the cluster, by which inputs are standardised.
     best: the best model so far, judged by this node's held-back readings.
+    find_offsets: returns the offsets for a model f32[d]. It can block, like the learner.
     """
 
     learner: Learner
     inputs: Inputs
     moments: MomentSet
     best: BestWatch
+    find_offsets: Callable[[Vector], Vector]
 
 
 def open_training(context: Context, sharing: Sharing) -> LocalTraining:
@@ -73,7 +76,16 @@ def open_training(context: Context, sharing: Sharing) -> LocalTraining:
         learner = workload
     if saved is not None:
         learner.restore(saved.trainer)
-    return LocalTraining(learner, inputs, sharing.moments, BestWatch(saved.best if saved else None))
+    best = BestWatch(saved.best if saved else None)
+    if uses_offsets(context) and isinstance(learner, Trainer):
+        return LocalTraining(learner, inputs, sharing.moments, best, learner.own_offsets)
+    return LocalTraining(learner, inputs, sharing.moments, best, lambda model: NO_OFFSETS)
+
+
+def uses_offsets(context: Context) -> bool:
+    """Whether this node adapts the model to its rows, see learning/offsets.py."""
+    agreement = context.agreement
+    return context.config.own_offsets and isinstance(agreement, Manifest) and agreement.has_offsets
 
 
 def _make_trainer(manifest: Manifest, inputs: TrainingData, seed: int, newest: int) -> Learner:

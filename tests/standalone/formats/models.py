@@ -126,6 +126,16 @@ INPUTS = {
             columns=3, target="y", classes=ABC, knots=[(), (-1500, -200, 0, 1700), (-300, 0, 900)]
         ),
     },
+    "pieces in a private cluster": {
+        "standardise": "example",
+        "schema": Schema(
+            columns=3,
+            target="y",
+            classes=ABC,
+            knots=[(), (-1500, -200, 0, 1700), (-300, 0, 900)],
+            input_scale=[(0, 1), (100, 2), (-5, 3)],
+        ),
+    },
     "rows scaled by themselves": {"basis": "dct2:8x9:20", "standardise": "row"},
 }
 INTEGERS: list[tuple[tuple[Layer, ...], tuple[int, ...]]] = [

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Final, overload
 
 import numpy as np
@@ -9,7 +10,6 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.pipeline import prepare
 from gossipfl.data.statistics import Scale
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels.entry_points.simulation import do_tasks, find_tasks, start_events
@@ -364,11 +364,26 @@ class _Vectors:
 class _Judged:
     """What the evaluation of a node needs. Its model has no private part."""
 
-    scale: Scale | None
-    held: Dataset | None
+    _population: Population
+    _node: int
+
+    @property
+    def scale(self) -> Scale | None:
+        return self._population.scales[self._node]
+
+    @property
+    def held(self) -> Dataset | None:
+        return self._member.held if self._population.own_validation else None
+
+    @cached_property
+    def _member(self) -> Member:
+        return self._population.member(self._node)
 
     def complete(self, parameters: Floats) -> Floats:
         return parameters
+
+    def adapt(self, parameters: Floats) -> Floats:
+        return self._member.adapt(parameters)
 
 
 @frozen(eq=False)
@@ -390,11 +405,5 @@ class _Candidates(Sequence[Candidate]):
             return [self[each] for each in range(len(self))[node]]
         if not -len(self) <= node < len(self):
             raise IndexError(node)
-        population = self._population
-        scale, held = (
-            population.scales[node],
-            population.split(node)[1] if population.own_validation else None,
-        )
-        if held is not None:
-            held = prepare(population.manifest.input_basis(), held, scale)
-        return Candidate(_Vectors(*self._run.models(node)), _Judged(scale, held))
+        judged = _Judged(self._population, node % len(self))
+        return Candidate(_Vectors(*self._run.models(node)), judged)
