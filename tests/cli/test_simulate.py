@@ -43,7 +43,7 @@ def test_the_output_contains_a_table_traffic_and_duration(data):
         r"sent per node: [\d.]+ of the model's 3,440 bytes, \d+ bytes a frame", shown.stdout
     )
     assert re.search(r"\d+ node-rounds in [\d.]+ s: \d+ a second", shown.stdout)
-    assert "54 Dense 8 ReLU 8 Dense 4" in shown.stderr
+    assert "102 Dense 8 ReLU 8 Dense 4" in shown.stderr
 
 
 def test_runs_on_links_that_are_too_slow_say_so(data):

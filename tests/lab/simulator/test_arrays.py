@@ -144,3 +144,20 @@ def test_generators_begin_like_those_of_numpy():
         for number, words in enumerate(seeds_of_streams(seed, "node", 3)):
             expected = stream(seed, "node", number).bit_generator.seed_seq.generate_state(4, "u8")
             assert words.tolist() == expected.tolist()
+
+
+def test_scores_for_own_rows_include_the_offsets_of_each_node(monkeypatch):
+    data = rows()
+    noise = np.random.default_rng(0).normal(0, 6, data.train.features.shape).astype("f4")
+    train = attrs.evolve(data.train, features=data.train.features + noise)
+    chosen = {"partition": "shards:1", "own_validation": 0.3, "rounds": 20}
+    described = experiment(manifest=manifest(schema=TABLE), **chosen)
+
+    def own_score(start) -> float:
+        monkeypatch.setattr(experiments, "start", start)
+        return experiments.run(described, attrs.evolve(data, train=train)).curve[-1].own.mean
+
+    adapted = own_score(start_arrays)
+    assert adapted == own_score(start_objects)
+    monkeypatch.setattr(type(described.manifest), "has_offsets", False)
+    assert adapted > own_score(start_arrays) + 0.1
