@@ -310,8 +310,8 @@ class NodeConfig:
     own_offsets: bool = setting(
         True,
         "Adapt the predictions for a table to this device's labelled rows: to how often it has "
-        "each class, or by the mean error of a value. Switch it off if a rare state must be "
-        "found even at the price of more false alarms.",
+        "each class, or by the mean error of a value. Classes that are rare here never become "
+        "less probable.",
     )
     folder_interval_s: float = setting(
         10.0,

@@ -2,8 +2,7 @@
 
 Devices meet the classes with different frequencies, and their sensors read a little high or low.
 The offsets make the model expect each class about as often as the device's rows have it, or remove
-its mean error. So a class that the device has never had becomes less probable only if the model
-confuses the device's rows with it. Training and exchanges do not use the offsets.
+its mean error. Training and exchanges do not use the offsets.
 """
 
 import math
@@ -26,6 +25,9 @@ ROWS_MAX: Final = 1024
 ODDS_MAX: Final = 19.0
 # Imagined rows that the model gets right: of each class, and for values. So few rows change little.
 CLASS_ROWS, VALUE_ROWS = 1.0, 8.0
+# A class with less than this share of a device's rows is never lowered. It can be a fault that only
+# other devices have had, and to recognise those is why devices learn together.
+RARE: Final = 0.02
 ITERATIONS: Final = 30
 
 
@@ -54,12 +56,14 @@ def _of_classes(rows: ModelRows, shares: Exact) -> Exact:
 
     shares: the model's probabilities f64[n, classes].
     """
-    counted = rows.class_counts() + CLASS_ROWS
+    own = np.bincount(rows.targets[:, 0].astype(np.int64), minlength=shares.shape[1])
+    is_rare, counted = own < RARE * len(rows), rows.class_counts() + CLASS_ROWS
     weights = rows.targets[:, 1] if rows.weighted else 1.0
     factors, most = np.ones(len(counted)), math.sqrt(ODDS_MAX)
     for _ in range(ITERATIONS):
         expected = (weights / (shares @ factors)) @ shares + CLASS_ROWS
         factors = np.clip(counted / expected, 1 / most, most)
+        factors[is_rare] = factors[~is_rare].max(initial=1 / most)
     return np.log(factors)
 
 

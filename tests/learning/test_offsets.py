@@ -40,13 +40,27 @@ def test_offsets_give_the_odds_of_the_devices_classes(first, second):
     assert odds(device(first, second).own_offsets(EXACT)) == pytest.approx(first / second, rel=0.15)
 
 
-def test_a_fault_that_the_device_never_had_stays_as_probable_if_the_model_is_not_confused():
-    offsets = device(800, 0, apart=10).own_offsets(10 * EXACT)
+@pytest.mark.parametrize("faults", [0, 10])
+def test_a_fault_that_the_device_has_hardly_had_stays_as_probable(faults):
+    assert odds(device(800, faults).own_offsets(EXACT)) == 1
+
+
+def test_a_missing_class_is_raised_as_much_as_the_one_with_which_it_could_be_confused():
+    spec, classes = (
+        Sequential(Dense(3), shape=(1,), loss="cross-entropy"),
+        np.repeat([0, 1], [100, 700]),
+    )
+    offsets = trainer(spec, np.zeros(800), classes).own_offsets(np.zeros(6, np.float32))
+    assert offsets[0] < offsets[1] == offsets[2]
+
+
+def test_classes_that_the_model_tells_apart_need_no_offsets():
+    offsets = device(700, 100, apart=10).own_offsets(10 * EXACT)
     assert odds(offsets) == pytest.approx(1, abs=0.01)
 
 
 def test_offsets_never_overrule_a_clear_answer():
-    adapted = with_offsets(EXACT, device(800, 0).own_offsets(EXACT))
+    adapted = with_offsets(EXACT, device(800, 20).own_offsets(EXACT))
     readings = np.float32([[2.8], [3.0]])
     before, after = (probabilities(predict(CLASSES, each, readings)) for each in (EXACT, adapted))
     assert before[0, 1] < 0.95 < before[1, 1]
@@ -54,7 +68,7 @@ def test_offsets_never_overrule_a_clear_answer():
 
 
 def test_few_rows_change_little():
-    assert 1 < odds(device(2, 0).own_offsets(EXACT)) < 3
+    assert 1 < odds(device(3, 1).own_offsets(EXACT)) < 2.5
 
 
 def test_offsets_keep_the_class_weights_that_the_owner_chose():
@@ -63,7 +77,7 @@ def test_offsets_keep_the_class_weights_that_the_owner_chose():
 
 
 def test_offsets_follow_the_newest_rows_if_these_are_preferred():
-    assert odds(device(600, 200, newest=200).own_offsets(EXACT)) < 0.1
+    assert odds(device(600, 200, newest=250).own_offsets(EXACT)) < 0.4
 
 
 def test_the_offset_of_a_value_removes_the_mean_error():

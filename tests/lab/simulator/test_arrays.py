@@ -150,7 +150,7 @@ def test_scores_for_own_rows_include_the_offsets_of_each_node(monkeypatch):
     data = rows()
     noise = np.random.default_rng(0).normal(0, 6, data.train.features.shape).astype("f4")
     train = attrs.evolve(data.train, features=data.train.features + noise)
-    chosen = {"partition": "shards:1", "own_validation": 0.3, "rounds": 20}
+    chosen = {"partition": "dirichlet:2", "own_validation": 0.3, "rounds": 20}
     described = experiment(manifest=manifest(schema=TABLE), **chosen)
 
     def own_score(start) -> float:
@@ -160,4 +160,4 @@ def test_scores_for_own_rows_include_the_offsets_of_each_node(monkeypatch):
     adapted = own_score(start_arrays)
     assert adapted == own_score(start_objects)
     monkeypatch.setattr(type(described.manifest), "has_offsets", False)
-    assert adapted > own_score(start_arrays) + 0.1
+    assert adapted > own_score(start_arrays) + 0.02
