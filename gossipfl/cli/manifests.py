@@ -49,7 +49,7 @@ CLASSES_TRAINING: Final = MappingProxyType[str, Any](
 VALUES_TRAINING: Final = MappingProxyType[str, Any](
     {"learning_rate": 0.2, "batch_size": 32, "weight_decay": 0.002, "clip_norm": 1.0}
 )
-# Messages are too short to undo large random weights of so many inputs.
+# Pieces multiply the number of random first weights, and short messages correct them only slowly.
 PIECES_FIRST_SCALE: Final = 0.35
 # Wider rows are usually images or other data whose single numbers say little.
 PIECED: Final = 48

@@ -89,8 +89,7 @@ SECTIONS: Final = {
     **FORMAT_SECTION,
     "Readings and evaluation": (
         *("validation", "rows_max", "newest_rows", "own_offsets", "folder_interval_s"),
-        "drift_warning",
-        *("stop_after", "rounds"),
+        *("drift_warning", "stop_after", "rounds"),
         *("checkpoint_interval_s", "seed"),
     ),
     "Apps of other frameworks, instead of --data": (

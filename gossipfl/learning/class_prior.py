@@ -50,7 +50,7 @@ class ClassPrior:
         of the learning rates.
         """
         shared = parameters[self._biases].astype(np.float64)
-        # Kernels of simulations get the same bits from these, but not from NumPy's exp and sum.
+        # NumPy's exp and sum would round differently from the kernels of simulations.
         odds = np.array([*map(math.exp, shared - shared.max())])
         learned = BIAS_RATE * (self._shares - odds / odds.cumsum()[-1])
         pushed = step * correction[self._biases].astype(np.float64)

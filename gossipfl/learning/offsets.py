@@ -1,6 +1,6 @@
 """Adapts the cluster's model to one device, with one number that is added to each output.
 
-Devices meet the classes with different frequencies, and their sensors read a little high or low.
+The classes have other frequencies on each device, and its sensors can read a little high or low.
 The offsets make the model expect each class about as often as the device's rows have it, or remove
 its mean error. Training and exchanges do not use the offsets.
 """
@@ -23,10 +23,10 @@ ROWS_MAX: Final = 1024
 # Offsets change the odds between two classes by at most this factor. So they never overrule an
 # answer with a probability above 95 %.
 ODDS_MAX: Final = 19.0
-# Imagined rows that the model gets right: of each class, and for values. So few rows change little.
+# Pseudo-counts for each class and for values. They keep offsets small if a device has few rows.
 CLASS_ROWS, VALUE_ROWS = 1.0, 8.0
 # A class with less than this share of a device's rows is never lowered. It can be a fault that only
-# other devices have had, and to recognise those is why devices learn together.
+# other devices have had. Devices learn together in order to recognise such faults.
 RARE: Final = 0.02
 ITERATIONS: Final = 30
 
@@ -34,7 +34,7 @@ ITERATIONS: Final = 30
 def find_offsets(rows: ModelRows, parameters: Vector) -> Vector:
     """f32[outputs] for the model f32[d], or NO_OFFSETS if the rows give none.
 
-    Of many rows, ROWS_MAX evenly spread ones count.
+    It uses at most ROWS_MAX rows, evenly spread.
     """
     spec = rows.spec
     if not len(rows) or spec.loss == "binary":

@@ -21,7 +21,8 @@ from gossipfl.data.pieces import Pieces
 from gossipfl.data.schema import Schema
 from gossipfl.data.statistics import EXAMPLE, REACH, ROW, Scale
 from gossipfl.errors import ConfigError
-from gossipfl.learning.models.layers import Dense, Dropout, FakeQuantise
+from gossipfl.learning.models.layers import Dense, FakeQuantise
+from gossipfl.learning.models.personalisation import PASSING
 from gossipfl.operator.differences import find_differences
 
 Floats = NDArray[np.float32]
@@ -83,7 +84,7 @@ def fitted(model: TrainedModel, cluster: Manifest) -> Floats:
 
     if same_knots and are_near(EQUAL) and all(len(each.factors) == 1 for each in sources):
         return found
-    first = next(each for each in spec.layers if not isinstance(each, (FakeQuantise, Dropout)))
+    first = next(each for each in spec.layers if not isinstance(each, PASSING))
     is_linear = cluster.basis == "identity" and cluster.standardise != ROW
     is_dense = is_linear and isinstance(first, Dense) and not first.each
     if not (is_dense and first is spec.layers[0]):

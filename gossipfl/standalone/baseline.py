@@ -81,7 +81,7 @@ class Outcome:
     validation: evaluation of the kept model. It has no samples without validation rows.
     held: the validation rows, as they were read.
     naive: the best guess without a model for them, or None without validation rows.
-    linear: the evaluation of a linear model on them, if the model has pieces of columns.
+    linear: the evaluation of a linear model on them, for tables with hidden layers.
     learning_rate: at the end.
     warnings: about the data, for the user.
     given: format of the data files.
@@ -174,7 +174,7 @@ def _judge_linear(
     manifest: Manifest, train: Dataset, held: Dataset | None, course: Course
 ) -> Evaluation | None:
     """The result of the simplest rival for a table: a weighted sum of its columns."""
-    if held is None or not manifest.schema.knots:
+    if held is None or not (manifest.schema.knots and manifest.layers):
         return None
     given = manifest.training
     settings = TrainingSettings(class_weights=given.class_weights, clip_norm=given.clip_norm)
@@ -261,11 +261,13 @@ def compared(evaluation: Evaluation, naive: Guess | None, names: tuple[str, ...]
 
 
 def compared_with_linear(outcome: Outcome) -> str:
-    """The same for a linear model, or "" if none was trained."""
+    """A sentence that compares the result with a linear model's, or "" if none was trained."""
     names = outcome.model.manifest.schema.value_names
     found, is_beaten = _compare(outcome.validation, outcome.linear, names)
-    text = found and f"a linear model gives {found}"
-    return text if is_beaten or not text else f"{text}: --linear is as good here, and far smaller"
+    if not found:
+        return ""
+    text = f"a linear model gives {found}"
+    return text if is_beaten else f"{text}: --linear is as good here, and far smaller"
 
 
 def _compare(

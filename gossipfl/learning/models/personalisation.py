@@ -23,7 +23,7 @@ Indices = NDArray[np.int64]
 HEAD: Final = "head"
 NORM: Final = "norm"
 # Layers after which an image is still the same image.
-_PASSING: Final = (FakeQuantise, Dropout)
+PASSING: Final = (FakeQuantise, Dropout)
 STEPS_MAX: Final = 10_000
 
 
@@ -149,7 +149,7 @@ def split(
 
 def _frequencies(model: Sequential, basis: str, unsent: set[int]) -> Frequencies | None:
     """unsent: indices of the layers that are not shared."""
-    place = next(i for i, layer in enumerate(model.layers) if not isinstance(layer, _PASSING))
+    place = next(i for i, layer in enumerate(model.layers) if not isinstance(layer, PASSING))
     first, name = model.layers[place], model.names[place]
     if not isinstance(first, Dense) or first.each:
         raise ConfigError(

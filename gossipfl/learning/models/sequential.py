@@ -157,10 +157,11 @@ class Sequential:
         first_scale: factor of the first random weights.
         """
         rng = np.random.Generator(np.random.PCG64(seed))
-        parts = []
-        for _, tensor in self._named():
-            parts.append(_start(tensor, rng) * np.float32(first_scale if tensor.limit else 1))
-            first_scale = 1.0 if tensor.limit else first_scale
+        tensors = [tensor for _, tensor in self._named()]
+        parts = [_start(tensor, rng) for tensor in tensors]
+        first = next((place for place, tensor in enumerate(tensors) if tensor.limit), None)
+        if first is not None:
+            parts[first] *= np.float32(first_scale)
         return np.concatenate(parts) if parts else np.zeros(0, np.float32)
 
     @property

@@ -14,12 +14,11 @@ from gossipfl.cluster.trained import TrainedModel
 from gossipfl.errors import DataError
 from gossipfl.lab.simulation.experiment import run
 from gossipfl.lab.simulation.measurement import Candidate
+from gossipfl.learning.offsets import RARE
 from gossipfl.learning.report import judge_outputs
 
 ROUNDS: Final = 150
 EVERY: Final = 10
-# A class is rare on a node if it has less than this share of its rows.
-RARE: Final = 0.02
 
 Floats = NDArray[np.float32]
 
