@@ -114,6 +114,14 @@ class Events:
             return event
         return None
 
+    def set_back(self, time_s: float) -> None:
+        """The clock was set back to this time. Later events move with it, to stay in the past."""
+        jump_s, self.newest_s = self.newest_s - time_s, time_s
+        self._last.clear()
+        for event in self.known:
+            if event.newest_s > time_s:
+                event.since_s, event.newest_s = event.since_s - jump_s, event.newest_s - jump_s
+
     def accept(self, event: Event) -> None:
         """End the event, and mark it as normal."""
         if not event.is_over:

@@ -83,6 +83,9 @@ class WindowPredictor(RowPredictor):
         self._trusted: tuple[int, int] | None = None
         self._learnt = 0.0
         self._last: Floats | None = None  # the newest window that was judged
+        self._last_stamps = self._read  # of the files at that time
+        self._end = "", -math.inf  # the newest file, and the Unix time of its last window
+        self._now_s = math.inf
         self._faulty = self.faulty  # with which the day was predicted
         self.find_excluded = self._find_unusual
 
@@ -137,9 +140,21 @@ class WindowPredictor(RowPredictor):
             own = attrs.evolve(model, parameters=model.parameters.copy())
             self._scorer, self._measured = self._normal.scorer(own), rounds
             self.effects.renews_rows |= self._is_stale
-        self._is_stale, self._faulty = False, self.faulty
+        self._is_stale, self._faulty, self._now_s = False, self.faulty, now_s
         # The codes follow from the events, so more rounds are no reason to read the day again.
         self._read_new(model, 1, now_s, whole_day=is_changed)
+
+    def _read_rows(self, name: str, model: TrainedModel) -> Recent:
+        """Also notices a clock that was set back. Only the newest file can show that."""
+        recent, events = super()._read_rows(name, model), self._normal.events
+        if recent.times is not None and name == [*self._read][-1]:
+            end_s, (known, known_s) = float(recent.times[-1]), self._end
+            self._end = name, end_s
+            # After a restart, a folder can need some looks to reach its former end.
+            is_ahead = events.newest_s > min(self._now_s, end_s + 3600)
+            if end_s < events.newest_s and (is_ahead or (name == known and end_s < known_s)):
+                events.set_back(end_s)
+        return recent
 
     def _read_codes(
         self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
@@ -148,6 +163,8 @@ class WindowPredictor(RowPredictor):
         if self._scorer is not None:
             self._judge(self._scorer, *self._unjudged(recent, new, times))
             events = [(x.since_s, x.until_s or math.inf) for x in self._open_events()]
+            if recent.times is not None:  # `times` end now, but the logger's clock can be ahead
+                times = recent.times[new]
             faults = *self.faulty.labelled, (self.faulty.since_s, math.inf)
             for since_s, until_s in (*events, *faults):
                 codes[(since_s <= times) & (times <= until_s)] = 1
@@ -157,17 +174,16 @@ class WindowPredictor(RowPredictor):
         self, recent: Recent, new: NDArray[np.int64], times: Exact
     ) -> tuple[Floats, Exact]:
         """The windows that no look has had, and their Unix times."""
-        events = self._normal.events
         if recent.times is not None:
-            if events.newest_s > recent.times[-1] + 3600:  # the clock was set back
-                events.newest_s = float(times[0])
             # `times` end now, so a window from the future has another one in each look.
-            is_new = recent.times[new] > events.newest_s
+            is_new = recent.times[new] > self._normal.events.newest_s
             return recent.values[new[is_new]], recent.times[new[is_new]]
         windows = recent.values[np.arange(max(0, new[-1] + 1 - UNDATED_MAX), new[-1] + 1)]
         if self._last is not None:
             known = np.flatnonzero(np.isclose(windows, self._last, atol=1e-4).all(1))
-            windows = windows[known.max(initial=-1) + 1 :]
+            # A file that has changed has a new window, even if its signal is frozen.
+            has_changed = self._read != self._last_stamps
+            windows = windows[min(known.max(initial=-1) + 1, len(windows) - has_changed) :]
         return windows, np.full(len(windows), times[-1])
 
     def _judge(self, scorer: Scorer, windows: Floats, times: Exact) -> None:
@@ -179,7 +195,7 @@ class WindowPredictor(RowPredictor):
             found = explain(scorer.profile, front, features, mode) if level >= 1 else None
             if event := self._normal.events.add(time_s, level, found, features):
                 changed[event] = None
-            self._last = features
+            self._last, self._last_stamps = features, self._read
         for event in changed:
             until_s, level = whole(event.until_s), round(event.level, 2)
             self.effects.emit("anomaly.seen", **self._about(event), until_s=until_s, level=level)
