@@ -7,7 +7,7 @@ class that has filled its share causes no further writes.
 import hashlib
 import os
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
@@ -26,13 +26,17 @@ MARK_BYTES: Final = 16
 class KeptWindows:
     """A mark of the schema, and a record for each window. Those of another schema are replaced."""
 
-    def __init__(self, path: Path, schema: Schema) -> None:
+    def __init__(self, path: Path, schema: Schema, renamed: Iterable[str] = ()) -> None:
+        """renamed: the labels that `--labels` turns into classes."""
         self._path = path
+        # A label can be spelt otherwise than its class, with up to 4 bytes for each character.
+        width = 4 * max([32, *map(len, (*schema.classes, *renamed))])
         limits = schema.front_end.limits if schema.front_end else b""
-        described = repr((schema.names, schema.classes, schema.target, schema.rate_hz)).encode()
+        described = repr((schema.names, schema.classes, schema.target, schema.rate_hz, width))
         scale = np.array(schema.front_end.scale if schema.front_end else ()).tobytes()
-        self._mark = hashlib.blake2b(described + scale + limits, digest_size=MARK_BYTES).digest()
-        fields = [("whole", "<u8"), ("label", "S128"), ("features", "<f4", (schema.inputs,))]
+        content = described.encode() + scale + limits
+        self._mark = hashlib.blake2b(content, digest_size=MARK_BYTES).digest()
+        fields = [("whole", "<u8"), ("label", f"S{width}"), ("features", "<f4", (schema.inputs,))]
         self._record = np.dtype(fields)
         self._room = BYTES_MAX // self._record.itemsize // max(1, len(schema.classes))
         self._counts = Counter[int]()

@@ -69,7 +69,9 @@ class StreamSource(WindowSource):
         self._waits = self._taken = 0
         self._started_s = self._taken_s = time.time()
         self._has_ended = False
-        self._stored = KeptWindows(Home(config.state).path / own_name("windows", machine), schema)
+        self._begun: dict[Silence, float] = {}  # on a clock that is never set
+        path = Home(config.state).path / own_name("windows", machine)
+        self._stored = KeptWindows(path, schema, dict(self.format.labels))
 
     def _run(self) -> None:
         text = "has ended"
@@ -156,10 +158,16 @@ class StreamSource(WindowSource):
         known = tuple(each for each in before if each.source is Silent.ROWS)
         if self.newest_s is None and known:  # of the former run
             return known
-        schema, last_s = self.schema, self.newest_s or self._started_s
-        if last_s + schema.windowing.stride / (schema.rate_hz or np.inf) < since_s:
-            return (Silence(Silent.ROWS, last_s, self.place),)
-        return super().silences((), before, since_s)
+        rows = Silence(Silent.ROWS, self.newest_s or self._started_s, self.place)
+        faults, now_s, wall_s = super().silences((), before, np.inf), time.monotonic(), time.time()
+        self._begun = {
+            each: self._begun.get(each, now_s - max(0, wall_s - each.since_s))
+            for each in (rows, *faults)
+        }
+        limit_s, schema = now_s - (wall_s - since_s), self.schema
+        if self._begun[rows] + schema.windowing.stride / (schema.rate_hz or np.inf) < limit_s:
+            return (rows,)
+        return tuple(each for each in faults if self._begun[each] <= limit_s)
 
     def close(self) -> None:
         if self._thread is not None:

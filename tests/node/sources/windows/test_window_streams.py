@@ -290,9 +290,9 @@ def test_a_port_passes_all_bytes_and_notices_unplugging():
         next(chunks)
 
 
-def source_of(tmp_path, schema=SOUND):
+def source_of(tmp_path, schema=SOUND, **settings):
     data = Addresses([parse_source_address("stdin://")])
-    return open_source(NodeConfig(state=tmp_path, data=data), schema)
+    return open_source(NodeConfig(state=tmp_path, data=data, **settings), schema)
 
 
 def windows(count, end_s, label=""):
@@ -333,6 +333,18 @@ def test_the_labelled_windows_of_each_class_outlast_a_restart(tmp_path, monkeypa
     assert not [*kept.KeptWindows(tmp_path / "windows", evolve(SOUND, rate_hz=5)).load()]
 
 
+@pytest.mark.parametrize("is_renamed", [False, True])
+def test_a_long_class_name_outlasts_a_restart(tmp_path, is_renamed):
+    name = "ü" * 70
+    schema = SOUND if is_renamed else evolve(SOUND, classes=("hum", name))
+    for count in (5, 0):
+        source = source_of(tmp_path, schema, labels=((name, "whine"),) * is_renamed)
+        source.restore()
+        if count:
+            source.take(windows(count, 1e9, name))
+        assert source.read("").dataset.targets.tolist() == [1] * 5
+
+
 def test_a_stream_without_good_windows_is_silent(tmp_path):
     source = source_of(tmp_path)
     source.add(windows(1, 1e9))
@@ -342,6 +354,21 @@ def test_a_stream_without_good_windows_is_silent(tmp_path):
     assert source_of(tmp_path).silences((), (stopped,), 0) == (stopped,)
     source.found_problems.set("clipped", Problem("is clipped", "", 1e9 - 5, "without clipping"))
     assert source.silences((), (), 1e9 - 1)[0].column == "standard input without clipping"
+
+
+@pytest.mark.parametrize("jump_s", [-3000, 3000])
+@pytest.mark.parametrize("kind", [Silent.ROWS, Silent.SENSOR])
+def test_a_clock_that_is_set_does_not_move_a_silence(tmp_path, monkeypatch, jump_s, kind):
+    source = source_of(tmp_path)
+    source.add(windows(1, 1e9))
+    source.found_problems.set("clipped", Problem("is clipped", "", 1e9, "without clipping"))
+    for now_s, found in ((0, []), (110, []), (130, [kind])):
+        wall_s = 1e9 + now_s + jump_s * bool(now_s)
+        monkeypatch.setattr("time.monotonic", lambda now_s=now_s: now_s)
+        monkeypatch.setattr("time.time", lambda wall_s=wall_s: wall_s)
+        if kind is Silent.SENSOR:
+            source.add(windows(1, wall_s))
+        assert [each.source for each in source.silences((), (), wall_s - 120)] == found
 
 
 def test_other_addresses_cannot_bring_a_fast_signal():
