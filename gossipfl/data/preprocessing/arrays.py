@@ -199,16 +199,16 @@ def read_arrays(arrays: Arrays, *, schema: Schema) -> Dataset:
     )
 
 
-def infer_array_schema(arrays: Arrays, *, has_classes: bool = False) -> Schema:
+def infer_array_schema(arrays: Arrays, predict: str | None = None) -> Schema:
     """The schema that fits the arrays. Text and integer targets are classes.
 
-    has_classes: floats are classes too.
+    predict: "value" or "class" overrules that.
     """
     examples, targets = arrays.examples, arrays.targets
     dimensions = examples.shape[1:] if examples.ndim > 2 else ()
     columns = arrays.names or examples[0].size
     schema = Schema(columns=columns, target="y", dimensions=dimensions)
-    if targets.dtype.kind == "f" and not has_classes:
+    if predict == "value" or (targets.dtype.kind == "f" and not predict):
         return attrs.evolve(schema, values=_values(arrays.source, targets).shape[1])
     labels = _labels(arrays.source, arrays.numbered().targets)
     classes = infer_classes(set(labels), f"{arrays.source}, y")

@@ -11,7 +11,7 @@ from pathlib import Path
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.data.cells.positions import position_names, width_in
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cleaning.channels import CLOCK, CONSTANT, TIME, UNUSABLE, counting
@@ -119,6 +119,8 @@ def _open_capture(path: Path, given: FileFormat, schema: Schema | None, label: s
     lanes = [_without_gaps(path, each, codes.get(each.name, ())) for each in columns]
     rows = np.stack(lanes, 1).astype(np.float32)
     notes = ("with damaged or empty cells",) * any(each.missing.any() for each in columns)
+    if any(_is_code(each, codes.get(each.name, ())).any() for each in columns):
+        notes += ("with codes for missing readings, which are interpolated",)
     notes += tuple(note for note in table.notes if note.startswith(_STARTED))
     pace = pace_of(clock)
     rate_hz, origin = rate_of(table, pace, schema.rate_hz if schema else 0.0)
@@ -289,12 +291,14 @@ def _columns(names: Sequence[str], lanes: Exact) -> tuple[Column, ...]:
     return tuple(number_column(name, lane.astype(np.float64)) for name, lane in pairs)
 
 
+def _is_code(column: Column, codes: Sequence[float]) -> Flags:
+    return np.isin(column.numbers().astype("f4"), np.array(codes, "f4"))
+
+
 def _without_gaps(path: Path, column: Column, codes: Sequence[float]) -> Exact:
     """The readings, with straight lines in place of missing ones."""
     values = column.numbers()
-    known = np.flatnonzero(
-        np.isfinite(values) & ~np.isin(values.astype("f4"), np.array(codes, "f4"))
-    )
+    known = np.flatnonzero(np.isfinite(values) & ~_is_code(column, codes))
     if 2 * len(known) < len(values):
         raise DataError(f"{path}: lacks most readings of {column.name!r}")
     return np.interp(np.arange(len(values)), known, values[known])

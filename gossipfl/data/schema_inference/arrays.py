@@ -12,7 +12,6 @@ from gossipfl.data.preprocessing.arrays import (
     as_windows,
     flat_features,
     infer_array_schema,
-    is_one_hot,
     rows_first,
 )
 from gossipfl.data.schema import Schema
@@ -33,9 +32,7 @@ def array_schema(arrays: Arrays, windowing: Windowing, choices: Choices) -> Sche
 
     windowing: the user's. Raises DataError and ConfigError.
     """
-    if choices.predict == "value" and is_one_hot(arrays.targets):
-        arrays = attrs.evolve(arrays, targets=arrays.targets.astype(np.float32))
-    schema = infer_array_schema(arrays, has_classes=choices.predict == "class")
+    schema = infer_array_schema(arrays, choices.predict)
     arrays = arrays.numbered() if schema.classes else arrays
     schema = _with_windows(schema, arrays, windowing, choices)
 

@@ -144,6 +144,7 @@ def test_codes_for_missing_readings_are_interpolated(tmp_path: Path) -> None:
     (path := tmp_path / "a.csv").write_text("ax,ay\n1,5\n9999,4\n3,1\n")
     recording = open_recording(path, FileFormat(missing=(("ax", "9999"),)))
     assert next(recording.blocks())[:, 0].tolist() == [1, 2, 3]
+    assert recording.notes == ("with codes for missing readings, which are interpolated",)
 
 
 def test_mat_files_have_channels_and_a_rate(tmp_path: Path) -> None:

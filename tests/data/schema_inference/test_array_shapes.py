@@ -9,6 +9,7 @@ from gossipfl.data.preprocessing.arrays import Arrays, read_arrays
 from gossipfl.data.schema_inference.arrays import array_schema
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.windows import Windowing
+from gossipfl.errors import DataError
 
 Y = np.arange(30) % 3
 X = np.random.default_rng(0).normal(size=(30, 100, 3))
@@ -45,3 +46,10 @@ def test_one_hot_floats_get_a_warning_without_an_option(tmp_path, options):
     result = CliRunner().invoke(gossipfl, ["train", str(file), "--epochs", "1", *options])
     assert result.exit_code == 0
     assert ("say --predict class" in result.output) == (not options)
+
+
+def test_integers_are_values_on_request_and_text_is_refused():
+    schema, examples = read(X[:, 0], predict="value")
+    assert (schema.classes, examples.targets[:, 0].tolist()) == ((), Y.tolist())
+    with pytest.raises(DataError, match="convert it to numbers"):
+        read(X[:, 0], np.array([*"abc"])[Y], predict="value")
