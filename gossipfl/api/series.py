@@ -56,7 +56,8 @@ def stacked(values: Any, schema: Schema | None = None, targets: Any = None) -> N
     """
     if is_panel(values, schema, targets):
         return _windows(_series_of(values), schema)
-    is_list = isinstance(values, (list, tuple)) or getattr(values, "dtype", None) == np.dtype("O")
+    has_objects = getattr(values, "dtype", None) == np.dtype("O") and values.ndim
+    is_list = isinstance(values, (list, tuple)) or has_objects
     if is_list and all(getattr(each, "ndim", 0) for each in values):
         values = [*map(np.asarray, values)]
         shapes = {each.shape for each in values}

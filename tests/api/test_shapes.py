@@ -117,3 +117,8 @@ def test_a_log_of_many_similar_sensors_stays_one(tmp_path):
     rows = (np.sin(np.arange(100) / 5)[:, None] + noise).round(3)
     model = gossipfl.train(write(tmp_path / "a.csv", rows), anomalies=True, epochs=1)
     assert not model.trained.manifest.schema.front_end
+
+
+def test_an_array_of_one_object_is_refused(model):
+    with pytest.raises(DataError, match="shape"):
+        model.predict(np.array(None))
