@@ -11,9 +11,10 @@ from numpy.typing import NDArray
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
-from gossipfl.data.preprocessing.arrays import Arrays
+from gossipfl.data.preprocessing.arrays import Arrays, as_windows
 from gossipfl.data.preprocessing.labels import labels_of
 from gossipfl.data.readers.endings import is_npz
+from gossipfl.data.readers.npz_source import load_npz
 from gossipfl.data.recordings.folder import has_recordings
 from gossipfl.data.table import missing_columns
 from gossipfl.data.windows import Windowing
@@ -42,6 +43,10 @@ def read_groups(
     if isinstance(path, Arrays) or is_npz(path):
         rows = builder.read(path, given)
         groups = path.groups if isinstance(path, Arrays) else _array(path)
+        if groups is not None and len(groups) != len(rows):  # a long signal is cut into windows
+            arrays = path if isinstance(path, Arrays) else load_npz(path, needs_target=False)
+            arrays = attrs.evolve(arrays, groups=groups).at_rate(given.rate)
+            groups = as_windows(arrays, builder.schema).groups
         count = 0 if groups is None else len(groups)
         if groups is None or count != len(rows):
             raise DataError(
