@@ -132,3 +132,8 @@ def record_lines(addresses: Addresses, output: Path | None, seconds: float | Non
     print_note(f"recorded {capture.rows:,} lines at {capture.rate_hz:,g} Hz{others}")
     without = f"; not recorded: {join_names([*capture.left_out])}" if capture.left_out else ""
     print_note(f"the columns are {join_names(capture.columns)}{without}")
+    if capture.is_wide:
+        print_note(
+            f"each line or message became one row of {len(capture.columns):,} channels. If it has "
+            'successive samples, name its arrays, as in {"sample_rate":2000,"x":[...]}'
+        )

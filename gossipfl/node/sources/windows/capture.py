@@ -16,6 +16,7 @@ from gossipfl.node.sources.windows.pcm import Gap, RawDecoder
 from gossipfl.node.sources.windows.values import (
     MESSAGE_BYTES_MAX,
     SAME_ROWS,
+    VECTOR_MAX,
     is_number,
     kept_places,
     read_values,
@@ -36,6 +37,7 @@ class LineCapture:
     """rows: number of those written.  skipped: rows that are damaged, or of an unusual form.
 
     columns, left_out: names of the values that are written, and of the others.
+    is_wide: the values have no names, and are more than a row usually has.
     """
 
     def __init__(
@@ -53,7 +55,7 @@ class LineCapture:
         self._first_s, self._last_s, self._steps = 0.0, 0.0, -1
         self.columns, self.left_out = list[str](), dict[str, None]()
         self._damaged, self._fault, self._is_stated = 0, "", bool(address.rate_hz)
-        self._is_first = True
+        self._is_first, self.is_wide = True, False
         self._raw = address.pcm and RawDecoder(
             address.pcm, is_lossy=address.port is not None, places=kept_places(address.names)
         )
@@ -171,6 +173,7 @@ class LineCapture:
         if self._raw:
             given = tuple(given[place] for place in kept_places(given))
         names = given or form.names or self._headers.get(count)
+        self.is_wide = not (names or self._raw) and count > VECTOR_MAX
         names = names or tuple(
             f"column{at}" if is_value else "label"
             for at, is_value in enumerate(form.are_numbers, 1)

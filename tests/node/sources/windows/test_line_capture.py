@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 from attrs import evolve
 
+from gossipfl.cli.support.signal_stream import record_lines
 from gossipfl.common.addresses import Addresses, parse_source_address
 from gossipfl.data.format import PLAIN
 from gossipfl.errors import DataError, Unreachable
@@ -107,6 +108,13 @@ def test_arrays_are_the_same_rows_in_a_file_and_for_a_model(samples):
     assert (len(found), found[-1]) == (2001, "0.9995,1999")
     (block,) = LineDecoder(SOUND, PLAIN, (), 0).feed(f"{line}\n".encode())
     assert (block.rate_hz, block.rows[:, 0].tolist()) == (2000, [*range(2000)])
+
+
+@pytest.mark.parametrize(("count", "has_hint"), [(12, False), (200, True)])
+def test_a_long_bare_array_gets_a_hint(monkeypatch, capsys, count, has_hint):
+    monkeypatch.setattr(ports, "connect", lambda *_: [f"{[*range(count)]}\n".encode()])
+    record_lines(Addresses([parse_source_address("mqtt://127.0.0.1/pump?rate=100")]), None, None)
+    assert ('"x":[' in capsys.readouterr().err) == has_hint
 
 
 def test_arrays_of_different_lengths_are_refused():
