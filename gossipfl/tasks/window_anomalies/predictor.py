@@ -82,8 +82,9 @@ class WindowPredictor(RowPredictor):
         # The numbers of all windows and of those for training that are normal without a test.
         self._trusted: tuple[int, int] | None = None
         self._learnt = 0.0
-        self._last: Floats | None = None  # the newest window that was judged
-        self._last_stamps = self._read  # of the files at that time
+        # The newest window that was judged, its rows if they have no dates, and the files then.
+        self._last: Floats = np.full(self._schema.inputs, np.nan, np.float32)
+        self._last_rows, self._last_stamps = b"", self._read
         self._end = "", -math.inf  # the newest file, and the Unix time of its last window
         self._now_s = math.inf
         self._faulty = self.faulty  # with which the day was predicted
@@ -178,13 +179,27 @@ class WindowPredictor(RowPredictor):
             # `times` end now, so a window from the future has another one in each look.
             is_new = recent.times[new] > self._normal.events.newest_s
             return recent.values[new[is_new]], recent.times[new[is_new]]
-        windows = recent.values[np.arange(max(0, new[-1] + 1 - UNDATED_MAX), new[-1] + 1)]
-        if self._last is not None:
-            known = np.flatnonzero(np.isclose(windows, self._last, atol=1e-4).all(1))
-            # A file that has changed has a new window, even if its signal is frozen.
-            has_changed = self._read != self._last_stamps
-            windows = windows[min(known.max(initial=-1) + 1, len(windows) - has_changed) :]
+        windows = self._undated(recent)
         return windows, np.full(len(windows), times[-1])
+
+    def _undated(self, recent: Recent) -> Floats:
+        """The windows after the one that was judged last, which is found by its content."""
+        places = np.arange(len(recent.values))[-UNDATED_MAX:]
+        windows, ends = recent.values[places], recent.rows[places] + 1
+        known = np.flatnonzero(np.isclose(windows, self._last, atol=1e-4).all(1))
+        first = known.max(initial=-1) + 1
+        if first == len(windows):
+            # A file that has changed has a new window, even if its signal is frozen.
+            first -= self._read != self._last_stamps
+        if numbers := [x.values for x in recent.table.columns if x.kind == "numbers"]:
+            # Windows end with the table, so each look can cut the same rows otherwise.
+            rows, length = np.stack(numbers, 1, dtype=np.float32), self._schema.windowing.length
+            at = rows.tobytes().rfind(self._last_rows)
+            if self._last_rows and at >= 0 and not known.size:
+                first = np.searchsorted(ends, at // rows[0].nbytes + 2 * length)
+            if first < len(windows):
+                self._last_rows = rows[: ends[-1]][-length:].tobytes()
+        return windows[first:]
 
     def _judge(self, scorer: Scorer, windows: Floats, times: Exact) -> None:
         scores, front, changed = scorer.scores(windows), front_of(scorer.model), dict[Event, None]()

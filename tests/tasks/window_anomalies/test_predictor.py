@@ -2,15 +2,18 @@
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.data.format import PLAIN
 from gossipfl.data.streaming.newest import Recent
 from gossipfl.data.table import Table
+from gossipfl.data.windows import Windowing
+from gossipfl.node.sources.source import Source
 from gossipfl.tasks.live.predictions import Faulty
 from gossipfl.tasks.live.predictor import Setup
 from gossipfl.tasks.window_anomalies.live import Live
 from gossipfl.tasks.window_anomalies.predictor import KEPT, Normal
-from tests.tasks.window_anomalies.machine import sound, trained
+from tests.tasks.window_anomalies.machine import ROWS, sound, trained
 
 
 class Node:
@@ -90,4 +93,20 @@ def test_a_restart_does_not_judge_older_files_again():
     node.says(0)
     node.restart()
     node.says(10)
+    assert len(node.predictor.episodes()) == 1
+
+
+def test_a_growing_table_without_dates_has_each_event_once(tmp_path, monkeypatch):
+    """Its windows end with the file, so each look cuts the same rows otherwise."""
+    monkeypatch.setattr("gossipfl.data.streaming.newest.PART_BYTES", 2**20)
+    node, path = Node(), tmp_path / "a.csv"
+    windowing = Windowing(length=ROWS, stride=ROWS)
+    schema = evolve(node.model.manifest.schema, columns=("x",), dimensions=(), windowing=windowing)
+    node.model = evolve(node.model, manifest=evolve(node.model.manifest, schema=schema))
+    node.stamps, node.recent = (source := Source(path, schema, PLAIN)).stamps, source.recent
+    node.restart()
+    samples = np.concatenate([sound(4, 50, "loud"), sound(7)]).ravel()
+    for fewer in (300, 200, 100):
+        np.savetxt(path, samples[:-fewer], "%.3f", header="x", comments="")
+        node.says(-fewer)
     assert len(node.predictor.episodes()) == 1
