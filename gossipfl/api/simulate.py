@@ -1,5 +1,6 @@
 """Simulates a mesh, with parts that the program supplies."""
 
+from collections.abc import Callable, Sequence
 from os import PathLike
 from typing import Any, Final
 
@@ -7,6 +8,7 @@ import numpy as np
 
 from gossipfl.api.data import Data, find_data
 from gossipfl.api.layers import Sequential, find_layers
+from gossipfl.api.model import Model
 from gossipfl.api.simulation import Simulation
 from gossipfl.api.supplied import (
     OwnAttack,
@@ -21,10 +23,11 @@ from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.experiment import Experiment
+from gossipfl.lab.simulation.measurement import Candidate, Point
 from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.spec import NODES_MAX, SimulationSpec
 from gossipfl.lab.studies.cases import make_run
-from gossipfl.lab.studies.live import run_here
+from gossipfl.lab.studies.live import FinalModels, run_here
 from gossipfl.lab.studies.study import Case
 from gossipfl.tasks.conflicts import refuse
 
@@ -45,6 +48,7 @@ def simulate(
     rule: "str | OwnRule | None" = None,
     scheme: "str | OwnScheme" = "anchored",
     attack: "str | OwnAttack | None" = None,
+    callback: "Callable[[float, float, list[Model]], object] | None" = None,
     **options: Any,
 ) -> Simulation:
     """Simulate a mesh in this process, as `gossipfl simulate` does.
@@ -56,13 +60,21 @@ def simulate(
     nodes: number of nodes, which share the rows. Default: one for each group of rows, else 16.
     model: layers, a model file, or a module of PyTorch, of which the layers are used.
     topology, rule, scheme, attack: a name that the command takes, or your own function or class.
+    callback: gets the rounds, the score and the nodes' models at each evaluation after the start.
     options: the other options of the command, with underscores: rounds=100, attackers=0.2. With
         arrays, group= is an array [n] as well.
     Raises ConfigError and DataError, which name the remedy.
     """
     options |= {"topology": topology, "rule": rule, "scheme": scheme, "attack": attack}
     experiment, rows, chosen = prepare(data, nodes, model=model, **options)
-    result, models, wall_s = run_here(Case(experiment, rows))
+    case = Case(experiment, rows)
+
+    def watch(point: Point, candidates: Sequence[Candidate]) -> None:
+        if callback is not None:
+            (models := FinalModels(case)).keep(candidates)
+            callback(point.rounds, point.average.test.mean, [*map(Model, models)])
+
+    result, models, wall_s = run_here(case, watch=watch if callback else None)
     return Simulation(result, rows, models, chosen, wall_s)
 
 

@@ -334,3 +334,5 @@ def _print(what: str, release: dict[str, Any] | None) -> None:
             "passed" if stage["passed"] else "",
         )
     console.print(table)
+    if release["phase"] in ("judged", "waiting"):
+        console.print("A stage waits for devices that are offline, lack rows or act too slowly.")

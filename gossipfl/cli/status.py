@@ -164,7 +164,8 @@ def _learning(answer: Answer) -> Lines:
         return [("next", text)] if (text := answer["definition"]["next"]) else []
     if answer["state"] == "waiting":
         return [("readings", "none yet; training begins when there are enough for an example")]
-    if answer["state"] == "following" and not (answer.get("group") and answer["samples"]):
+    is_unlabelled = answer["state"] == "following" and answer["readings"] is not None
+    if is_unlabelled and not (answer.get("group") and answer["samples"]):
         text = "none of its rows has one; once some have, this device also trains on them"
         text = "none of its rows has one" if answer.get("group") else text
         return [("labels", text), ("readings", _readings(answer))]

@@ -141,7 +141,7 @@ _ACTIVITIES: Final = {
     Activity.RESTING: State(Condition.RESTING),
     Activity.COORDINATING: State(Condition.SERVING),
     Activity.FOLLOWING: State(
-        Condition.LEARNING, advice="It learns from the others, because its rows have no labels."
+        Condition.LEARNING, advice="It learns from the others: it has no labels to train on."
     ),
 }
 

@@ -125,7 +125,7 @@ def answered_model(
 
 
 def _nothing_judged() -> StateError:
-    return StateError("the node has judged no model on held-back readings yet: leave out --best")
+    return StateError("the node has judged no model, which takes validation rows: leave out --best")
 
 
 def _stored(

@@ -194,6 +194,10 @@ class ExampleScale:
 
     basis: Basis
     scale: tuple[tuple[float, float], ...]
+    _arrays: tuple[Exact, ...] = attrs.field(init=False, eq=False, repr=False)
+
+    def __attrs_post_init__(self) -> None:
+        object.__setattr__(self, "_arrays", tuple(np.array(self.scale).T))
 
     def inputs(self, raw: int) -> int:
         return self.basis.inputs(raw)
@@ -208,14 +212,14 @@ class ExampleScale:
 
     def transform(self, features: Floats) -> Floats:
         """The usual row gets the length `EXAMPLE_LENGTH`."""
-        means, deviations = np.array(self.scale).T
+        means, deviations = self._arrays
         rows = features.reshape(len(features), -1, len(means))
-        found = np.clip((rows - means) / deviations, -SCALED_MAX, SCALED_MAX)
+        found = np.minimum(np.maximum((rows - means) / deviations, -SCALED_MAX), SCALED_MAX)
         found *= self.factor(features.shape[1])
         return self.basis.transform(found.reshape(features.shape).astype(np.float32))
 
     def steps(self, raw: int) -> Steps:
-        means, deviations = np.array(self.scale).T
+        means, deviations = self._arrays
         return (
             *(Reshape((raw // len(means), len(means))), Cast(np.float64)),
             *(Apply("subtract", means), Apply("divide", deviations)),

@@ -63,6 +63,7 @@ Report = Callable[[Point], None]
 Tick = Callable[[float], None]
 MakeAlgorithm = Callable[[], Algorithm]
 Finish = Callable[[Sequence[Candidate]], object]
+Watch = Callable[[Point, Sequence[Candidate]], object]
 
 
 @frozen(kw_only=True)
@@ -197,15 +198,16 @@ def run(
     report: Report = lambda point: None,
     finish: Finish = lambda candidates: None,
     tick: Tick = lambda time_s: None,
+    watch: Watch | None = None,
 ) -> Result:
     """Run a simulation.
 
-    report: called with each evaluation.
+    report: called with each evaluation.  watch: likewise, and with the models of the nodes.
     tick: called with the virtual time every few seconds, in long runs.
     finish: called at the end with the models of the evaluated nodes.
     Raises ConfigError and DataError if the experiment does not fit the rows.
     """
-    for found in follow(experiment, rows, finish):
+    for found in follow(experiment, rows, finish, watch):
         if isinstance(found, Point):
             report(found)
         elif not isinstance(found, Result):
@@ -226,7 +228,7 @@ def simulate(
 
 
 def follow(
-    experiment: Experiment, rows: Rows, finish: Finish = lambda candidates: None
+    experiment: Experiment, rows: Rows, finish: Finish = lambda _: None, watch: Watch | None = None
 ) -> Iterator[Point | float | Result]:
     """Like `run`, but yields the evaluations, the virtual time between them, and the result."""
     run, manifest, trial = start(experiment, rows), experiment.manifest, rows.trial
@@ -242,6 +244,8 @@ def follow(
         run.advance(rounds * experiment.interval_s)
         curve.append(_look(run, judge, experiment.nodes))
         yield curve[-1]
+        if watch is not None:
+            watch(curve[-1], run.candidates)
     finish(run.candidates)
     trials = {trial.key: _try(trial, manifest, judge.ranked(run.candidates))} if trial else {}
     if isinstance(judge, OwnScores):

@@ -82,6 +82,8 @@ class Actors(Population):
 class OwnScores(Measurement):
     """Asks each node for the score of its model."""
 
+    scores_current = False
+
     def review(self, candidates: Sequence[Candidate]) -> dict[str, Any]:
         """The evaluated nodes' mean test score with random actions, and the first one's advice."""
         actors = [cast(Actor, each.member) for each in self._judged(candidates)]

@@ -47,7 +47,7 @@ class Point:
 
     time_s: virtual seconds. rounds, sent_bytes: means per node.
     average: scores of the averaged models, which nodes use for predictions.
-    current: scores of the models that nodes train.
+    current: scores of the models that nodes train; None if a score costs whole episodes.
     spread: root mean square distance of the current models from their mean.
     own: scores of the averaged models on the validation rows of each node; None if nodes have none.
     """
@@ -56,7 +56,7 @@ class Point:
     rounds: float
     sent_bytes: float
     average: Look
-    current: Look
+    current: Look | None
     spread: float
     own: Score | None = None
 
@@ -97,6 +97,8 @@ class Candidate:
 class Measurement:
     """Evaluates models on both data sets. Of many nodes, a fixed sample of `most` is evaluated."""
 
+    scores_current = True
+
     def __init__(
         self,
         spec: Sequential,
@@ -130,13 +132,13 @@ class Measurement:
         judged = self._judged(candidates)
         return sorted(judged, key=lambda each: self._score(each.member, each.replica.average)[1])
 
-    def looks(self, candidates: Sequence[Candidate]) -> tuple[Look, Look]:
+    def looks(self, candidates: Sequence[Candidate]) -> tuple[Look, Look | None]:
         """The scores of the (average, current) models."""
         self._known.clear()
         judged = self._judged(candidates)
         average = self._look([(each.member, each.replica.average) for each in judged])
-        current = self._look([(each.member, each.replica.parameters) for each in judged])
-        return average, current
+        current = [(each.member, each.replica.parameters) for each in judged]
+        return average, self._look(current) if self.scores_current else None
 
     def own_score(self, candidates: Sequence[Candidate]) -> Score | None:
         """The scores of the averaged models, each on the node's own validation rows."""

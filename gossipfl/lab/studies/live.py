@@ -16,7 +16,7 @@ from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemaining
 
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.lab.simulation.experiment import Result, needs_arrays, run
+from gossipfl.lab.simulation.experiment import Result, Watch, needs_arrays, run
 from gossipfl.lab.simulation.measurement import Candidate, Point
 from gossipfl.lab.studies.engine import Engine
 from gossipfl.lab.studies.finished import FinishedRuns
@@ -164,11 +164,13 @@ class FinalModels:
         return (self[node] for node in range(len(self)))
 
 
-def run_here(case: Case, *, logs: bool = False) -> tuple[Result, FinalModels, float]:
+def run_here(
+    case: Case, *, logs: bool = False, watch: Watch | None = None
+) -> tuple[Result, FinalModels, float]:
     """Shows the progress. Returns the result, the models, and the duration in seconds."""
     warm_kernels(manifest=case.experiment.manifest, simulates=needs_arrays([case.experiment]))
     models, started_s = FinalModels(case), time.monotonic()
     with Live([case], logs=logs) as live:
         reports = partial(live.show, 0), models.keep, partial(live.tick, 0)
-        result = run(case.experiment, case.rows, *reports)
+        result = run(case.experiment, case.rows, *reports, watch)
     return result, models, time.monotonic() - started_s

@@ -53,7 +53,7 @@ def _with_one_type(values: Sequence[Any]) -> Sequence[Any]:
 def _seen(point: Point) -> dict[str, float | None]:
     found = {name: getattr(point, name) for name in ("time_s", "rounds", "sent_bytes")}
     scores = {
-        f"{kind}_{held}": getattr(getattr(point, kind), held)
+        f"{kind}_{held}": getattr(getattr(point, kind), held, None)
         for kind in ("average", "current")
         for held in ("validation", "test")
     }

@@ -75,7 +75,7 @@ def judge_status(status: dict[str, Any]) -> Verdict:
     if status.get("untaught"):
         return f"{text}, but no device seems to have labels", TEACH_REMEDY
     if status.get("state") == "following":
-        return f"{text}; it learns from the others, because its rows have no labels", ""
+        return f"{text}; it learns from the others, because it has no labels to train on", ""
     if is_useless(status):
         return f"{text}, but the model is no better than a fixed answer", DATA_REMEDY
     if status.get("slowed"):

@@ -22,6 +22,7 @@ class Following:
         self._mixer, self._mesh = model.mixer, mesh
         self._progress = context.progress
         self._is_private = context.agreement.promises_privacy
+        self.only_acts = context.config.environment is not None and not context.config.explore
         self._initial = context.agreement.initial
         self._is_trained = context.agreement.start is not None
         if not context.agreement.has_groups:  # these claim only the rows of a whole group
@@ -34,7 +35,7 @@ class Following:
         """What the node does in its rounds."""
         if self._inputs.seen == 0:
             return "waiting"
-        return "training" if self._inputs.has_labels else "following"
+        return "training" if self._inputs.has_labels and not self.only_acts else "following"
 
     @property
     def trains(self) -> bool:

@@ -77,7 +77,8 @@ class Rounds:
             nursery.cancel_scope.cancel()
 
     def _note_start(self) -> None:
-        self._observer.emit("training.started", samples=self._learner.samples)
+        if not self._following.only_acts:
+            self._observer.emit("training.started", samples=self._learner.samples)
 
     def _rounds_done(self) -> int:
         return self._mixer.replica.rounds

@@ -4,14 +4,14 @@ The environment is the owner's code, and can be a real machine. So it runs in a 
 node can leave behind if it hangs.
 """
 
-import importlib
+import importlib.util
 import inspect
 import math
 import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
@@ -19,7 +19,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Flags, Floats
 from gossipfl.errors import ConfigError, DataError, GossipFLError, TrainingFailed
-from gossipfl.tasks.reinforcement.observations import VALUE_MAX, Flattener, columns_of, scale_of
+from gossipfl.tasks.reinforcement import observations as seen
 
 T = TypeVar("T")
 TIMEOUT_S: Final = 60.0
@@ -37,10 +37,6 @@ OLD_API: Final = (
 OWN: Final = "an ActionWrapper that numbers the choices, with its own action_masks() for any masks"
 
 
-class Hung(TrainingFailed):
-    """The environment has not answered in time, and its thread is left behind."""
-
-
 class State(NamedTuple):
     """An observation f32[inputs], the actions that it allows, and how the step to it went."""
 
@@ -51,17 +47,22 @@ class State(NamedTuple):
     truncated: bool = False
 
 
-def read_mask(mask: Any, actions: int) -> Flags:
-    """The allowed actions. Raises DataError."""
-    with suppress(ValueError):  # parts of unequal lengths
-        found = np.ravel(mask)
-        if len(found) == actions and ((found == 0) | (found == 1)).all():
-            return found.astype(np.bool_)
-    raise DataError(
-        f"an action mask is 0 or 1 for each of the {actions} actions, not "
-        f"{' '.join(str(mask).split()):.80}; a wrapper that changes the actions needs its own "
-        'action_masks() or info["action_mask"]'
-    )
+def read_masks(masks: Sequence[Any], allowed: Flags, *, may_be_none: bool = False) -> Flags:
+    """Those of the `allowed` actions that all masks allow. Raises DataError."""
+    for mask in masks:
+        found = np.zeros(0)
+        with suppress(ValueError):  # parts of unequal lengths
+            found = np.ravel(mask)
+        if len(found) != len(allowed) or not ((found == 0) | (found == 1)).all():
+            raise DataError(
+                f"an action mask is 0 or 1 for each of the {len(allowed)} actions, not "
+                f"{' '.join(str(mask).split()):.80}; a wrapper that changes the actions needs its "
+                'own action_masks() or info["action_mask"]'
+            )
+        allowed = allowed & found.astype(np.bool_)
+        if not (may_be_none or allowed.any()):
+            raise DataError("the action mask allows no action: give one that allows one")
+    return allowed
 
 
 class Work(Generic[T]):
@@ -101,7 +102,7 @@ class Work(Generic[T]):
         try:
             while self.is_running and (now_s := time.monotonic()) < end_s:
                 if now_s >= self._item_s + self._timeout_s:
-                    raise Hung(
+                    raise TrainingFailed(
                         f"the environment has not answered for {self._timeout_s:g} s: check the "
                         "machine, or raise --step-timeout-s"
                     )
@@ -127,9 +128,10 @@ class Environment:
         needed = "reset", "step", "observation_space", "action_space"
         if missing := ", ".join(name for name in needed if not hasattr(made, name)):
             raise ConfigError(f"{made!r:.80} lacks these parts of a gymnasium.Env: {missing}")
-        space = made.action_space
-        if type(space).__module__.startswith("gym."):
+        if type(space := made.action_space).__module__.startswith("gym."):
             raise ConfigError(f"it uses the package gym; {OLD_API}")
+        if not inspect.signature(made.reset).parameters:
+            raise ConfigError(f"reset() must accept seed and options; {OLD_API}")
         if hasattr(made, "single_action_space"):
             raise ConfigError("it is a vector of environments: give each node a single one")
         if not isinstance(space, spaces.Discrete) or not 2 <= space.n <= ACTIONS_MAX:
@@ -138,14 +140,14 @@ class Environment:
                 f"its action_space is {space!s:.80}, not Discrete with 2 to {ACTIONS_MAX} actions: "
                 f"give --environment module:function, with a function that wraps it in {wrapper}"
             )
-        self._made, self.timeout_s, self._is_closed = made, timeout_s, False
-        self._bounds = columns_of(made.observation_space)
+        self._made, self.timeout_s = made, timeout_s
+        self._bounds = seen.columns_of(made.observation_space)
         self.columns = tuple(name for name, _, _ in self._bounds)
         self.inputs, self.actions = len(self.columns), int(space.n)
         self.first_action = int(space.start)
+        self._flatten, self._all = seen.Flattener(self.columns), np.ones(self.actions, np.bool_)
         self.time_limit = getattr(getattr(made, "spec", None), "max_episode_steps", None)
         self.episode_steps: int = self.time_limit or EPISODE_STEPS
-        self._flatten, self._all = Flattener(self.columns), np.ones(self.actions, np.bool_)
         while not hasattr(made, "action_masks") and hasattr(made, "env"):
             made = made.env  # wrappers do not pass attributes on
         self._masks = getattr(made, "action_masks", None)
@@ -153,9 +155,7 @@ class Environment:
 
     def reset(self, seed: int | None = None) -> State:
         """Begin an episode. Raises DataError, and whatever the environment raises."""
-        if seed is not None and not inspect.signature(self._made.reset).parameters:
-            raise DataError(f"reset() must accept seed and options; {OLD_API}")
-        found = self._made.reset() if seed is None else self._made.reset(seed=seed)
+        found = self._made.reset(seed=seed)
         if not (isinstance(found, tuple) and len(found) == 2 and isinstance(found[1], Mapping)):
             raise DataError(f"reset() must return (observation, info); {OLD_API}")
         row = self._flatten(found[0])
@@ -163,37 +163,29 @@ class Environment:
 
     def step(self, action: int) -> State:
         """Take an action. Raises like `reset`."""
-        if self._is_closed:  # a thread that hung in `reset` must not move the machine later
-            raise DataError("it is closed")
         found = self._made.step(self.first_action + action)
         if not isinstance(found, tuple | list) or len(found) != 5:
             raise DataError(f"step() must return five values; {OLD_API}")
         observation, reward, terminated, truncated, info = found
         number = np.asarray(reward)
-        if (
-            number.size != 1
-            or number.dtype.kind not in "biuf"
-            or not abs(number.item()) < VALUE_MAX
-        ):
+        is_number = number.size == 1 and number.dtype.kind in "biuf"
+        if not (is_number and abs(number.item()) < seen.VALUE_MAX):
             raise DataError(f"the reward is {reward!s:.80}, not one finite number")
         row, ends = self._flatten(observation), (bool(terminated), bool(truncated))
-        allowed = self._all if terminated else self._allowed(row, info, is_last=truncated)
+        allowed = self._all if terminated else self._allowed(row, info, ends[1])
         return State(row, allowed, float(number.item()), *ends)
 
-    def _allowed(self, row: Floats, info: Any, *, is_last: bool = False) -> Flags:
+    def _allowed(self, row: Floats, info: Any, is_last: bool = False) -> Flags:
         masks = [info["action_mask"]] if info and "action_mask" in info else []
         if self._masks is not None:
             masks.append(self._masks())
-        allowed, self.has_masks = self._all, self.has_masks or bool(masks)
-        for mask in masks + self._flatten.masks(row):
-            allowed = allowed & read_mask(mask, self.actions)
-        if not (is_last or allowed.any()):
-            raise DataError("the action mask allows no action: allow one, or end the episode")
-        return allowed if allowed.any() else self._all
+        self.has_masks |= bool(masks)
+        found = read_masks(masks + self._flatten.masks(row), self._all, may_be_none=is_last)
+        return self._all if is_last and not found.any() else found
 
     def declared_scale(self) -> tuple[tuple[float, float], ...]:
         """(mean, deviation) of each input, from the bounds alone."""
-        return scale_of(self._bounds, None)
+        return seen.scale_of(self._bounds, None)
 
     def measure_scale(self, seed: int) -> tuple[tuple[float, float], ...]:
         """(mean, deviation) of each input. Takes random actions. Raises ConfigError."""
@@ -210,24 +202,22 @@ class Environment:
         work = Work(rows(), self.timeout_s)
         try:
             work.wait(SCALE_S)
-            return scale_of(self._bounds, np.array(work.wait()))
+            return seen.scale_of(self._bounds, np.array(work.wait()))
         except TrainingFailed as error:
             raise ConfigError(str(error)) from None
 
     def close(self) -> None:
         """Release the machine. A failure is ignored, because nothing depends on it any more."""
-        if not self._is_closed:
-            self._is_closed = True
+        made, self._made = self._made, None  # a thread that has hung must not move it later
+        if made is not None:
             with suppress(TrainingFailed):
-                Work((self._made.close() for _ in range(1)), self.timeout_s).wait(SCALE_S)
+                Work((made.close() for _ in range(1)), self.timeout_s).wait(SCALE_S)
 
 
 def check_threads() -> None:
     """Raises TrainingFailed if too many threads have been left behind."""
     if sum(each.name == THREAD for each in threading.enumerate()) >= THREADS_MAX:
-        raise TrainingFailed(
-            "the environment hangs again and again: check it, and restart the node"
-        )
+        raise TrainingFailed("the environment keeps hanging: check it, and restart the node")
 
 
 def open_environment(
@@ -237,12 +227,8 @@ def open_environment(
 
     context: passed to a function that has a parameter for it. Raises ConfigError.
     """
-    try:
-        importlib.import_module("gymnasium")
-    except ImportError:
-        raise ConfigError(
-            "environments need Gymnasium: pip install 'gossipfl[gymnasium]'"
-        ) from None
+    if importlib.util.find_spec("gymnasium") is None:
+        raise ConfigError("environments need Gymnasium: pip install 'gossipfl[gymnasium]'")
     made = (Environment(_make(source, context), timeout_s) for _ in range(1))
     try:
         return Work(made, max(timeout_s, TIMEOUT_S)).wait()[0]

@@ -32,6 +32,7 @@ class Live(LiveTask):
         if not learner.exploration:
             doing = "follows the cluster's policy" if learner.steps else "waits for a policy"
         note = f"{learner.steps:,} steps, {learner.episodes:,} episodes; {doing}"
+        note += "; too slow to vote on releases" * learner.is_slow
         found = Prediction(target=RETURN, value=learner.recent_return, note=note)
         return NewestRow(row_s=now_s, predictions=(found,))
 

@@ -99,9 +99,8 @@ class Flattener:
                 f"the observation {' '.join(repr(observation).split()):.80} does not fit the "
                 f"observation_space, with the inputs {self._columns[0]} to {self._columns[-1]}"
             ) from None
-        is_valid = np.abs(row) < VALUE_MAX
-        if not is_valid.all():
-            place = int(is_valid.argmin())
+        place = int(np.abs(row).argmax())  # that of a NaN, if there is one
+        if not abs(row[place]) < VALUE_MAX:
             raise DataError(f"the observation has {row[place]} at {self._columns[place]}")
         return row.astype(np.float32)
 
@@ -125,7 +124,7 @@ class Flattener:
 def scale_of(columns: Sequence[Column], rows: Floats | None) -> tuple[tuple[float, float], ...]:
     """(mean, deviation) of each input, from its bounds, or else from the rows f32[n, inputs].
 
-    Bounds come first, because random actions reach only a part of all states.
+    Bounds that hold come first, because random actions reach only a part of all states.
     """
     found = []
     for place, (name, low, high) in enumerate(columns):
@@ -133,7 +132,8 @@ def scale_of(columns: Sequence[Column], rows: Floats | None) -> tuple[tuple[floa
         if rows is not None:
             seen = rows[:, place].astype(np.float64)
             mean, deviation = float(seen.mean()), float(seen.std())
-            widest = LOOSE * deviation or widest
+            is_beyond = max(low - seen.min(), seen.max() - high) > (high - low) / 2
+            widest = 0 if is_beyond else LOOSE * deviation or widest
         if "=" in name:  # only one of these columns is not 0
             found.append((0.0, 1 / min(SCALED_MAX, math.sqrt(len(columns)))))
         elif 0 < high - low < widest:

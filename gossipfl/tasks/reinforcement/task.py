@@ -1,23 +1,22 @@
 """The task of reinforcement learning: its manifest, its learners and its answers."""
 
 import inspect
-import math
 import sys
 import warnings
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any, Final, NoReturn
 
 import numpy as np
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Vector
 from gossipfl.common.options import flag_of, options_of
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, TrainingFailed
-from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit, Learner
+from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Learner
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.training_fields import TrainingFields
@@ -26,10 +25,9 @@ from gossipfl.tasks.conflicts import check, features_of, refuse
 from gossipfl.tasks.reinforcement import learner as q
 from gossipfl.tasks.reinforcement.environments import (
     Environment,
-    Hung,
     check_threads,
     open_environment,
-    read_mask,
+    read_masks,
 )
 from gossipfl.tasks.reinforcement.observations import Flattener
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec, ReadingSpec
@@ -41,6 +39,10 @@ NAME_MAX: Final = 80
 EPISODES: Final = 3
 # Seconds after which a node's round goes on with the steps that a slow machine has made so far.
 ROUND_S: Final = 1.0
+# Seconds that the episodes of a vote may take, in which the node neither trains nor stops.
+VOTE_S: Final = 60.0
+# Faults in a row after which a node makes a new environment. After one, `reset` often helps.
+FAULTS_MAX: Final = 2
 PASS_MASK: Final = 'pass mask=env.action_masks() or info["action_mask"], or mask=True to allow all'
 
 
@@ -87,9 +89,8 @@ class Practice:
         self, name: str, spec: ModelSpec, cluster: ClusterSpec, context: Any, *, may_act: bool
     ) -> Manifest:
         check(features_of(spec, cluster))
-        for option in sorted(
-            spec.given & options_of(ReadingSpec).keys() - {"environment", "discount"}
-        ):
+        of_files = options_of(ReadingSpec).keys() - {"environment", "discount"}
+        for option in sorted(spec.given & of_files):
             refuse("environment", "file options", flag_of(option))
         with closing(open_environment(self.source, context)) as made:
             # Gymnasium's own environments are simulations. A function can be a real machine.
@@ -120,6 +121,7 @@ class Practice:
         return q.QLearner(manifest, made, seed, discount=discount)
 
     def judge(self, manifest: Manifest, context: Any) -> Callable[[Vector | None, int], float]:
+        context = evolve(context, node_config=context.node_config | {"evaluation": True})
         play = partial(q.mean_return, manifest, self._open(manifest, context))
         return lambda parameters, seed: play(parameters, EPISODES, seed)
 
@@ -132,56 +134,50 @@ class Practice:
 
 
 class NodeLearner(q.QLearner):
-    """The learner of a real node, whose environment exists only once.
-
-    make: opens it, at first and after a hang. Raises ConfigError.
-    """
+    """The learner of a real node, whose environment exists only once.  make: opens it."""
 
     def __init__(
         self, manifest: Manifest, make: Callable[[], Environment], seed: int, explores: bool
     ) -> None:
         discount = manifest.schema.discount or q.DISCOUNT
         super().__init__(manifest, make(), seed, explores, discount=discount, round_s=ROUND_S)
-        self._make, self._is_fast, self._has_hung = make, False, False
+        self._make, self._faults, self._most_steps = make, 0, 0
 
-    def fit(self, parameters: Vector, correction: Vector) -> Fit:
+    def _collect(self, parameters: Vector) -> int:
         is_untrained = self._manifest.start is None and (parameters == self._manifest.initial())
         if not self._explores and np.all(is_untrained):  # these actions would be random, too
-            return Fit(parameters=parameters.copy(), loss=math.nan, steps=0)
-        before, self._is_fast = self.steps, False
-        if self._has_hung:
-            self._renew()
-        with self._noting_hangs():
-            found = super().fit(parameters, correction)
-        self._is_fast = self.steps - before == q.ROUND_STEPS
-        return found
-
-    @contextmanager
-    def _noting_hangs(self) -> Iterator[None]:
+            return 0
+        if self._faults >= FAULTS_MAX:
+            check_threads()
+            try:
+                self._environment, self._faults = self._make(), 0
+            except ConfigError as error:
+                raise TrainingFailed(f"the environment cannot be made again: {error}") from None
         try:
-            yield
-        except Hung:
-            self._has_hung, self._is_fast = True, False
-            self._work, self._return, self._age = None, 0.0, 0
-            self._environment.close()  # it can hold a port that the next one needs
+            taken = super()._collect(parameters)
+        except TrainingFailed:
+            self._faults += 1
+            if self._faults == FAULTS_MAX:
+                self._work, self._return, self._age = None, 0.0, 0
+                self.close()  # it can hold a port that the next one needs
             raise
+        if taken:  # without any, a slow call can still fail
+            self._faults, self._most_steps = 0, max(self._most_steps, taken)
+        return taken
 
-    def _renew(self) -> None:
-        check_threads()
-        try:
-            self._environment, self._has_hung = self._make(), False
-        except ConfigError as error:
-            raise TrainingFailed(f"the environment hung, and a new one failed: {error}") from None
+    @property
+    def is_slow(self) -> bool:
+        """Whether the episodes of a vote would take too long, even at its best speed so far."""
+        usual = self.episodes and self.steps / self.episodes
+        length = self._environment.time_limit or usual or self._environment.episode_steps
+        return 0 < self._most_steps < min(q.ROUND_STEPS, EPISODES * length * ROUND_S / VOTE_S)
 
     def play(self, parameters: Vector) -> Evaluation:
-        """Judge a policy by its return. A slow machine would keep the node busy for too long."""
-        if not self._is_fast:
+        """Judge a policy by its return. Raises TrainingFailed."""
+        if self.is_slow or self._work or self._faults or not self._most_steps:
             return NOT_JUDGED
         self._state, self._return, self._age = None, 0.0, 0  # the present episode ends
-        with self._noting_hangs():
-            mean = q.mean_return(
-                self._manifest, self._environment, parameters, EPISODES, self._seed
-            )
+        mean = q.mean_return(self._manifest, self._environment, parameters, EPISODES, self._seed)
         # A loss is positive. This one changes by about the same share as the return.
         loss = 1 / (1 + mean) if mean > 0 else 1 - mean
         return Evaluation(loss=loss, accuracy=None, error=None, samples=EPISODES)
@@ -195,10 +191,9 @@ class Policy(Answers):
 
     def act(self, observation: Any, mask: Any) -> int:
         schema = self.model.manifest.schema
-        if isinstance(observation, tuple) and [*map(type, observation[1:])] == [dict]:
-            is_own = any(name.startswith("x.1.") for name in schema.names)
-            if not is_own:
-                raise DataError("reset() returns (observation, info): pass only the observation")
+        is_pair = isinstance(observation, tuple) and [*map(type, observation[1:])] == [dict]
+        if is_pair and not any(name.startswith("x.1.") for name in schema.names):
+            raise DataError("reset() returns (observation, info): pass only the observation")
         flatten = Flattener(schema.names)
         row = flatten(observation)
         values, own = self.model.outputs(row[None])[0], flatten.masks(row)
@@ -206,12 +201,8 @@ class Policy(Answers):
             raise DataError(f"the environment forbids actions: {PASS_MASK}")
         if mask is None and schema.masks and not own:
             warnings.warn(f"the environment may forbid actions: {PASS_MASK}", stacklevel=3)
-        allowed = True if mask is None or mask is True else read_mask(mask, len(values))
-        if own:
-            allowed = allowed & read_mask(own[0], len(values))
-        if not np.any(allowed):
-            raise DataError("the action mask allows no action: pass one that allows one")
-        best = np.where(allowed, values, -np.inf).argmax()
+        masks = own if mask is None or mask is True else [*own, mask]
+        best = np.where(read_masks(masks, np.ones(len(values), np.bool_)), values, -np.inf).argmax()
         return int(schema.value_names[best].removeprefix(f"{ACTION}_"))
 
     def _aim(self) -> str:
@@ -247,10 +238,8 @@ class Reinforcement(Task):
             )
         given = context()
         make = partial(open_environment, config.environment, given, config.step_timeout_s)
-        seed = given.node_id if config.seed is None else config.seed
-        return NodeLearner(
-            manifest, lambda: _fitting(make(), self.schema), seed % 2**31, config.explore
-        )
+        seed = (given.node_id if config.seed is None else config.seed) % 2**31
+        return NodeLearner(manifest, lambda: _fitting(make(), self.schema), seed, config.explore)
 
     @staticmethod
     def answers() -> type[Answers]:

@@ -46,7 +46,7 @@ def test_a_release_is_taken_back(capsys, release, expected):
 
 
 def test_a_remark_about_a_device_follows_the_list(capsys):
-    remark = "It learns from the others, because its rows have no labels."
+    remark = "It learns from the others: it has no labels to train on."
     device = DeviceView(name="attic", serial=1, condition=Condition.LEARNING, advice=remark)
     print_fleet(FleetView(cluster="home", now_s=NOW_S, devices=(device,)))
     assert capsys.readouterr().out.splitlines()[-1] == f"attic: {remark}"

@@ -127,6 +127,10 @@ def test_spaces_without_a_few_numbers_are_refused(space):
         columns_of(space)
 
 
+def test_bounds_that_the_observations_break_give_no_scale():
+    assert scale_of([("wrong", 0, 1)], np.float32([[0], [100]])) == ((50, 100),)
+
+
 def test_bounds_give_the_scale_unless_they_are_loose():
     columns = [("tight", 0, 8), ("loose", -1e6, 1e6), ("open", -np.inf, np.inf)]
     rows = np.float32([[1, 99, 0], [2, 101, 0]])

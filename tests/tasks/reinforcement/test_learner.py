@@ -168,7 +168,7 @@ def test_a_node_replaces_an_environment_that_hangs_until_too_many_threads_hang(m
     monkeypatch.setattr(environments, "THREADS_MAX", 2)
     manifest = manifest_of(opened(Signs()))
     learner = NodeLearner(manifest, make, 1, True)
-    for _ in range(4):
+    for _ in range(5):
         with pytest.raises(TrainingFailed, match=r"not answered|restart the node") as caught:
             trained(learner, manifest.initial())
     assert "restart the node" in str(caught.value)

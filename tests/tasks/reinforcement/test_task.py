@@ -206,12 +206,49 @@ def test_nodes_that_start_from_a_policy_explore_little(learnt, lab, run, tmp_pat
     assert [each.learner.exploration for each in jobs] == [1, 0.05]
 
 
-def test_the_guide_evaluates_a_policy_in_another_environment(learnt):
+def test_the_guide_keeps_the_best_policy_for_another_environment(monkeypatch, tmp_path):
+    def make(context):
+        return (
+            Doors(context) if context else Doors(SimpleNamespace(node_config={"partition-id": 4}))
+        )
+
+    monkeypatch.chdir(tmp_path)
     guide = (Path(__file__).parents[3] / "docs/guides/reinforcement.md").read_text()
-    code, names = guide.partition("### Evaluate")[2].split("```")[1].removeprefix("python"), {}
-    exec(code, names)
-    other = Doors(SimpleNamespace(node_config={"partition-id": 4}))
-    assert names["mean_return"](learnt.models[0], other) == 50
+    code = guide.partition("### Keep the best")[2].split("```")[1].removeprefix("python")
+    names = {"gossipfl": gossipfl, "make": make, "other": make(None)}
+    exec(code.replace("nodes=4, rounds=30", "nodes=1, rounds=10, discount=0.1"), names)
+    assert names["mean_return"](gossipfl.load("best.model"), make(None)) == names["best"] == 50
+
+
+def test_a_callback_sees_each_evaluation_and_changes_nothing():
+    seen, options = [], {"environment": Doors, "nodes": 2, "rounds": 3, "evaluate_every": 1}
+    found = gossipfl.simulate(**options, callback=lambda *each: seen.append(each))
+    assert [each[:2] for each in seen] == [*zip(found.rounds, found.scores, strict=True)][1:]
+    first, last, final = (
+        each[1].predict(np.ones((1, 1))).tolist()
+        for each in (seen[0][2], seen[-1][2], found.models)
+    )
+    assert first != last == final
+    assert gossipfl.simulate(**options).result.curve == found.result.curve
+
+
+def test_a_simulation_marks_the_environments_of_evaluations():
+    def make(context):
+        marks.append(context.node_config.get("evaluation", False))
+        return Doors(context)
+
+    marks = []
+    gossipfl.simulate(environment=make, nodes=2, rounds=1)
+    assert marks == [False] * 3 + [True] * 2
+
+
+def test_no_step_is_taken_in_a_rig_with_a_long_name(run, tmp_path, monkeypatch):
+    name, before = "rig" * 30, Doors.steps  # the colon is beyond the stored part of the name
+    (tmp_path / f"{name}.py").write_text("from tests.tasks.reinforcement.doors import Doors")
+    monkeypatch.syspath_prepend(tmp_path)
+    options = ("--environment", f"{name}:Doors", "--directory", str(tmp_path / "lab"))
+    assert run("cluster", "create", "lab", *options)[0] == 0
+    assert Doors.steps == before
 
 
 def test_the_help_of_train_offers_no_environment(run):
@@ -322,6 +359,8 @@ async def test_nodes_learn_follow_restart_and_judge_releases(
         shown = dict(_facts(await second.running.status()))
         assert shown[second.name] == "return of recent episodes: 10"
         assert "follows the cluster's policy" in shown["note"]
+        assert "labels" not in shown
+        assert [each.status()["state"] for each in (first, second)] == ["training", "following"]
         async with cluster.watch(first) as viewer:
             await until(lambda: any(e.predictions for e in viewer.view().devices), within_s=60)
             assert "The return of recent episodes is" in describe_machines(viewer.view())

@@ -8,6 +8,7 @@ from typing import NamedTuple, TextIO
 
 import numpy as np
 
+from gossipfl.data.readers.text.cells import is_plain
 from gossipfl.data.recordings.wav import MARKS
 from gossipfl.errors import DataError
 from gossipfl.node.sources.windows.address import RAW_EXAMPLE, StreamAddress
@@ -17,7 +18,6 @@ from gossipfl.node.sources.windows.values import (
     MESSAGE_BYTES_MAX,
     SAME_ROWS,
     VECTOR_MAX,
-    is_number,
     kept_places,
     read_values,
 )
@@ -86,7 +86,7 @@ class LineCapture:
             if len(self.left_out) < 100:
                 self.left_out |= dict.fromkeys(beside)
             for row in rows:
-                form = _Form(names, tuple(map(is_number, cells := [x.strip() for x in row])))
+                form = _Form(names, tuple(map(is_plain, cells := [x.strip() for x in row])))
                 if any(form.are_numbers):
                     yield form, cells
                 elif (

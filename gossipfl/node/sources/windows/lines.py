@@ -13,6 +13,7 @@ from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.readers.text.cells import is_plain
 from gossipfl.data.recordings.windows import SAMPLE_MAX, window_shape
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
@@ -21,7 +22,6 @@ from gossipfl.node.sources.windows.pcm import Block, Gap
 from gossipfl.node.sources.windows.values import (
     MESSAGE_BYTES_MAX,
     is_counter,
-    is_number,
     read_values,
 )
 
@@ -139,14 +139,14 @@ class LineDecoder:
         if is_bare and (window := self._window(cells)):
             self.unread, self.is_wide = "", False
             return window
-        self.is_wide = is_bare and sum(map(is_number, cells)) >= self._channels + WIDE
+        self.is_wide = is_bare and sum(map(is_plain, cells)) >= self._channels + WIDE
         if self.is_wide:
             self.unread = (
                 f"have {len(cells):,} values, but a row has {self._channels}, and a window of "
                 f"{self._length:,} rows has {self._length * self._channels:,}"
             )
             return ("damaged lines", [], "") if self.has_rows else None
-        if not names and not any(map(is_number, cells)):
+        if not names and not any(map(is_plain, cells)):
             header = tuple(each.strip() for each in cells)
             if not self._is_named and header and self._is_header(header):
                 self._names = header
@@ -185,10 +185,10 @@ class LineDecoder:
     def _window(self, cells: list[str]) -> Block | None:
         """The rows of a line with a whole window, such as x0 y0 z0 x1 y1 z1 ..., and its label."""
         count, labels = self._length * self._channels, list[str]()
-        if len(cells) == count + 1 and not (is_number(cells[0]) and is_number(cells[-1])):
+        if len(cells) == count + 1 and not (is_plain(cells[0]) and is_plain(cells[-1])):
             cells = [*cells]
-            labels = [cells.pop(-1 if is_number(cells[0]) else 0).strip()] * self._length
-        if len(cells) != count or not all(map(is_number, cells)):
+            labels = [cells.pop(-1 if is_plain(cells[0]) else 0).strip()] * self._length
+        if len(cells) != count or not all(map(is_plain, cells)):
             return None
         rows = np.array([*map(float, cells)]).reshape(self._length, self._channels)
         if not (np.abs(rows) < SAMPLE_MAX).all():
@@ -220,7 +220,7 @@ class LineDecoder:
         every = list(range(len(cells)))
         if len(cells) == self._channels + 1:
             for label in (len(cells) - 1, 0):
-                if not is_number(cells[label]):
+                if not is_plain(cells[label]):
                     return [each for each in every if each != label], label, None
         return (every, None, None) if len(cells) == self._channels else None
 
@@ -238,7 +238,7 @@ class LineDecoder:
 
     def _skips(self, text: str) -> bool:
         """Whether a counter of any unit has risen by more than one line, or has begun anew."""
-        before, self._count = self._count, float(text) if is_number(text) else math.nan
+        before, self._count = self._count, float(text) if is_plain(text) else math.nan
         step = self._count - before
         if not math.isfinite(step):
             return False

@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from gossipfl.data.cells.words import distinct_names, name_key, without_unit
+from gossipfl.data.readers.text.cells import is_plain
 from gossipfl.data.recordings.wav import RATE_MAX_HZ
 from gossipfl.errors import DataError
 
@@ -40,14 +41,6 @@ class Values(NamedTuple):
     rows: list[list[str]]
     rate_hz: float = 0.0
     beside: tuple[str, ...] = ()
-
-
-def is_number(text: str) -> bool:
-    try:
-        float(text)
-    except ValueError:
-        return False
-    return True
 
 
 def is_counter(name: str) -> bool:
@@ -90,7 +83,7 @@ def _mixed_cells(line: str) -> list[str]:
     parts = line.replace(";", ",").rstrip(",").split(",")
     label = [parts.pop()] if parts[-1].strip()[:1].isalpha() else []
     cells = [cell for part in parts for cell in part.split() or [""]]
-    return [*cells, *label] if all(map(is_number, filter(None, cells))) else []
+    return [*cells, *label] if all(map(is_plain, filter(None, cells))) else []
 
 
 def read_values(line: str) -> Values:
@@ -163,7 +156,7 @@ def _columns(path: str, array: list[object]) -> dict[str, list[str]]:
 
 def _stated_rate(singles: dict[str, str]) -> float:
     for path, text in singles.items():
-        name, number = path.rpartition(".")[2], float(text) if is_number(text) else 0.0
+        name, number = path.rpartition(".")[2], float(text) if is_plain(text) else 0.0
         rate_hz = 1000 / number if name == "interval_ms" and number else 0.0
         if _RATE.fullmatch(name):
             rate_hz = number
