@@ -32,6 +32,9 @@ class Interaction(Protocol):
     ) -> "Manifest":
         """That of a `ModelSpec` and a `ClusterSpec`.  may_act: whether nothing real can move."""
 
+    def close(self) -> None:
+        """Release what its learners and judges have opened."""
+
     def learner(self, manifest: "Manifest", context: Any, seed: int) -> "Learner":
         """The learner of a simulated node."""
 

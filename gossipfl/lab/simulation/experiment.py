@@ -248,8 +248,9 @@ def follow(
             watch(curve[-1], run.candidates)
     finish(run.candidates)
     trials = {trial.key: _try(trial, manifest, judge.ranked(run.candidates))} if trial else {}
-    if isinstance(judge, OwnScores):
+    if isinstance(judge, OwnScores) and isinstance(rows, NoRows):
         trials["actions"] = judge.review(run.candidates)
+        rows.interaction.close()
     yield Result(
         experiment=experiment,
         curve=tuple(curve),

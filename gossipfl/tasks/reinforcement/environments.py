@@ -1,7 +1,7 @@
 """Opens a Gymnasium environment, and checks all that it returns.
 
 The environment is the owner's code, and can be a real machine. So it runs in a thread, which a
-node can leave behind if it hangs.
+node can leave behind if it hangs. It keeps this thread, because databases and windows need that.
 """
 
 import importlib.util
@@ -11,8 +11,10 @@ import sys
 import threading
 import time
 import traceback
+import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from queue import Queue
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 import numpy as np
@@ -22,6 +24,7 @@ from gossipfl.errors import ConfigError, DataError, GossipFLError, TrainingFaile
 from gossipfl.tasks.reinforcement import observations as seen
 
 T = TypeVar("T")
+Jobs = Queue[Callable[[], None] | None]
 TIMEOUT_S: Final = 60.0
 ACTIONS_MAX: Final = 256
 # Without a time limit, the return of this many steps counts as that of an episode.
@@ -65,17 +68,29 @@ def read_masks(masks: Sequence[Any], allowed: Flags, *, may_be_none: bool = Fals
     return allowed
 
 
-class Work(Generic[T]):
-    """Collects the items of an iterator that calls the owner's code, in a thread."""
+def _start_thread() -> Jobs:
+    """The queue of a new thread, which calls its jobs in turn until it gets None."""
 
-    def __init__(self, items: Iterator[T], timeout_s: float) -> None:
+    def serve() -> None:
+        while job := jobs.get():
+            job()
+            del job  # it refers to the environment, whose end stops this thread
+
+    jobs: Jobs = Queue()
+    threading.Thread(target=serve, name=THREAD, daemon=True).start()
+    return jobs
+
+
+class Work(Generic[T]):
+    """Collects the items of an iterator that calls the owner's code."""
+
+    def __init__(self, items: Iterator[T], timeout_s: float, jobs: Jobs) -> None:
         self._found: list[T] = []
         self._problem, self._is_wanted = "", True
-        self._timeout_s, self._item_s = timeout_s, time.monotonic()
-        self._thread = threading.Thread(target=self._run, name=THREAD, args=(items,), daemon=True)
-        self._thread.start()
+        self._timeout_s, self._item_s, self._done = timeout_s, time.monotonic(), threading.Event()
+        jobs.put(lambda: self._run(items, jobs))
 
-    def _run(self, items: Iterator[T]) -> None:
+    def _run(self, items: Iterator[T], jobs: Jobs) -> None:
         try:
             for item in items:
                 self._found.append(item)
@@ -88,10 +103,12 @@ class Work(Generic[T]):
             place = traceback.extract_tb(error.__traceback__)[-1]
             text = f"{type(error).__name__}: {' '.join(str(error).split()):.300}"
             self._problem = f"{text} ({place.filename}, line {place.lineno})"
+        jobs.task_done()
+        self._done.set()
 
     @property
     def is_running(self) -> bool:
-        return self._thread.is_alive()
+        return not self._done.is_set()
 
     def wait(self, limit_s: float = math.inf) -> list[T]:
         """The items so far. After `limit_s`, the work ends with its next item.
@@ -106,7 +123,7 @@ class Work(Generic[T]):
                         f"the environment has not answered for {self._timeout_s:g} s: check the "
                         "machine, or raise --step-timeout-s"
                     )
-                self._thread.join(min(end_s, self._item_s + self._timeout_s) - now_s)
+                self._done.wait(min(end_s, self._item_s + self._timeout_s) - now_s)
         finally:
             self._is_wanted = False
         if self._problem:
@@ -115,14 +132,14 @@ class Work(Generic[T]):
 
 
 class Environment:
-    """An environment whose actions count from 0. Call `reset` and `step` only inside a `Work`.
+    """An environment whose actions count from 0. Call `reset` and `step` only inside `run`.
 
     first_action: the environment's own number of action 0.
     episode_steps: its time limit, or EPISODE_STEPS.
     has_masks: whether it has a method for masks, or has returned one in `info` so far.
     """
 
-    def __init__(self, made: Any, timeout_s: float) -> None:
+    def __init__(self, made: Any, timeout_s: float, jobs: Jobs) -> None:
         from gymnasium import spaces
 
         needed = "reset", "step", "observation_space", "action_space"
@@ -140,7 +157,8 @@ class Environment:
                 f"its action_space is {space!s:.80}, not Discrete with 2 to {ACTIONS_MAX} actions: "
                 f"give --environment module:function, with a function that wraps it in {wrapper}"
             )
-        self._made, self.timeout_s = made, timeout_s
+        self._made, self.timeout_s, self._jobs = made, timeout_s, jobs
+        weakref.finalize(self, jobs.put, None)
         self._bounds = seen.columns_of(made.observation_space)
         self.columns = tuple(name for name, _, _ in self._bounds)
         self.inputs, self.actions = len(self.columns), int(space.n)
@@ -152,6 +170,10 @@ class Environment:
             made = made.env  # wrappers do not pass attributes on
         self._masks = getattr(made, "action_masks", None)
         self.has_masks = self._masks is not None
+
+    def run(self, items: Iterator[T]) -> Work[T]:
+        """Begin to collect the items in the environment's thread."""
+        return Work(items, self.timeout_s, self._jobs)
 
     def reset(self, seed: int | None = None) -> State:
         """Begin an episode. Raises DataError, and whatever the environment raises."""
@@ -199,7 +221,7 @@ class Environment:
                 else:
                     state = self.step(int(rng.choice(np.flatnonzero(state.allowed))))
 
-        work = Work(rows(), self.timeout_s)
+        work = self.run(rows())
         try:
             work.wait(SCALE_S)
             return seen.scale_of(self._bounds, np.array(work.wait()))
@@ -210,8 +232,11 @@ class Environment:
         """Release the machine. A failure is ignored, because nothing depends on it any more."""
         made, self._made = self._made, None  # a thread that has hung must not move it later
         if made is not None:
+            jobs = _start_thread() if self._jobs.unfinished_tasks else self._jobs
             with suppress(TrainingFailed):
-                Work((made.close() for _ in range(1)), self.timeout_s).wait(SCALE_S)
+                Work((made.close() for _ in range(1)), self.timeout_s, jobs).wait(SCALE_S)
+            for each in {jobs, self._jobs}:
+                each.put(None)
 
 
 def check_threads() -> None:
@@ -229,10 +254,12 @@ def open_environment(
     """
     if importlib.util.find_spec("gymnasium") is None:
         raise ConfigError("environments need Gymnasium: pip install 'gossipfl[gymnasium]'")
-    made = (Environment(_make(source, context), timeout_s) for _ in range(1))
+    jobs = _start_thread()
+    made = (Environment(_make(source, context), timeout_s, jobs) for _ in range(1))
     try:
-        return Work(made, max(timeout_s, TIMEOUT_S)).wait()[0]
+        return Work(made, max(timeout_s, TIMEOUT_S), jobs).wait()[0]
     except TrainingFailed as error:
+        jobs.put(None)
         name = getattr(source, "__name__", source)
         raise ConfigError(f"{name!s:.80}: {str(error).removeprefix(FAILED)}") from None
 

@@ -89,7 +89,7 @@ def mean_return(
                 if state.terminated or state.truncated:
                     break
 
-    return sum(Work(rewards(), environment.timeout_s).wait()) / episodes
+    return sum(environment.run(rewards()).wait()) / episodes
 
 
 class QLearner:
@@ -156,7 +156,7 @@ class QLearner:
         if self._work is None:
             self._attempts += 1
             steps = self._act(parameters.copy(), self._state)
-            self._work = Work(steps, self._environment.timeout_s)
+            self._work = self._environment.run(steps)
         work, self._state = self._work, None
         try:
             work.wait(self._round_s)

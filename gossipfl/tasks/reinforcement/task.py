@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, Final, NoReturn
 
 import numpy as np
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Vector
@@ -72,6 +72,7 @@ class Practice:
 
     source: str | Callable[..., Any]
     discount: float
+    _opened: list[Environment] = field(factory=list, init=False, eq=False)
     rounds = q.ROUNDS
 
     @property
@@ -130,7 +131,12 @@ class Practice:
         return learner.advice()
 
     def _open(self, manifest: Manifest, context: Any) -> Environment:
-        return _fitting(open_environment(self.source, context), manifest.schema)
+        self._opened.append(_fitting(open_environment(self.source, context), manifest.schema))
+        return self._opened[-1]
+
+    def close(self) -> None:
+        while self._opened:
+            self._opened.pop().close()
 
 
 class NodeLearner(q.QLearner):

@@ -1,6 +1,8 @@
 """Environments are found by their names, and all that they return is checked."""
 
+import sqlite3
 import sys
+import threading
 
 import gymnasium
 import numpy as np
@@ -86,6 +88,22 @@ def test_the_old_api_is_named(reset):
     made.reset = reset
     with pytest.raises(ConfigError, match="old Gym API"):
         opened(made).measure_scale(0)
+
+
+def test_an_environment_is_made_used_and_closed_in_one_thread_which_then_ends():
+    threads = []
+
+    def make():
+        made, database = Signs(), sqlite3.connect(":memory:")  # it refuses other threads
+        made.fault = lambda *found: database.execute("select 1") and found
+        made.close = lambda: database.close() or threads.append(threading.current_thread())
+        return made
+
+    environment = open_environment(make, None)
+    environment.measure_scale(0)
+    environment.close()
+    threads[0].join(60)
+    assert not threads[0].is_alive()
 
 
 SPACES = [

@@ -232,14 +232,15 @@ def test_a_callback_sees_each_evaluation_and_changes_nothing():
     assert gossipfl.simulate(**options).result.curve == found.result.curve
 
 
-def test_a_simulation_marks_the_environments_of_evaluations():
+def test_a_simulation_marks_the_environments_of_evaluations_and_closes_all(tmp_path):
     def make(context):
         marks.append(context.node_config.get("evaluation", False))
         return Doors(context)
 
-    marks = []
+    marks, before = [], Doors.closed
     gossipfl.simulate(environment=make, nodes=2, rounds=1)
     assert marks == [False] * 3 + [True] * 2
+    assert Doors.closed - before == 5
 
 
 def test_no_step_is_taken_in_a_rig_with_a_long_name(run, tmp_path, monkeypatch):
