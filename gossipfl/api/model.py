@@ -175,7 +175,7 @@ class Model:
         found: Forecast = self._answers.forecast(readings, range)
         return found
 
-    def act(self, observation: Any, mask: "ArrayLike | None" = None) -> int:
+    def act(self, observation: Any, mask: "ArrayLike | None" = None) -> Any:
         """The best action for one observation, for models that have learnt in an environment.
 
         mask: for each action, whether it is allowed now; True allows all. It is required if the

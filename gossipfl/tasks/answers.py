@@ -88,7 +88,7 @@ class Answers:
         """The forecast, with a prediction interval of this level in percent."""
         raise ConfigError("this model forecasts no hours; train one with ahead=48")
 
-    def act(self, observation: Any, mask: Any) -> int:
+    def act(self, observation: Any, mask: Any) -> Any:
         """The best action."""
         raise ConfigError("this model chooses no actions; simulate with environment=...")
 

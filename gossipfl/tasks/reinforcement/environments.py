@@ -12,7 +12,7 @@ import threading
 import time
 import traceback
 import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from queue import Queue
 from typing import Any, Final, Generic, NamedTuple, TypeVar
@@ -26,7 +26,6 @@ from gossipfl.tasks.reinforcement import observations as seen
 T = TypeVar("T")
 Jobs = Queue[Callable[[], None] | None]
 TIMEOUT_S: Final = 60.0
-ACTIONS_MAX: Final = 256
 # Without a time limit, the return of this many steps counts as that of an episode.
 EPISODE_STEPS: Final = 5000
 SCALE_STEPS, SCALE_S = 1000, 5.0
@@ -37,7 +36,6 @@ OLD_API: Final = (
     "to port the old Gym API, import gymnasium as gym, let reset(self, seed=None, options=None) "
     "return (observation, {}), and let step return (observation, reward, done, False, info)"
 )
-OWN: Final = "an ActionWrapper that numbers the choices, with its own action_masks() for any masks"
 
 
 class State(NamedTuple):
@@ -48,24 +46,6 @@ class State(NamedTuple):
     reward: float = 0.0
     terminated: bool = False
     truncated: bool = False
-
-
-def read_masks(masks: Sequence[Any], allowed: Flags, *, may_be_none: bool = False) -> Flags:
-    """Those of the `allowed` actions that all masks allow. Raises DataError."""
-    for mask in masks:
-        found = np.zeros(0)
-        with suppress(ValueError):  # parts of unequal lengths
-            found = np.ravel(mask)
-        if len(found) != len(allowed) or not ((found == 0) | (found == 1)).all():
-            raise DataError(
-                f"an action mask is 0 or 1 for each of the {len(allowed)} actions, not "
-                f"{' '.join(str(mask).split()):.80}; a wrapper that changes the actions needs its "
-                'own action_masks() or info["action_mask"]'
-            )
-        allowed = allowed & found.astype(np.bool_)
-        if not (may_be_none or allowed.any()):
-            raise DataError("the action mask allows no action: give one that allows one")
-    return allowed
 
 
 def _start_thread() -> Jobs:
@@ -134,36 +114,27 @@ class Work(Generic[T]):
 class Environment:
     """An environment whose actions count from 0. Call `reset` and `step` only inside `run`.
 
-    first_action: the environment's own number of action 0.
     episode_steps: its time limit, or EPISODE_STEPS.
     has_masks: whether it has a method for masks, or has returned one in `info` so far.
     """
 
     def __init__(self, made: Any, timeout_s: float, jobs: Jobs) -> None:
-        from gymnasium import spaces
-
         needed = "reset", "step", "observation_space", "action_space"
         if missing := ", ".join(name for name in needed if not hasattr(made, name)):
             raise ConfigError(f"{made!r:.80} lacks these parts of a gymnasium.Env: {missing}")
-        if type(space := made.action_space).__module__.startswith("gym."):
+        if type(made.action_space).__module__.startswith("gym."):
             raise ConfigError(f"it uses the package gym; {OLD_API}")
         if not inspect.signature(made.reset).parameters:
             raise ConfigError(f"reset() must accept seed and options; {OLD_API}")
         if hasattr(made, "single_action_space"):
             raise ConfigError("it is a vector of environments: give each node a single one")
-        if not isinstance(space, spaces.Discrete) or not 2 <= space.n <= ACTIONS_MAX:
-            wrapper = "gymnasium.wrappers.DiscretizeAction" if type(space) is spaces.Box else OWN
-            raise ConfigError(
-                f"its action_space is {space!s:.80}, not Discrete with 2 to {ACTIONS_MAX} actions: "
-                f"give --environment module:function, with a function that wraps it in {wrapper}"
-            )
         self._made, self.timeout_s, self._jobs = made, timeout_s, jobs
         weakref.finalize(self, jobs.put, None)
+        self.choices = seen.Actions(seen.actions_of(made.action_space))
         self._bounds = seen.columns_of(made.observation_space)
         self.columns = tuple(name for name, _, _ in self._bounds)
-        self.inputs, self.actions = len(self.columns), int(space.n)
-        self.first_action = int(space.start)
-        self._flatten, self._all = seen.Flattener(self.columns), np.ones(self.actions, np.bool_)
+        self.inputs, self.actions = len(self.columns), len(self.choices.names)
+        self._flatten = seen.Flattener(self.columns)
         self.time_limit = getattr(getattr(made, "spec", None), "max_episode_steps", None)
         self.episode_steps: int = self.time_limit or EPISODE_STEPS
         while not hasattr(made, "action_masks") and hasattr(made, "env"):
@@ -185,7 +156,7 @@ class Environment:
 
     def step(self, action: int) -> State:
         """Take an action. Raises like `reset`."""
-        found = self._made.step(self.first_action + action)
+        found = self._made.step(self.choices[action])
         if not isinstance(found, tuple | list) or len(found) != 5:
             raise DataError(f"step() must return five values; {OLD_API}")
         observation, reward, terminated, truncated, info = found
@@ -194,7 +165,7 @@ class Environment:
         if not (is_number and abs(number.item()) < seen.VALUE_MAX):
             raise DataError(f"the reward is {reward!s:.80}, not one finite number")
         row, ends = self._flatten(observation), (bool(terminated), bool(truncated))
-        allowed = self._all if terminated else self._allowed(row, info, ends[1])
+        allowed = self.choices.allowed(()) if terminated else self._allowed(row, info, ends[1])
         return State(row, allowed, float(number.item()), *ends)
 
     def _allowed(self, row: Floats, info: Any, is_last: bool = False) -> Flags:
@@ -202,8 +173,7 @@ class Environment:
         if self._masks is not None:
             masks.append(self._masks())
         self.has_masks |= bool(masks)
-        found = read_masks(masks + self._flatten.masks(row), self._all, may_be_none=is_last)
-        return self._all if is_last and not found.any() else found
+        return self.choices.allowed(masks + self._flatten.masks(row), may_be_none=is_last)
 
     def declared_scale(self) -> tuple[tuple[float, float], ...]:
         """(mean, deviation) of each input, from the bounds alone."""

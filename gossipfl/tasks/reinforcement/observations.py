@@ -1,29 +1,32 @@
-"""Turns observations into rows. The names of the columns say how, so a model needs no Gymnasium.
+"""Turns observations into rows, and numbers actions. Names say how, so a model needs no Gymnasium.
 
 An entry of an array, a tuple or a dictionary is named by its path, such as "x.0" or "x.room.2". A
-discrete entry has a column of 0 or 1 for each of its values, such as "x.mode=3".
+discrete entry has a column of 0 or 1 for each of its values, such as "x.mode=3". An action
+is named by its value, such as "action_-1" or "action_[0,2]".
 """
 
 import itertools
+import json
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Flags, Floats
 from gossipfl.data.transforms.basis import SCALED_MAX
 from gossipfl.errors import ConfigError, DataError
 
-ROOT: Final = "x"
-INPUTS_MAX: Final = 1024
+ROOT, ACTION = "x", "action"
+INPUTS_MAX, ACTIONS_MAX = 1024, 256
 VALUE_MAX: Final = 1e30
 # Bounds that are this many times as wide as the deviation of the observations only mean "any",
 # like those beyond WIDTH_MAX without observations.
 LOOSE, WIDTH_MAX = 200.0, 1e9
 # A column of an action mask inside the observation. Discrete entries are allowed if they are 1.
-MASK: Final = re.compile(r".*\.action_mask\.\d+(=1)?")
+MASK: Final = re.compile(r".*\.action_mask(\.\d+)+(=1)?")
 
 Column = tuple[str, float, float]
 """The name and the declared bounds of one input."""
@@ -119,6 +122,63 @@ class Flattener:
             else:
                 raise ValueError
         return row
+
+
+def actions_of(space: Any) -> tuple[str, ...]:
+    """The names of all actions in a space of Gymnasium. Raises ConfigError."""
+    from gymnasium import spaces
+
+    is_binary = isinstance(space, spaces.MultiBinary)
+    sizes = np.asarray(getattr(space, "nvec", getattr(space, "n", 0)))
+    sizes, first = np.full(space.shape, 2) if is_binary else sizes, getattr(space, "start", 0)
+    if not 2 <= math.prod(sizes.ravel().tolist()) <= ACTIONS_MAX:
+        own = "an ActionWrapper that numbers the choices, with its own action_masks() for any masks"
+        raise ConfigError(
+            f"its action_space is {space!s:.80}, not Discrete, MultiDiscrete or MultiBinary with 2 "
+            f"to {ACTIONS_MAX} actions: give --environment module:function, with a function that "
+            f"wraps it in {'gymnasium.wrappers.DiscretizeAction' if hasattr(space, 'low') else own}"
+        )
+    values = (first + np.reshape(each, sizes.shape) for each in np.ndindex(*sizes.flat))
+    return tuple(f"{ACTION}_{each.tolist()}".replace(" ", "") for each in values)
+
+
+class Actions:
+    """The actions with these names, by their numbers from 0."""
+
+    def __init__(self, names: Sequence[str]) -> None:
+        self.names, self._all = names, np.ones(len(names), np.bool_)
+        self._values = np.array([json.loads(each.partition("_")[2]) for each in names])
+        parts = (self._values - self._values[0]).reshape(len(names), -1)
+        sizes = parts[-1] + 1
+        # A mask has the values of each part of an action in turn, as in Stable-Baselines3.
+        self._places, self._size = parts + sizes.cumsum() - sizes, sizes.sum()
+
+    def __getitem__(self, action: int) -> Any:
+        """The environment's own value: an int, or an array."""
+        value = self._values[action]
+        return value.copy() if value.ndim else int(value)
+
+    def allowed(self, masks: Sequence[Any], *, may_be_none: bool = False) -> Flags:
+        """The actions that all masks allow. Raises DataError.  may_be_none: none stands for all."""
+        found = self._all
+        for mask in masks:
+            found = found & self._read(mask)
+        if masks and not (found.any() or may_be_none):
+            raise DataError("the action mask allows no action: give one that allows one")
+        return self._all if may_be_none and not found.any() else found
+
+    def _read(self, mask: Any) -> Any:
+        has_parts = self._values.ndim > 1
+        with suppress(ValueError):  # parts of unequal lengths
+            found = np.hstack(mask) if has_parts and isinstance(mask, tuple) else np.ravel(mask)
+            if len(found) == self._size and ((found == 0) | (found == 1)).all():
+                return found.astype(np.bool_)[self._places].all(1)
+        what = "values of an action's parts" if has_parts else "actions"
+        raise DataError(
+            f"an action mask is 0 or 1 for each of the {self._size} {what}, not "
+            f"{' '.join(str(mask).split()):.80}; a wrapper that changes the actions needs its own "
+            'action_masks() or info["action_mask"]'
+        )
 
 
 def scale_of(columns: Sequence[Column], rows: Floats | None) -> tuple[tuple[float, float], ...]:

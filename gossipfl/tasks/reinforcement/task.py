@@ -23,17 +23,11 @@ from gossipfl.learning.training_fields import TrainingFields
 from gossipfl.tasks.answers import Answers
 from gossipfl.tasks.conflicts import check, features_of, refuse
 from gossipfl.tasks.reinforcement import learner as q
-from gossipfl.tasks.reinforcement.environments import (
-    Environment,
-    check_threads,
-    open_environment,
-    read_masks,
-)
-from gossipfl.tasks.reinforcement.observations import Flattener
+from gossipfl.tasks.reinforcement.environments import Environment, check_threads, open_environment
+from gossipfl.tasks.reinforcement.observations import ACTION, Actions, Flattener
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec, ReadingSpec
 from gossipfl.tasks.task import Task
 
-ACTION: Final = "action"
 NAME_MAX: Final = 80
 # Episodes by which a policy is judged.
 EPISODES: Final = 3
@@ -46,15 +40,10 @@ FAULTS_MAX: Final = 2
 PASS_MASK: Final = 'pass mask=env.action_masks() or info["action_mask"], or mask=True to allow all'
 
 
-def _actions(environment: Environment) -> tuple[str, ...]:
-    first = environment.first_action
-    return tuple(f"{ACTION}_{each}" for each in range(first, first + environment.actions))
-
-
 def _fitting(environment: Environment, schema: Schema) -> Environment:
     """The environment. Raises ConfigError, and closes it, unless it has the model's spaces."""
-    own, wanted = (environment.columns, _actions(environment)), (schema.names, schema.value_names)
-    if own == wanted:
+    own = environment.columns, environment.choices.names
+    if own == (wanted := (schema.names, schema.value_names)):
         return environment
     environment.close()
     has, needs = (
@@ -98,7 +87,7 @@ class Practice:
             is_measured = may_act or ":" not in str(self.source)
             schema = Schema(
                 columns=made.columns,
-                target=_actions(made) if made.first_action else ACTION,
+                target=ACTION if made.choices.names[0] == f"{ACTION}_0" else made.choices.names,
                 values=made.actions,
                 input_scale=made.measure_scale(spec.seed) if is_measured else made.declared_scale(),
                 environment=self.name,
@@ -195,21 +184,20 @@ class NodeLearner(q.QLearner):
 class Policy(Answers):
     """`predict` gives the value of each action."""
 
-    def act(self, observation: Any, mask: Any) -> int:
+    def act(self, observation: Any, mask: Any) -> Any:
         schema = self.model.manifest.schema
         is_pair = isinstance(observation, tuple) and [*map(type, observation[1:])] == [dict]
         if is_pair and not any(name.startswith("x.1.") for name in schema.names):
             raise DataError("reset() returns (observation, info): pass only the observation")
-        flatten = Flattener(schema.names)
+        flatten, actions = Flattener(schema.names), Actions(schema.value_names)
         row = flatten(observation)
         values, own = self.model.outputs(row[None])[0], flatten.masks(row)
         if mask is None and schema.masks == "used":
             raise DataError(f"the environment forbids actions: {PASS_MASK}")
         if mask is None and schema.masks and not own:
             warnings.warn(f"the environment may forbid actions: {PASS_MASK}", stacklevel=3)
-        masks = own if mask is None or mask is True else [*own, mask]
-        best = np.where(read_masks(masks, np.ones(len(values), np.bool_)), values, -np.inf).argmax()
-        return int(schema.value_names[best].removeprefix(f"{ACTION}_"))
+        allowed = actions.allowed(own if mask is None or mask is True else [*own, mask])
+        return actions[int(np.where(allowed, values, -np.inf).argmax())]
 
     def _aim(self) -> str:
         return f"{self.model.manifest.schema.values} actions"

@@ -11,7 +11,13 @@ from gymnasium import spaces
 
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.tasks.reinforcement.environments import open_environment
-from gossipfl.tasks.reinforcement.observations import Flattener, columns_of, scale_of
+from gossipfl.tasks.reinforcement.observations import (
+    Actions,
+    Flattener,
+    actions_of,
+    columns_of,
+    scale_of,
+)
 from tests.tasks.reinforcement.worlds import Signs, opened
 
 RIG = """
@@ -69,7 +75,7 @@ def test_what_is_no_suitable_environment_is_refused_with_a_remedy(rig, source, w
 
 def test_only_continuous_actions_are_advised_the_wrapper_for_them():
     made = Signs()
-    made.action_space = spaces.MultiDiscrete([5, 3])
+    made.action_space = spaces.MultiDiscrete([50, 30])
     with pytest.raises(ConfigError, match=r"wraps it in an ActionWrapper .* action_masks"):
         opened(made)
 
@@ -104,6 +110,32 @@ def test_an_environment_is_made_used_and_closed_in_one_thread_which_then_ends():
     environment.close()
     threads[0].join(60)
     assert not threads[0].is_alive()
+
+
+@pytest.mark.parametrize(
+    ("space", "count"),
+    [
+        (spaces.Discrete(3, start=-1), 3),
+        (spaces.MultiDiscrete([2, 3], start=[-1, 4]), 6),
+        (spaces.MultiDiscrete([[2], [3]]), 6),
+        (spaces.MultiDiscrete([3]), 3),
+        (spaces.MultiBinary(3), 8),
+    ],
+    ids=str,
+)
+def test_the_names_of_actions_give_each_value_of_their_space_once(space, count):
+    values = list(Actions(actions_of(space)))
+    assert all(each in space for each in values)
+    assert len(values) == len(set(map(str, values))) == count
+
+
+@pytest.mark.parametrize("mask", [[0, 1, 1, 0, 1], (np.int8([0, 1]), np.int8([1, 0, 1]))])
+def test_a_mask_has_the_values_of_each_part_of_an_action(mask):
+    actions = Actions(actions_of(spaces.MultiDiscrete([2, 3])))
+    allowed = np.flatnonzero(actions.allowed([mask]))
+    assert [actions[each].tolist() for each in allowed] == [[1, 0], [1, 2]]
+    with pytest.raises(DataError, match="each of the 5 values of an action's parts"):
+        actions.allowed([np.ones(6)])
 
 
 SPACES = [

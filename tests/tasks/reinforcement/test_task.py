@@ -243,6 +243,24 @@ def test_a_simulation_marks_the_environments_of_evaluations_and_closes_all(tmp_p
     assert Doors.closed - before == 5
 
 
+def test_a_policy_answers_with_arrays_if_actions_have_parts(run, tmp_path):
+    class Switches(Doors):
+        action_space = spaces.MultiDiscrete([2, 2], start=[1, 0])
+
+        def step(self, action):
+            assert action[1] == 1
+            return super().step(action[0])
+
+        def action_masks(self):
+            return [1, 1, 0, 1]
+
+    found = gossipfl.simulate(environment=Switches, nodes=1, rounds=10, discount=0.1)
+    found.models[0].save(model := tmp_path / "a.model")
+    policy = gossipfl.load(model)
+    assert [policy.act([x], mask=[1, 1, 0, 1]).tolist() for x in (-1, 1)] == [[1, 1], [2, 1]]
+    assert run("export", str(tmp_path / "a.h"), "--model", str(model))[0] == 0
+
+
 def test_no_step_is_taken_in_a_rig_with_a_long_name(run, tmp_path, monkeypatch):
     name, before = "rig" * 30, Doors.steps  # the colon is beyond the stored part of the name
     (tmp_path / f"{name}.py").write_text("from tests.tasks.reinforcement.doors import Doors")
