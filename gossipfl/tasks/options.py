@@ -44,9 +44,6 @@ class Interaction(Protocol):
         None instead of a model stands for random actions.
         """
 
-    def advice(self, learner: "Learner") -> str:
-        """A better setting that the examples of one of its learners point to, or ""."""
-
 
 @frozen(kw_only=True)
 class TaskOptions:

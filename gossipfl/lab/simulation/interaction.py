@@ -44,11 +44,10 @@ class NoRows(Rows):
 class Actor(Member):
     """judge: returns the score of a model f32[d] on this node, for validation (0) or test (1).
 
-    It takes None for random actions. For `advice`, see `Interaction`.
+    It takes None for random actions.
     """
 
     judge: Callable[[Vector | None, int], float]
-    advice: Callable[[], str]
 
 
 class Actors(Population):
@@ -75,7 +74,6 @@ class Actors(Population):
         judge = cache(lambda: self._interaction.judge(manifest, context_of(*place)))
         seeds = stream(self._seed, "own", node).integers(2**31, size=2).tolist()
         found.judge = lambda parameters, part: judge()(parameters, seeds[part])
-        found.advice = lambda: self._interaction.advice(learner)
         return found
 
 
@@ -85,10 +83,10 @@ class OwnScores(Measurement):
     scores_current = False
 
     def review(self, candidates: Sequence[Candidate]) -> dict[str, Any]:
-        """The evaluated nodes' mean test score with random actions, and the first one's advice."""
+        """The evaluated nodes' mean test score with random actions."""
         actors = [cast(Actor, each.member) for each in self._judged(candidates)]
         scores = [each.judge(None, 1) for each in actors]
-        return {"random_score": sum(scores) / len(scores), "advice": actors[0].advice()}
+        return {"random_score": sum(scores) / len(scores)}
 
     def _score(self, member: Owner, parameters: Vector) -> tuple[float, float]:
         assert isinstance(member, Actor)

@@ -1,12 +1,13 @@
 """Fitted Q-learning: a node acts, remembers its steps, and fits the values of their actions.
 
-Targets are returns of several steps, with double Q-learning (arXiv:1509.06461). The rest is the
-regression that all models use: actions that were not taken get the model's own outputs as targets.
+Training is the regression that all models use: actions that were not taken get the model's own
+outputs as targets.
 """
 
 import math
 from collections import deque
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, Final
 
 import msgpack
@@ -19,36 +20,34 @@ from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.trainer.execution import StepRunner, forward, forward_each, take_memory
 from gossipfl.tasks.reinforcement.environments import Environment, State, Work
 from gossipfl.tasks.reinforcement.replay import CUT, TERMINAL, Replay, Step
+from gossipfl.tasks.reinforcement.targets import Targets
 
 HIDDEN: Final = (32, 32)
 TRAINING: Final[dict[str, Any]] = {
-    "optimizer": "adam",
-    "learning_rate": 0.003,
-    "batch_size": 32,
+    "optimizer": "adamw",
+    "learning_rate": 0.008,
+    "weight_decay": 0.05,
+    "batch_size": 64,
     "local_steps": 128,
 }
-KEEP_RATIO: Final = 0.4
+KEEP_RATIO: Final = 0.55
 ROUNDS: Final = 80
-DISCOUNT: Final = 0.99
 ROUND_STEPS: Final = 250
-AHEAD: Final = 5
-# Without a time limit, an environment that has not ended in this many steps counts as endless.
-ENDLESS_STEPS: Final = 1000
 # Training steps between two computations of the targets, and of those of the other actions.
-TARGET_STEPS, OUTPUT_STEPS = 32, 4
-# The value of a usual reward. Values then have a size that small networks reach soon.
-REWARD, CENTRED_REWARD = 0.3, 1.0
+TARGET_STEPS, OUTPUT_STEPS = 16, 4
 # The share of random actions falls from 1 to EXPLORATION_MIN in a node's first steps, unless the
 # cluster starts from a trained policy.
 EXPLORING_STEPS, EXPLORATION_MIN = 4000, 0.05
 # The share of them that repeat the last action: jitter hardly moves a machine (arXiv:2006.01782).
-REPEATED: Final = 0.5
+# The second share holds while all rewards have been equal.
+REPEATED, REPEATED_IN_SEARCH = 0.5, 0.95
 # An episode that starts this many deviations from the mean shows that the scale is wrong.
 START_MAX: Final = 20.0
-# If actions decide this share of their own rewards, a discount above SHORT mostly adds noise.
-DECIDED, SHORT = 0.3, 0.5
 RECENT_EPISODES: Final = 10
-VERSION: Final = 1
+VERSION: Final = 2
+
+Taken = tuple[Floats, Flags, int, float, bool]
+"""A `Step` without its place in the episode."""
 
 
 def greedy(manifest: Manifest, parameters: Vector) -> Callable[[Floats, Flags], int]:
@@ -96,6 +95,7 @@ class QLearner:
     """A Learner that acts in an environment. A round that fails leaves model and memory unchanged.
 
     explores: False takes only the best actions, and does not train.
+    discount: 0 chooses it from the steps.
     round_s: longest wait for the steps of a round. A step that takes longer counts in a later one.
     steps, episodes: their numbers since the node's first start.
     """
@@ -110,18 +110,18 @@ class QLearner:
         seed: int,
         explores: bool = True,
         *,
-        discount: float = DISCOUNT,
+        discount: float = 0.0,
         round_s: float = math.inf,
     ) -> None:
         self._manifest, self._environment, self._spec = manifest, environment, manifest.model()
         self._seed, self._explores, self._discount = seed, explores, discount
         self._round_s, self._scale = round_s, _scaling(manifest)
         self.size, self.samples = self._spec.parameters, ROUND_STEPS if explores else 1
-        self.steps = self.episodes = self._updates = self._attempts = self._ends = 0
+        self.steps = self.episodes = self._updates = self._attempts = 0
         self._moments = np.zeros((manifest.training.state_vectors, self.size), np.float32)
         self._replay = Replay(self._spec.inputs, environment.actions)
         self._returns: deque[float] = deque(maxlen=RECENT_EPISODES)
-        self._work: Work[tuple[Step, State]] | None = None
+        self._work: Work[tuple[Taken, State]] | None = None
         self._state: State | None = None  # None if the next step needs a reset
         self._return, self._age = 0.0, 0
 
@@ -132,16 +132,15 @@ class QLearner:
         return sum(returns) / len(returns) if returns else None
 
     @property
+    def _is_searching(self) -> bool:
+        """Whether only random actions can find something to learn from."""
+        return self._manifest.start is None and self.steps > 0 and not self._replay.has_outcomes
+
+    @property
     def exploration(self) -> float:
         """The share of random actions."""
         early = 1 - self.steps / EXPLORING_STEPS if self._manifest.start is None else 0.0
-        return max(EXPLORATION_MIN, early) if self._explores else 0.0
-
-    def advice(self) -> str:
-        """A better setting that the steps so far point to, or ""."""
-        if self._discount <= SHORT or self._replay.decided_share() < DECIDED:
-            return ""
-        return "an action mostly decides its own reward, so --discount 0.1 may raise the return"
+        return max(EXPLORATION_MIN, early, float(self._is_searching)) if self._explores else 0.0
 
     def fit(self, parameters: Vector, correction: Vector) -> Fit:
         """Act for a round, and train in proportion to its steps. Raises TrainingFailed."""
@@ -169,35 +168,38 @@ class QLearner:
             if not work.is_running:
                 self._work, self._return, self._age = None, 0.0, 0
             raise
-        self._work, kept = None, []
+        self._work = None
+        kept: list[Step] = []
         for number, (step, after) in enumerate(taken, 1):
             has_ended = after.terminated or after.truncated
-            kept.append(step)
+            kept.append((*step, self._age))
             if has_ended or number == len(taken):
                 end = TERMINAL if after.terminated else CUT
-                kept.append((self._scale(after), after.allowed, end, 0.0))
+                kept.append((self._scale(after), after.allowed, end, 0.0, False, self._age + 1))
             self._count(after.reward, has_ended)
             self._state = None if has_ended else after
         if self._explores:
             self._replay.add(kept)
         return len(taken)
 
-    def _act(self, parameters: Vector, state: State | None) -> Iterator[tuple[Step, State]]:
+    def _act(self, parameters: Vector, state: State | None) -> Iterator[tuple[Taken, State]]:
         rng, exploration = np.random.default_rng([self._seed, self._attempts]), self.exploration
         best = greedy(self._manifest, parameters)
+        repeated = REPEATED_IN_SEARCH if self._is_searching else REPEATED
         action = int(rng.integers(self._environment.actions))
         for _ in range(ROUND_STEPS):
             if state is None or state.terminated or state.truncated:
                 state = self._environment.reset(int(rng.integers(2**31)))
                 self._check_scale(state.row)
             inputs, allowed = self._scale(state), state.allowed
+            wanted = best(inputs, allowed)
             if rng.random() >= exploration:
-                action = best(inputs, allowed)
-            elif rng.random() >= REPEATED or not allowed[action]:
+                action = wanted
+            elif rng.random() >= repeated or not allowed[action]:
                 choices = allowed.nonzero()[0]
                 action = int(choices[rng.integers(len(choices))])
             state = self._environment.step(action)
-            yield (inputs, allowed, action, state.reward), state
+            yield (inputs, allowed, action, state.reward, action != wanted), state
 
     def _check_scale(self, row: Floats) -> None:
         """Inputs far beyond the scale are cut off, so the model would be blind to them."""
@@ -211,7 +213,6 @@ class QLearner:
 
     def _count(self, reward: float, has_ended: bool) -> None:
         self.steps, self._return, self._age = self.steps + 1, self._return + reward, self._age + 1
-        self._ends += has_ended
         if has_ended or self._age >= self._environment.episode_steps:
             self._returns.append(self._return)
             self.episodes, self._return, self._age = self.episodes + 1, 0.0, 0
@@ -220,32 +221,21 @@ class QLearner:
         settings, spec = self._manifest.training, self._spec
         rng = np.random.default_rng([self._seed, self._attempts, 1])
         plan, drawn = spec.plan(settings.batch_size), updates * settings.batch_size
-        # Without ends, a constant in all values changes no choice, but hides their differences.
-        # Returns of several steps would favour the action that is safe among random ones.
-        is_endless = self.steps > ENDLESS_STEPS and not (self._ends or self._environment.time_limit)
-        ahead, unit = (1, CENTRED_REWARD) if is_endless else (AHEAD, REWARD)
-        steps, rewards, later, factors = self._replay.draw(rng, drawn, ahead, self._discount)
-        inputs, after = (np.ascontiguousarray(each["inputs"]) for each in (steps, later))
-        targets = np.empty((len(steps), spec.outputs), np.float32)
+        is_table = all(name.startswith("x=") for name in self._environment.columns)
+        steps = Targets(self._replay, rng, drawn, self._discount, is_table)
+        inputs, targets = steps.inputs, np.empty((drawn, spec.outputs), np.float32)
         runner, memory = StepRunner(plan, settings.kernel, (inputs, targets)), take_memory(plan)
-        batches = np.arange(drawn).reshape(updates, -1)
+        batches, values = np.arange(drawn).reshape(updates, -1), np.empty(drawn)
         paces = settings.encode(self._updates, updates)
         parameters, moments, zeros, total = start, self._moments, np.zeros_like(start), 0.0
-        values, slow = np.empty(len(steps)), start
         for done in range(0, updates, OUTPUT_STEPS):
             if done % TARGET_STEPS == 0:
                 rows = batches[done : done + TARGET_STEPS].ravel()
-                found = forward(spec, parameters, after[rows])
-                best = np.where(later["allowed"][rows], found, -np.inf).argmax(1)
-                worth = forward(spec, slow, after[rows])[np.arange(len(rows)), best]
-                values[rows] = unit * rewards[rows] + factors[rows] * worth
-                if is_endless:
-                    values[rows] -= values[rows].mean()
-                slow = parameters
+                values[rows] = steps.values(rows, partial(forward, spec, parameters))
             part = slice(done, done + OUTPUT_STEPS)
             rows = batches[part].ravel()
             targets[rows] = forward(spec, parameters, inputs[rows])
-            targets[rows, steps["action"][rows]] = values[rows]
+            targets[rows, steps.actions[rows]] = values[rows]
             clock, given = (self._updates + done, self._seed), (parameters, start, zeros, moments)
             trained = runner.train(paces[part], clock, given, memory, batches[part])
             parameters, moments, loss, is_finite = trained
@@ -266,7 +256,8 @@ class QLearner:
 
     def snapshot(self) -> bytes:
         """The counts, the optimizer's state and the newest steps. A restart begins an episode."""
-        counts = [self.steps, self.episodes, self._updates, self._attempts, self._ends]
+        counts = [self.steps, self.episodes, self._updates, self._attempts]
+        counts += int(self._replay.has_ends), int(self._replay.has_outcomes)
         arrays = pack_floats(self._moments), self._replay.encode()
         return bytes(msgpack.packb([VERSION, counts, list(self._returns), *arrays]))
 
@@ -274,12 +265,13 @@ class QLearner:
         """Continue from a snapshot. Raises StateError, and then changes nothing."""
         try:
             version, counts, returns, raw, replay = msgpack.unpackb(snapshot)
-            if version != VERSION or [*map(type, counts)] != [int] * 5 or min(counts) < 0:
+            if version != VERSION or [*map(type, counts)] != [int] * 6 or min(counts) < 0:
                 raise ValueError
             moments = unpack_floats(raw, self._moments.size).reshape(self._moments.shape)
             recent = deque(map(float, returns), RECENT_EPISODES)
             self._replay.restore(replay)
         except (ValueError, TypeError, msgpack.UnpackException):
             raise StateError("replay memory: damaged or of another model; remove it") from None
-        self.steps, self.episodes, self._updates, self._attempts, self._ends = counts
+        self.steps, self.episodes, self._updates, self._attempts, *seen = counts
+        self._replay.has_ends, self._replay.has_outcomes = map(bool, seen)
         self._moments, self._returns = moments, recent

@@ -28,7 +28,7 @@ class Options(TaskOptions):
     discount: float | None = setting(
         None,
         "Discount factor (gamma) of --environment: the weight of a reward that comes one step "
-        "later.  [default: 0.99]",
+        "later.  [default: 0.99, or lower if episodes terminate within 100 steps]",
         Within(0, 1, open_low=True, open_high=True),
     )
 

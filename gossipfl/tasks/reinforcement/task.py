@@ -107,17 +107,13 @@ class Practice:
         )
 
     def learner(self, manifest: Manifest, context: Any, seed: int) -> Learner:
-        made, discount = self._open(manifest, context), manifest.schema.discount or q.DISCOUNT
+        made, discount = self._open(manifest, context), manifest.schema.discount
         return q.QLearner(manifest, made, seed, discount=discount)
 
     def judge(self, manifest: Manifest, context: Any) -> Callable[[Vector | None, int], float]:
         context = evolve(context, node_config=context.node_config | {"evaluation": True})
         play = partial(q.mean_return, manifest, self._open(manifest, context))
         return lambda parameters, seed: play(parameters, EPISODES, seed)
-
-    def advice(self, learner: Learner) -> str:
-        assert isinstance(learner, q.QLearner)
-        return learner.advice()
 
     def _open(self, manifest: Manifest, context: Any) -> Environment:
         self._opened.append(_fitting(open_environment(self.source, context), manifest.schema))
@@ -134,7 +130,7 @@ class NodeLearner(q.QLearner):
     def __init__(
         self, manifest: Manifest, make: Callable[[], Environment], seed: int, explores: bool
     ) -> None:
-        discount = manifest.schema.discount or q.DISCOUNT
+        discount = manifest.schema.discount
         super().__init__(manifest, make(), seed, explores, discount=discount, round_s=ROUND_S)
         self._make, self._faults, self._most_steps = make, 0, 0
 
@@ -209,7 +205,7 @@ class Reinforcement(Task):
     name = "reinforcement"
     score = "return"
     has_percent = False
-    remedy = "more --rounds, and then --discount 0.9"
+    remedy = "more --rounds, and then another --discount"
     features = frozenset({"environment"})
 
     @property

@@ -133,19 +133,14 @@ def test_a_return_that_has_not_risen_is_reported(learnt):
     assert not learnt.result.warning
     found = gossipfl.simulate(environment=make, nodes=1, rounds=1).result.warning
     assert "has not risen" in found
-    assert "try more --rounds, and then --discount" in found
+    assert "try more --rounds, and then another --discount" in found
 
 
 def test_a_return_that_random_actions_reach_too_is_reported(learnt):
     review = learnt.result.trials["actions"]
-    assert review == {"random_score": pytest.approx(7.5, abs=2.5), "advice": ""}
+    assert review == {"random_score": pytest.approx(7.5, abs=2.5)}
     found = attrs.evolve(learnt.result, trials={"actions": review | {"random_score": 14}})
     assert "with random actions" in found.warning
-
-
-def test_a_lower_discount_is_advised_if_actions_decide_their_own_rewards():
-    found = gossipfl.simulate(environment=Doors, nodes=1, rounds=3).result.warning
-    assert "decides its own reward, so --discount 0.1" in found
 
 
 def test_progress_goes_through_a_pipe(run, monkeypatch, tmp_path):

@@ -1,0 +1,83 @@
+"""What the value of a step's action should be. docs/design/reinforcement.md gives the reasons."""
+
+from collections.abc import Callable
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.tasks.reinforcement.replay import TERMINAL, Replay
+
+AHEAD: Final = 8
+DISCOUNT_MIN, DISCOUNT_MAX = 0.5, 0.99
+# A target loses this share of the distance between its action's value and the best one.
+GAP: Final = 0.7
+# Rewards count in units of this quantile of their sizes, and are limited to REWARD_MAX units.
+USUAL, REWARD_MAX = 0.9, 1000.0
+# Sums of SUMMED rewards get the deviation SPREAD, unless a usual reward would exceed SCALE_MAX.
+SUMMED, SPREAD, SCALE_MAX = 50, 8.0, 9.0
+
+
+class Targets:
+    """Returns of up to AHEAD steps, from `count` random steps of the memory.
+
+    discount: 0 chooses it from the steps.
+    is_table: whether the observation is one discrete value.
+    """
+
+    def __init__(
+        self, replay: Replay, rng: np.random.Generator, count: int, discount: float, is_table: bool
+    ) -> None:
+        steps = replay.steps
+        known = np.flatnonzero(steps["action"] >= 0)
+        is_terminal = steps["action"] == TERMINAL
+        is_final = is_terminal & replay.has_ends
+        # Where a network decides how an episode ends, random actions in a return add a margin.
+        has_margin = replay.has_ends and not is_table
+        if not discount:
+            lasting = 1 - is_final.sum() / len(known) if has_margin else DISCOUNT_MAX
+            discount = float(np.clip(lasting, DISCOUNT_MIN, DISCOUNT_MAX))
+        rewards = np.zeros(len(steps))
+        rewards[known] = _scaled(steps["reward"][known], 1 - discount + is_final[known + 1])
+        first: Indices = rng.choice(known, count)
+        last, goes_on = first, np.ones(count, np.bool_)
+        self._returns, self._factors = np.zeros(count), np.ones(count)
+        continues = (steps["action"] >= 0) & (has_margin | ~steps["is_random"])
+        for _ in range(AHEAD):
+            self._returns += goes_on * self._factors * rewards[last]
+            self._factors[goes_on] *= discount
+            last = last + goes_on
+            goes_on &= continues[last]
+        self._factors *= ~is_final[last]
+        self._is_late = (is_terminal & ~is_final)[last]
+        self._first, self._last = steps.take(first), steps.take(last)
+        self.inputs, self.actions = (
+            np.ascontiguousarray(self._first["inputs"]),
+            self._first["action"],
+        )
+
+    def values(self, rows: Indices, model: Callable[[Floats], Floats]) -> Exact:
+        """The targets of some steps, for a model that maps f32[n, inputs] to f32[n, actions]."""
+        first, last, factors = self._first.take(rows), self._last.take(rows), self._factors[rows]
+        now, later = (model(np.ascontiguousarray(each["inputs"])) for each in (first, last))
+        own = now[np.arange(len(rows)), first["action"]]
+        gaps = np.where(first["allowed"], now, -np.inf).max(1) - own
+        worth = np.where(last["allowed"], later, -np.inf).max(1)
+        worth[self._is_late[rows]] = worth.mean()  # any constant is right, and this adds no noise
+        found: Exact = self._returns[rows] + factors * worth - GAP * gaps
+        # All values lack a constant that changes no choice: the one that makes the mean error 0.
+        found -= (1 - factors) * (found - own).mean() / (1 - factors).mean()
+        return found
+
+
+def _scaled(rewards: Floats, ending: Exact) -> Exact:
+    """The rewards at a scale that suits small networks.
+
+    ending: the share of the future that each step loses by the discount, plus 1 if it terminates.
+    """
+    sizes = np.abs(rewards[rewards != 0])
+    usual = np.quantile(sizes.astype(np.float64), USUAL) if len(sizes) else 1.0
+    found: Exact = np.clip(rewards.astype(np.float64) / usual, -REWARD_MAX, REWARD_MAX)
+    centred = found - ending * found.mean() / ending.mean()
+    spread = np.add.reduceat(centred, np.arange(0, len(found), SUMMED)).std()
+    return found * SPREAD / max(float(spread), SPREAD / SCALE_MAX)
