@@ -130,6 +130,7 @@ nav:
           - design/anomalies.md
           - Labelled faults: design/teaching.md
           - Forecasting: design/forecasts.md
+          - Reinforcement learning: design/reinforcement.md
           - Differential privacy: design/privacy.md
           - Secure aggregation: design/secure-aggregation.md
       - Protocols:

@@ -4,15 +4,18 @@ import sys
 import threading
 from contextlib import suppress
 
+import attrs
 import gymnasium
 import numpy as np
 import pytest
 
 from gossipfl.errors import StateError, TrainingFailed
+from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.trainer.execution import forward
 from gossipfl.tasks.reinforcement import environments, replay
-from gossipfl.tasks.reinforcement.learner import REWARD, ROUND_STEPS, QLearner, mean_return
+from gossipfl.tasks.reinforcement.learner import HIDDEN, ROUND_STEPS, QLearner, mean_return
 from gossipfl.tasks.reinforcement.replay import CUT, TERMINAL, Replay
+from gossipfl.tasks.reinforcement.targets import Targets
 from gossipfl.tasks.reinforcement.task import NodeLearner
 from tests.tasks.reinforcement.worlds import Signs, learner_in, manifest_of, opened, trained
 
@@ -33,18 +36,87 @@ def test_readings_that_the_scale_would_cut_off_are_reported():
         trained(learner, manifest.initial())
 
 
-@pytest.mark.parametrize(("terminated", "value"), [(True, 1), (False, 2)])
-def test_only_termination_ends_the_future(terminated, value):
+@pytest.mark.parametrize(("terminates", "best"), [(True, 1), (False, 0)])
+def test_only_termination_ends_the_future(terminates, best):
+    def pay(seen, *_):
+        stops = made.taken[-1] == 5
+        reward = {5: 2, 6: 1, 7: 0}[made.taken[-1]]
+        return seen, reward, stops and terminates, stops and not terminates, {}
+
     made = Signs()
-    made.fault = lambda seen, *_: (seen, 1.0, terminated, not terminated, {})
-    learner, manifest = learner_in(made, discount=0.5)
-    parameters = trained(learner, manifest.initial(), 10)
+    made.fault = pay
+    learner, manifest = learner_in(made, discount=0.9)
+    parameters = trained(learner, manifest.initial(), 16)
     found = forward(manifest.model(), parameters, np.float32([[-2], [2]]))
-    assert found / REWARD == pytest.approx(np.full((2, 3), value), abs=0.1)
+    assert found.argmax(1).tolist() == [best, best]
+
+
+def learnt_return(made, rounds):
+    environment = opened(made)
+    manifest = attrs.evolve(manifest_of(environment), layers=perceptron(HIDDEN))
+    learner, models = QLearner(manifest, environment, 1), [manifest.initial()]
+    for _ in range(rounds):
+        models.append(trained(learner, models[-1]))
+    # Nodes use a mean of their latest models too.
+    return mean_return(manifest, environment, np.mean(models[-10:], 0), 100, 0)
+
+
+class Lamps(gymnasium.Env):
+    """Each of five lamps pays 1 if its switch equals it. The time limit is `terminated`."""
+
+    action_space, observation_space = gymnasium.spaces.Discrete(32), gymnasium.spaces.MultiBinary(5)
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        self.age, self.lamps = 0, self.np_random.integers(2, size=5)
+        return self.lamps, {}
+
+    def step(self, action):
+        reward = (self.lamps == action >> np.arange(5) & 1).sum()
+        self.age, self.lamps = self.age + 1, self.np_random.integers(2, size=5)
+        return self.lamps, reward, self.age == 20, False, {}
+
+
+class Grid(gymnasium.Env):
+    """Only the step onto a random goal pays."""
+
+    action_space, observation_space = gymnasium.spaces.Discrete(4), gymnasium.spaces.Box(0, 4, (4,))
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        self.age, self.places = 0, self.np_random.integers(5, size=4)
+        return self.places, {}
+
+    def step(self, action):
+        self.places[action // 2] = np.clip(self.places[action // 2] + action % 2 * 2 - 1, 0, 4)
+        self.age, is_there = self.age + 1, (self.places[:2] == self.places[2:]).all()
+        return self.places, float(is_there), is_there, self.age == 30, {}
+
+
+@pytest.mark.parametrize(
+    ("make", "least"), [(Lamps, 92), (Grid, 0.85), (lambda: gymnasium.make("FrozenLake-v1"), 0.4)]
+)
+def test_the_defaults_suit_immediate_sparse_and_random_rewards(make, least):
+    assert learnt_return(make(), 40) > least
+
+
+def test_actions_stay_random_until_a_reward_differs_and_not_again_after_a_restart(monkeypatch):
+    monkeypatch.setattr("gossipfl.tasks.reinforcement.learner.EXPLORING_STEPS", 1)
+    monkeypatch.setattr(replay, "STORED_BYTES_MAX", 200)
+    made = Signs()
+    made.fault = lambda seen, *_: (seen, float(len(made.taken) == 300), False, False, {})
+    learner, manifest = learner_in(made)
+    trained(learner, manifest.initial())
+    assert learner.exploration == 1
+    trained(learner, manifest.initial())
+    again, _ = learner_in(made)
+    again.restore(learner.snapshot())
+    trained(again, manifest.initial())
+    assert learner.exploration == again.exploration == 0.05
 
 
 @pytest.mark.parametrize("by_method", [True, False])
-def test_a_forbidden_action_is_never_taken_and_is_in_no_target(by_method):
+def test_a_forbidden_action_is_never_taken(by_method):
     made, mask = Signs(), np.int8([1, 1, 0])
     info = {} if by_method else {"action_mask": mask}
     if by_method:
@@ -54,10 +126,8 @@ def test_a_forbidden_action_is_never_taken_and_is_in_no_target(by_method):
     learner, manifest = learner_in(gymnasium.Wrapper(made), discount=0.5)
     start = manifest.initial()
     start[-1] = 5  # the forbidden action seems to be the best
-    parameters = trained(learner, start, 10)
+    trained(learner, start, 2)
     assert set(made.taken) == {5, 6}
-    found = forward(manifest.model(), parameters, np.float32([[-2], [2]]))
-    assert found[:, :2] / REWARD == pytest.approx(np.full((2, 2), 2), abs=0.3)
 
 
 def test_a_follower_takes_only_the_best_actions_and_keeps_the_model():
@@ -206,34 +276,39 @@ def test_a_damaged_snapshot_changes_nothing():
     learner, manifest = learner_in(Signs())
     trained(learner, manifest.initial())
     good = learner.snapshot()
-    for bad in (b"", good[:-1], good[:-4] + b"\xff" * 4, good[:-6] + b"\0" * 6):
+    for bad in (b"", good[:-1], good[:-9] + b"\xff" * 9, good[:-11] + b"\0" * 11):
         with pytest.raises(StateError):
             learner.restore(bad)
     assert learner.snapshot() == good
 
 
-def steps_of(*pairs: tuple[int, float]) -> list[replay.Step]:
-    return [(np.float32([at]), np.ones(2, bool), *pair) for at, pair in enumerate(pairs)]
+def steps_of(*pairs, random=(), allowed=(True, True)) -> list[replay.Step]:
+    return [(np.float32([at]), allowed, *pair, at in random, 0) for at, pair in enumerate(pairs)]
 
 
-def test_returns_of_several_steps_end_with_their_episode():
+def targets_of(memory, outputs):
+    """The target of each step, by its place, for a model with constant outputs."""
+    found = Targets(memory, np.random.default_rng(0), 200, 0.5, False)
+    values = found.values(np.arange(200), lambda rows: np.tile(np.float32(outputs), (len(rows), 1)))
+    return dict(sorted(zip(found.inputs[:, 0].tolist(), values.tolist(), strict=True)))
+
+
+@pytest.mark.parametrize(("has_ends", "gain"), [(False, 0), (True, 0.25)])
+def test_a_return_ends_with_its_episode_and_without_ends_before_a_random_action(has_ends, gain):
     memory = Replay(1, 2)
-    memory.add(steps_of((0, 3), (1, 3), (1, 3), (CUT, 0), (0, -3), (TERMINAL, 0)))
-    first, rewards, later, factors = memory.draw(np.random.default_rng(0), 50, 2, 0.5)
-    found = zip(first["inputs"][:, 0], rewards, later["inputs"][:, 0], factors, strict=True)
-    assert set(found) == {(0, 1.5, 2, 0.25), (1, 1.5, 3, 0.25), (2, 1, 3, 0.5), (4, -1, 5, 0)}
+    runs = [((0, 0), (0, 0), (0, pay), (CUT, 0)) for pay in (0, 1)]
+    memory.add(steps_of(*runs[0], *runs[1], (0, 1), (CUT, 0), random={2, 6}))
+    memory.has_ends = has_ends
+    found = targets_of(memory, [0, 0])
+    assert found[6] == found[8]  # no later episode adds to it
+    assert (found[4] - found[0]) / (found[6] - found[2]) == pytest.approx(gain)
 
 
-@pytest.mark.parametrize(
-    ("reward", "share"),
-    [(lambda x, action: x * (2 * action - 1), 1), (lambda x, _: x, 0), (lambda *_: 1, 0)],
-)
-def test_only_rewards_that_depend_on_the_action_count_as_decided_by_it(reward, share):
-    memory, rng = Replay(1, 2), np.random.default_rng(0)
-    assert memory.decided_share() == 0
-    pairs = zip(rng.normal(size=2000), rng.integers(2, size=2000), strict=True)
-    memory.add([([x], [1, 1], action, reward(x, action)) for x, action in pairs])
-    assert memory.decided_share() == pytest.approx(share, abs=0.1)
+def test_a_forbidden_action_is_in_no_target():
+    memory = Replay(1, 2)
+    memory.add(steps_of((0, 0), (0, 1), (0, 0), (TERMINAL, 0), allowed=(True, False)))
+    memory.has_ends = True
+    assert targets_of(memory, [1, 0]) == targets_of(memory, [1, 50])
 
 
 def test_the_memory_and_its_stored_part_keep_the_newest_steps(monkeypatch):
