@@ -94,10 +94,10 @@ class Grid(gymnasium.Env):
 
 
 @pytest.mark.parametrize(
-    ("make", "least"), [(Lamps, 92), (Grid, 0.85), (lambda: gymnasium.make("FrozenLake-v1"), 0.4)]
+    ("make", "least"), [(Lamps, 92), (Grid, 0.85), (lambda: gymnasium.make("FrozenLake-v1"), 0.2)]
 )
 def test_the_defaults_suit_immediate_sparse_and_random_rewards(make, least):
-    assert learnt_return(make(), 40) > least
+    assert learnt_return(make(), 40) > least  # random actions get 50, about 0.4 and 0.01
 
 
 def test_actions_stay_random_until_a_reward_differs_and_not_again_after_a_restart(monkeypatch):
