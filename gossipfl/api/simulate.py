@@ -74,7 +74,7 @@ def simulate(
             (models := FinalModels(case)).keep(candidates)
             callback(point.rounds, point.average.test.mean, [*map(Model, models)])
 
-    result, models, wall_s = run_here(case, watch=watch if callback else None)
+    result, models, wall_s = run_here(case, watch=None if callback is None else watch)
     return Simulation(result, rows, models, chosen, wall_s)
 
 

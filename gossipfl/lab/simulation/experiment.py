@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import closing, nullcontext
 from typing import Any, Final
 
 import numpy as np
@@ -230,6 +231,14 @@ def follow(
     experiment: Experiment, rows: Rows, finish: Finish = lambda _: None, watch: Watch | None = None
 ) -> Iterator[Point | float | Result]:
     """Like `run`, but yields the evaluations, the virtual time between them, and the result."""
+    with closing(rows.interaction) if isinstance(rows, NoRows) else nullcontext():
+        result = yield from _advance(experiment, rows, finish, watch)
+    yield result
+
+
+def _advance(
+    experiment: Experiment, rows: Rows, finish: Finish, watch: Watch | None
+) -> Generator[Point | float, None, Result]:
     run, manifest, trial = start(experiment, rows), experiment.manifest, rows.trial
     rng = stream(experiment.seed, "judged")
     kind = OwnScores if isinstance(rows, NoRows) else Measurement
@@ -247,10 +256,9 @@ def follow(
             watch(curve[-1], run.candidates)
     finish(run.candidates)
     trials = {trial.key: _try(trial, manifest, judge.ranked(run.candidates))} if trial else {}
-    if isinstance(judge, OwnScores) and isinstance(rows, NoRows):
+    if isinstance(judge, OwnScores):
         trials["actions"] = judge.review(run.candidates)
-        rows.interaction.close()
-    yield Result(
+    return Result(
         experiment=experiment,
         curve=tuple(curve),
         scores=tuple(judge.test_scores(run.candidates)),

@@ -130,7 +130,8 @@ class Environment:
             raise ConfigError("it is a vector of environments: give each node a single one")
         self._made, self.timeout_s, self._jobs = made, timeout_s, jobs
         weakref.finalize(self, jobs.put, None)
-        self.choices = seen.Actions(seen.actions_of(made.action_space))
+        space = made.action_space
+        self.choices = seen.Actions(seen.actions_of(space), getattr(space, "dtype", np.int64))
         self._bounds = seen.columns_of(made.observation_space)
         self.columns = tuple(name for name, _, _ in self._bounds)
         self.inputs, self.actions = len(self.columns), len(self.choices.names)

@@ -19,7 +19,7 @@ from gossipfl.errors import DataError, StateError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.trainer.execution import StepRunner, forward, forward_each, take_memory
 from gossipfl.tasks.reinforcement.environments import Environment, State, Work
-from gossipfl.tasks.reinforcement.replay import CUT, TERMINAL, Replay, Step
+from gossipfl.tasks.reinforcement.replay import AGE_MAX, CUT, TERMINAL, Replay, Step
 from gossipfl.tasks.reinforcement.targets import Targets
 
 HIDDEN: Final = (32, 32)
@@ -172,10 +172,11 @@ class QLearner:
         kept: list[Step] = []
         for number, (step, after) in enumerate(taken, 1):
             has_ended = after.terminated or after.truncated
-            kept.append((*step, self._age))
+            age = min(self._age, AGE_MAX - 1)
+            kept.append((*step, age))
             if has_ended or number == len(taken):
                 end = TERMINAL if after.terminated else CUT
-                kept.append((self._scale(after), after.allowed, end, 0.0, False, self._age + 1))
+                kept.append((self._scale(after), after.allowed, end, 0.0, False, age + 1))
             self._count(after.reward, has_ended)
             self._state = None if has_ended else after
         if self._explores:
@@ -213,9 +214,11 @@ class QLearner:
 
     def _count(self, reward: float, has_ended: bool) -> None:
         self.steps, self._return, self._age = self.steps + 1, self._return + reward, self._age + 1
-        if has_ended or self._age >= self._environment.episode_steps:
+        if has_ended or self._age % self._environment.episode_steps == 0:
             self._returns.append(self._return)
-            self.episodes, self._return, self._age = self.episodes + 1, 0.0, 0
+            self.episodes, self._return = self.episodes + 1, 0.0
+        # Only a true end resets the age, because the memory recognises time limits by it.
+        self._age = 0 if has_ended else self._age
 
     def _train(self, start: Vector, updates: int) -> Fit:
         settings, spec = self._manifest.training, self._spec

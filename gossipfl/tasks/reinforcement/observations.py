@@ -143,10 +143,10 @@ def actions_of(space: Any) -> tuple[str, ...]:
 
 
 class Actions:
-    """The actions with these names, by their numbers from 0."""
+    """The actions with these names, by their numbers from 0.  dtype: that of their arrays."""
 
-    def __init__(self, names: Sequence[str]) -> None:
-        self.names, self._all = names, np.ones(len(names), np.bool_)
+    def __init__(self, names: Sequence[str], dtype: Any = np.int64) -> None:
+        self.names, self._all, self._dtype = names, np.ones(len(names), np.bool_), dtype
         self._values = np.array([json.loads(each.partition("_")[2]) for each in names])
         parts = (self._values - self._values[0]).reshape(len(names), -1)
         sizes = parts[-1] + 1
@@ -156,7 +156,7 @@ class Actions:
     def __getitem__(self, action: int) -> Any:
         """The environment's own value: an int, or an array."""
         value = self._values[action]
-        return value.copy() if value.ndim else int(value)
+        return value.astype(self._dtype) if value.ndim else int(value)
 
     def allowed(self, masks: Sequence[Any], *, may_be_none: bool = False) -> Flags:
         """The actions that all masks allow. Raises DataError.  may_be_none: none stands for all."""

@@ -12,6 +12,7 @@ STEPS_MAX: Final = 50_000
 BYTES_MAX: Final = 16_000_000
 # Nodes write their state about 100 times a day, often to a flash card.
 STORED_BYTES_MAX: Final = 500_000
+AGE_MAX: Final = 2**32 - 1
 # Instead of an action: no step from this state is known, or the episode has terminated in it.
 CUT, TERMINAL = -1, -2
 
@@ -53,6 +54,7 @@ class Replay:
         steps = np.frombuffer(raw, self.steps.dtype)
         is_finite = np.isfinite(steps["inputs"]).all() and np.isfinite(steps["reward"]).all()
         actions = steps["action"]
-        if not is_finite or (actions >= self._actions).any() or (actions[-1:] >= 0).any():
+        are_possible = (actions < self._actions).all() and steps["allowed"].any(1).all()
+        if not (is_finite and are_possible) or (actions[-1:] >= 0).any():
             raise ValueError("impossible steps")
         self.steps = steps

@@ -186,3 +186,10 @@ def test_bounds_give_the_scale_unless_they_are_loose():
     rows = np.float32([[1, 99, 0], [2, 101, 0]])
     assert scale_of(columns, rows) == ((4, 2), (100, 2), (0, 1))
     assert scale_of(columns, None) == ((4, 2), (0, 5e5), (0, 1))
+
+
+def test_an_action_has_the_dtype_of_its_space():
+    made = Signs()
+    made.action_space = spaces.MultiDiscrete([2, 3], dtype=np.uint8)
+    choices = opened(made).choices
+    assert all(made.action_space.contains(choices[each]) for each in range(6))

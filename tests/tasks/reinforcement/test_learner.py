@@ -148,6 +148,15 @@ def test_an_endless_environment_is_never_reset_and_still_has_returns():
     assert mean_return(manifest, opened(made), parameters, 1, 0) == 100
 
 
+def test_a_time_limit_is_recognised_beyond_the_steps_that_count_as_an_episode(monkeypatch):
+    monkeypatch.setattr(environments, "EPISODE_STEPS", 7)
+    made = Signs()  # it terminates after 10 steps
+    made.fault = lambda seen, _, *rest: (seen, 1.0, *rest)
+    learner, manifest = learner_in(made)
+    trained(learner, manifest.initial())
+    assert learner.exploration == 1  # no episode has ended early
+
+
 class Robot(gymnasium.Env):
     """It never ends. Waiting (0) pays 1. Searching (2) pays 3, but then it has to recharge (1)."""
 
@@ -309,6 +318,13 @@ def test_a_forbidden_action_is_in_no_target():
     memory.add(steps_of((0, 0), (0, 1), (0, 0), (TERMINAL, 0), allowed=(True, False)))
     memory.has_ends = True
     assert targets_of(memory, [1, 0]) == targets_of(memory, [1, 50])
+
+
+def test_a_stored_state_that_allows_no_action_is_refused():
+    memory = Replay(1, 2)
+    memory.add(steps_of((0, 0), (CUT, 0), allowed=(False, False)))
+    with pytest.raises(ValueError, match="impossible steps"):
+        Replay(1, 2).restore(memory.encode())
 
 
 def test_the_memory_and_its_stored_part_keep_the_newest_steps(monkeypatch):

@@ -238,6 +238,13 @@ def test_a_simulation_marks_the_environments_of_evaluations_and_closes_all(tmp_p
     assert Doors.closed - before == 5
 
 
+def test_a_simulation_that_ends_early_closes_its_environments():
+    before = Doors.closed
+    with pytest.raises(ZeroDivisionError):
+        gossipfl.simulate(environment=Doors, nodes=2, rounds=1, callback=lambda *_: 1 / 0)
+    assert Doors.closed - before == 5
+
+
 def test_a_policy_answers_with_arrays_if_actions_have_parts(run, tmp_path):
     class Switches(Doors):
         action_space = spaces.MultiDiscrete([2, 2], start=[1, 0])
