@@ -41,7 +41,7 @@ class Interaction(Protocol):
     def judge(self, manifest: "Manifest", context: Any) -> "Callable[[Vector | None, int], float]":
         """What gives a model's score on that node for a random seed, and leaves the node as is.
 
-        None instead of a model stands for random actions.
+        None instead of a model stands for the best of random and some constant actions.
         """
 
 

@@ -176,13 +176,13 @@ class Result:
         first, last = (self.curve[at].average.test.mean for at in (0, -1))
         # A pretrained model only has to keep its score.
         gain = GAIN_MIN if self.experiment.manifest.start is None else -GAIN_MIN
-        random = review["random_score"]
-        if last > max(first + gain * abs(first), random + GAIN_MIN * abs(random)):
+        blind = review["blind_score"]
+        if last > max(first + gain * abs(first), blind + GAIN_MIN * abs(blind)):
             return ""
         return (
             f"the {task.score} has not risen clearly ({task.write_score(first)} at first, "
-            f"{task.write_score(random)} with random actions, {task.write_score(last)} at the "
-            f"end): if a better one is possible, try {task.remedy}"
+            f"{task.write_score(blind)} with random or constant actions, {task.write_score(last)} "
+            f"at the end): if a better one is possible, try {task.remedy}"
         )
 
     def plain(self) -> dict[str, Any]:

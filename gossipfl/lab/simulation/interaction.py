@@ -44,7 +44,7 @@ class NoRows(Rows):
 class Actor(Member):
     """judge: returns the score of a model f32[d] on this node, for validation (0) or test (1).
 
-    It takes None for random actions.
+    It takes None for actions that ignore the observation.
     """
 
     judge: Callable[[Vector | None, int], float]
@@ -83,10 +83,10 @@ class OwnScores(Measurement):
     scores_current = False
 
     def review(self, candidates: Sequence[Candidate]) -> dict[str, Any]:
-        """The evaluated nodes' mean test score with random actions."""
+        """The evaluated nodes' mean test score without observing."""
         actors = [cast(Actor, each.member) for each in self._judged(candidates)]
         scores = [each.judge(None, 1) for each in actors]
-        return {"random_score": sum(scores) / len(scores)}
+        return {"blind_score": sum(scores) / len(scores)}
 
     def _score(self, member: Owner, parameters: Vector) -> tuple[float, float]:
         assert isinstance(member, Actor)

@@ -8,12 +8,14 @@ import importlib.util
 import inspect
 import math
 import sys
+import sysconfig
 import threading
 import time
 import traceback
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from pathlib import Path
 from queue import Queue
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
@@ -31,6 +33,8 @@ EPISODE_STEPS: Final = 5000
 SCALE_STEPS, SCALE_S = 1000, 5.0
 # No new environment is made while this many threads hang in earlier ones.
 THREAD, THREADS_MAX = "environment", 8
+# Folders of libraries. A fault is reported at the last line of the owner's own code.
+NOT_OWN: Final = (*map(sysconfig.get_path, ("stdlib", "purelib")), str(Path(__file__).parent), "<")
 FAILED: Final = "the environment failed: "
 OLD_API: Final = (
     "to port the old Gym API, import gymnasium as gym, let reset(self, seed=None, options=None) "
@@ -80,7 +84,9 @@ class Work(Generic[T]):
         except GossipFLError as error:
             self._problem = str(error)
         except BaseException as error:  # the owner's code can raise anything, even SystemExit
-            place = traceback.extract_tb(error.__traceback__)[-1]
+            places = traceback.extract_tb(error.__traceback__)
+            own = [each for each in places if not each.filename.startswith(NOT_OWN)]
+            place = (own or places)[-1]
             text = f"{type(error).__name__}: {' '.join(str(error).split()):.300}"
             self._problem = f"{text} ({place.filename}, line {place.lineno})"
         jobs.task_done()

@@ -64,22 +64,24 @@ def _scaling(manifest: Manifest) -> Callable[[State], Floats]:
 def mean_return(
     manifest: Manifest,
     environment: Environment,
-    parameters: Vector | None,
+    parameters: Vector | int | None,
     episodes: int,
     seed: int,
 ) -> float:
     """The mean return of the best actions, from repeatable starts. Raises TrainingFailed.
 
-    parameters: None takes random actions.
+    parameters: None takes random actions. An int takes that action whenever it is allowed.
     """
     rng = np.random.default_rng([seed, 1])  # not the numbers that the environment draws
 
-    def at_random(inputs: Floats, allowed: Flags) -> int:
+    def blindly(inputs: Floats, allowed: Flags) -> int:
+        if isinstance(parameters, int) and allowed[parameters]:
+            return parameters
         return int(rng.choice(np.flatnonzero(allowed)))
 
     def rewards() -> Iterator[float]:
         scale = _scaling(manifest)
-        best = at_random if parameters is None else greedy(manifest, parameters)
+        best = greedy(manifest, parameters) if isinstance(parameters, np.ndarray) else blindly
         for episode in range(episodes):
             state = environment.reset(seed + episode)
             for _ in range(environment.episode_steps):

@@ -55,4 +55,4 @@ class Live(LiveTask):
 
     @staticmethod
     def status_lines(prediction: Prediction, rows: str) -> list[tuple[str, str]]:
-        return [("learns", "from an environment; its steps stay on this device")]
+        return [("acts", "in an environment; its steps stay on this device")]

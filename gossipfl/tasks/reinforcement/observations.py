@@ -132,11 +132,12 @@ def actions_of(space: Any) -> tuple[str, ...]:
     sizes = np.asarray(getattr(space, "nvec", getattr(space, "n", 0)))
     sizes, first = np.full(space.shape, 2) if is_binary else sizes, getattr(space, "start", 0)
     if not 2 <= math.prod(sizes.ravel().tolist()) <= ACTIONS_MAX:
+        bins = "gymnasium.wrappers.DiscretizeAction(env, bins=5)"
         own = "an ActionWrapper that numbers the choices, with its own action_masks() for any masks"
         raise ConfigError(
             f"its action_space is {space!s:.80}, not Discrete, MultiDiscrete or MultiBinary with 2 "
-            f"to {ACTIONS_MAX} actions: give --environment module:function, with a function that "
-            f"wraps it in {'gymnasium.wrappers.DiscretizeAction' if hasattr(space, 'low') else own}"
+            f"to {ACTIONS_MAX} actions: give an environment function (module:function) that "
+            f"wraps it in {bins if hasattr(space, 'low') else own}"
         )
     values = (first + np.reshape(each, sizes.shape) for each in np.ndindex(*sizes.flat))
     return tuple(f"{ACTION}_{each.tolist()}".replace(" ", "") for each in values)
@@ -168,12 +169,16 @@ class Actions:
         return self._all if may_be_none and not found.any() else found
 
     def _read(self, mask: Any) -> Any:
-        has_parts = self._values.ndim > 1
+        has_parts, count = self._values.ndim > 1, len(self.names)
         with suppress(ValueError):  # parts of unequal lengths
             found = np.hstack(mask) if has_parts and isinstance(mask, tuple) else np.ravel(mask)
-            if len(found) == self._size and ((found == 0) | (found == 1)).all():
-                return found.astype(np.bool_)[self._places].all(1)
-        what = "values of an action's parts" if has_parts else "actions"
+            if len(found) in (self._size, count) and ((found == 0) | (found == 1)).all():
+                flags = found.astype(np.bool_)
+                return flags[self._places].all(1) if len(found) == self._size else flags
+        what = "actions"
+        if has_parts:
+            what = "values of an action's parts, part after part"
+            what += f", or of {count} combinations" if count != self._size else ""
         raise DataError(
             f"an action mask is 0 or 1 for each of the {self._size} {what}, not "
             f"{' '.join(str(mask).split()):.80}; a wrapper that changes the actions needs its own "

@@ -113,7 +113,14 @@ class Practice:
     def judge(self, manifest: Manifest, context: Any) -> Callable[[Vector | None, int], float]:
         context = evolve(context, node_config=context.node_config | {"evaluation": True})
         play = partial(q.mean_return, manifest, self._open(manifest, context))
-        return lambda parameters, seed: play(parameters, EPISODES, seed)
+        # Doing nothing is mostly the first, the middle or the last action.
+        blind = {None, 0, manifest.schema.values // 2, manifest.schema.values - 1}
+
+        def score(parameters: Vector | None, seed: int) -> float:
+            policies = sorted(blind, key=str) if parameters is None else [parameters]
+            return max(play(each, EPISODES, seed) for each in policies)
+
+        return score
 
     def _open(self, manifest: Manifest, context: Any) -> Environment:
         self._opened.append(_fitting(open_environment(self.source, context), manifest.schema))
@@ -205,7 +212,7 @@ class Reinforcement(Task):
     name = "reinforcement"
     score = "return"
     has_percent = False
-    remedy = "more --rounds, and then another --discount"
+    remedy = "more --rounds, and then --discount 0.999 for late rewards or 0.9 for early ones"
     features = frozenset({"environment"})
 
     @property

@@ -129,13 +129,15 @@ def test_the_names_of_actions_give_each_value_of_their_space_once(space, count):
     assert len(values) == len(set(map(str, values))) == count
 
 
-@pytest.mark.parametrize("mask", [[0, 1, 1, 0, 1], (np.int8([0, 1]), np.int8([1, 0, 1]))])
-def test_a_mask_has_the_values_of_each_part_of_an_action(mask):
+@pytest.mark.parametrize(
+    "mask", [[0, 1, 1, 0, 1], (np.int8([0, 1]), np.int8([1, 0, 1])), [[0, 0, 0], [1, 0, 1]]]
+)
+def test_a_mask_has_the_values_of_each_part_or_their_combinations(mask):
     actions = Actions(actions_of(spaces.MultiDiscrete([2, 3])))
     allowed = np.flatnonzero(actions.allowed([mask]))
     assert [actions[each].tolist() for each in allowed] == [[1, 0], [1, 2]]
     with pytest.raises(DataError, match="each of the 5 values of an action's parts"):
-        actions.allowed([np.ones(6)])
+        actions.allowed([np.ones(7)])
 
 
 SPACES = [

@@ -1,5 +1,6 @@
 """Q-learning finds the best actions, and survives its environment."""
 
+import json
 import sys
 import threading
 from contextlib import suppress
@@ -181,6 +182,7 @@ def test_an_endless_task_is_not_left_at_the_action_that_is_safe_among_random_one
 
 FAULTS = {
     "ZeroDivisionError.*test_learner.py": lambda *found: 1 / 0,
+    "JSONDecodeError.*test_learner.py": lambda *found: json.loads(""),
     "SystemExit": lambda *found: sys.exit(3),
     "has nan at x.0": lambda seen, *rest: (seen * np.nan, *rest),
     "does not fit": lambda seen, *rest: (np.zeros(2), *rest),

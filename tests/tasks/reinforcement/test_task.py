@@ -133,14 +133,25 @@ def test_a_return_that_has_not_risen_is_reported(learnt):
     assert not learnt.result.warning
     found = gossipfl.simulate(environment=make, nodes=1, rounds=1).result.warning
     assert "has not risen" in found
-    assert "try more --rounds, and then another --discount" in found
+    assert "try more --rounds, and then --discount 0.999" in found
 
 
 def test_a_return_that_random_actions_reach_too_is_reported(learnt):
     review = learnt.result.trials["actions"]
-    assert review == {"random_score": pytest.approx(7.5, abs=2.5)}
-    found = attrs.evolve(learnt.result, trials={"actions": review | {"random_score": 14}})
-    assert "with random actions" in found.warning
+    assert review == {"blind_score": pytest.approx(7.5, abs=2.5)}
+    found = attrs.evolve(learnt.result, trials={"actions": review | {"blind_score": 14}})
+    assert "with random or constant actions" in found.warning
+
+
+def test_a_return_that_doing_nothing_reaches_too_is_reported():
+    class Idle(Doors):
+        def step(self, action):
+            seen, _, *rest = super().step(action)
+            return seen, float(action == 1), *rest
+
+    found = gossipfl.simulate(environment=Idle, nodes=1, rounds=4).result
+    assert found.trials["actions"] == {"blind_score": 10}
+    assert "has not risen" in found.warning
 
 
 def test_progress_goes_through_a_pipe(run, monkeypatch, tmp_path):
