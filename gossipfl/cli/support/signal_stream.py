@@ -12,6 +12,7 @@ from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.addresses import BROKERS, STREAMS, Address, Addresses
 from gossipfl.common.listing import join_names
 from gossipfl.data.format import PLAIN, FileFormat
+from gossipfl.data.readers.text.cells import is_plain
 from gossipfl.data.recordings.wav import MARKS
 from gossipfl.data.table import Column
 from gossipfl.errors import ConfigError, DataError
@@ -21,7 +22,7 @@ from gossipfl.node.sources.windows.address import parse_stream
 from gossipfl.node.sources.windows.capture import LineCapture
 from gossipfl.node.sources.windows.problems import Problem, Problems
 from gossipfl.node.sources.windows.stream import Stream
-from gossipfl.node.sources.windows.values import is_number, split_line
+from gossipfl.node.sources.windows.values import split_line
 from gossipfl.standalone.textinput import Start
 from gossipfl.tasks.output import Output
 from gossipfl.tasks.predictions import PredictedBatch
@@ -37,7 +38,7 @@ def is_table(start: Start) -> bool:
     if start.content[:4] in MARKS or names or "\0" in first or "\ufffd" in first:
         return False
     is_greeting = " " in first.strip() and not any(sign in first for sign in ",;\t")
-    is_text = bool(cells) and not any(map(is_number, cells)) and not is_greeting
+    is_text = bool(cells) and not any(map(is_plain, cells)) and not is_greeting
     return is_text and len(others) in (0, len(cells))
 
 
