@@ -47,7 +47,7 @@ RECENT_EPISODES: Final = 10
 VERSION: Final = 2
 
 Taken = tuple[Floats, Flags, int, float, bool]
-"""A `Step` without its place in the episode."""
+"""A `Step` without the number of earlier steps."""
 
 
 def greedy(manifest: Manifest, parameters: Vector) -> Callable[[Floats, Flags], int]:

@@ -32,7 +32,8 @@ class Targets:
         known = np.flatnonzero(steps["action"] >= 0)
         is_terminal = steps["action"] == TERMINAL
         is_final = is_terminal & replay.has_ends
-        # Where a network decides how an episode ends, random actions in a return add a margin.
+        # If episodes can end early, returns include random actions, which adds a safety margin.
+        # A table of values is exact, and needs none.
         has_margin = replay.has_ends and not is_table
         if not discount:
             lasting = 1 - is_final.sum() / len(known) if has_margin else DISCOUNT_MAX
@@ -49,12 +50,10 @@ class Targets:
             last = last + goes_on
             goes_on &= continues[last]
         self._factors *= ~is_final[last]
-        self._is_late = (is_terminal & ~is_final)[last]
+        self._is_at_time_limit = (is_terminal & ~is_final)[last]
         self._first, self._last = steps.take(first), steps.take(last)
-        self.inputs, self.actions = (
-            np.ascontiguousarray(self._first["inputs"]),
-            self._first["action"],
-        )
+        self.inputs = np.ascontiguousarray(self._first["inputs"])
+        self.actions = self._first["action"]
 
     def values(self, rows: Indices, model: Callable[[Floats], Floats]) -> Exact:
         """The targets of some steps, for a model that maps f32[n, inputs] to f32[n, actions]."""
@@ -63,9 +62,10 @@ class Targets:
         own = now[np.arange(len(rows)), first["action"]]
         gaps = np.where(first["allowed"], now, -np.inf).max(1) - own
         worth = np.where(last["allowed"], later, -np.inf).max(1)
-        worth[self._is_late[rows]] = worth.mean()  # any constant is right, and this adds no noise
+        # Any constant is right at a time limit, and the mean adds no noise.
+        worth[self._is_at_time_limit[rows]] = worth.mean()
         found: Exact = self._returns[rows] + factors * worth - GAP * gaps
-        # All values lack a constant that changes no choice: the one that makes the mean error 0.
+        # Reward centring: subtract from all values the constant that makes the mean error 0.
         found -= (1 - factors) * (found - own).mean() / (1 - factors).mean()
         return found
 
