@@ -72,6 +72,19 @@ class Bands:
 
 
 @frozen(kw_only=True)
+class LastingChange:
+    """A deviation that has lasted for a day or more. It was reported once, and is no alarm now.
+
+    column: without its unit.  way: "higher", "lower", "frozen" or "different".
+    since_s: Unix time of its first row, which is also that of its `Episode`.
+    """
+
+    column: str
+    way: str
+    since_s: float
+
+
+@frozen(kw_only=True)
 class Prediction:
     """What the model predicts for one target, in the newest row.
 
@@ -84,7 +97,8 @@ class Prediction:
         or no class that is probable enough.
     unusual: the input that is out of range, or "". It stays on the device.
     is_increase: the value is what a meter adds in one row.
-    is_young: the device has less than a day of rows. It stays on the device.
+    is_young: the device has less than a day of rows. In anomaly detection, it has too few days
+        to know its thresholds, and reports only gross deviations. It stays on the device.
 
     Anomaly detection adds:
 
@@ -95,6 +109,7 @@ class Prediction:
     bands: the spectrum of a fast signal. It stays on the device.
     expected, measured: the forecast of this column, and its reading. They stay on the device.
     note: how the machine has always differed from the others, or "". It stays on the device.
+    changes: those that still last, and that the owner has not accepted. They stay on the device.
 
     ahead: the next hours. `value` is then that of the present one. They stay on the device, too.
     outlook: what viewers get in their place, see `describe_day`.
@@ -116,6 +131,7 @@ class Prediction:
     expected: float | None = None
     measured: float | None = None
     note: str = ""
+    changes: tuple[LastingChange, ...] = ()
     bands: Bands | None = None
     ahead: Ahead | None = None
     outlook: str = ""
@@ -167,6 +183,10 @@ class Episode:
     since_s, until_s: Unix time of its first and last row. None while it lasts.
     column: the one that made the first row unusual, without its unit.
     expected, measured: what was expected of this column, and its reading. They stay on the device.
+    way: see `LastingChange`, if the event has become one. `until_s` is then the end of its alarm.
+    is_lasting: whether that change still lasts.
+
+    The events of a machine can overlap, if they are about different columns.
     """
 
     since_s: float
@@ -175,6 +195,8 @@ class Episode:
     unit: str = ""
     expected: float | None = None
     measured: float | None = None
+    way: str = ""
+    is_lasting: bool = False
 
 
 @frozen
@@ -182,10 +204,13 @@ class Faulty:
     """The rows of a machine that have a fault, whatever their anomaly score is.
 
     labelled: by people.  since_s: Unix time from which a fault is recognised, until now.
+    beyond: the stretches in which a reading was beyond the limit of an alarm. They are not learnt
+        as normal, but their rows are unusual only if their score says so.
     """
 
     labelled: tuple[Stretch, ...] = ()
     since_s: float = math.inf
+    beyond: tuple[Stretch, ...] = ()
 
 
 def decode_prediction(plain: Mapping[str, Any]) -> Prediction:

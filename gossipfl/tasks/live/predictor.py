@@ -21,6 +21,7 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.tasks.live.backlog import Backlog
 from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow, Prediction
+from gossipfl.tasks.sensitivity import Sensitivity
 
 # Name under which the store keeps what `Predictor.encode` returns.
 KEPT: Final = "predictions"
@@ -60,6 +61,7 @@ class Setup:
     backlog: Backlog = Factory(Backlog)
     is_early: bool = False
     place: int = 0
+    sensitivity: Sensitivity = Factory(Sensitivity)
 
 
 @define
