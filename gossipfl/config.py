@@ -15,12 +15,14 @@ from attrs.validators import deep_iterable, ge, gt, in_, le, lt, optional
 from gossipfl.common.addresses import Addresses, Files
 from gossipfl.common.conditions.language import Conditions, parse_conditions
 from gossipfl.common.machine_names import ONLY, PLACEHOLDER, find_names, own_data, own_pairs
+from gossipfl.common.options import shared_values
 from gossipfl.common.toml import build, check_keys, read_toml, setting
 from gossipfl.data.format import FileFormat, FormatFields
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.coordinator.fallback import FallbackSettings
 from gossipfl.protocol.gossip.allowance import DAY_MIN, MESSAGE_MIN, Limits
 from gossipfl.protocol.membership.settings import Settings
+from gossipfl.tasks.sensitivity import Sensitivity
 
 T = TypeVar("T")
 
@@ -63,12 +65,12 @@ SHARED_KEYS: Final = (
 )
 # Settings of the file format, which commands that read files have as well.
 FORMAT_KEYS: Final = tuple(attrs.fields_dict(FormatFields))
-# Those of them that can differ between machines.
-PAIR_KEYS: Final = ("columns", "labels", "unit", "missing", "where")
+# Settings that can differ between machines.
+PAIR_KEYS: Final = ("columns", "labels", "unit", "missing", "where", "role")
 
 
 @frozen(kw_only=True)
-class NodeConfig(FormatFields):
+class NodeConfig(Sensitivity, FormatFields):
     """Settings of one node. Units are in the names. The defaults suit a home network."""
 
     state: Path = setting(Path("~/.gossipfl/node"), "Directory for keys, model and links.")
@@ -395,6 +397,10 @@ class NodeConfig(FormatFields):
     def format(self) -> FileFormat:
         """The format of this device's files. Raises ConfigError."""
         return FileFormat(**{key: getattr(self, key) for key in FORMAT_KEYS})
+
+    @property
+    def sensitivity(self) -> Sensitivity:
+        return Sensitivity(**shared_values(Sensitivity, self))
 
     @cached_property
     def machine_names(self) -> tuple[str, ...]:

@@ -71,9 +71,18 @@ CREATE_SECTIONS: Final = {
     **LEARNING_SECTIONS,
     **APP_SECTION,
 }
+CREATE_ABSENT: Final = dict.fromkeys(
+    ("--false-events", "--role"),
+    "each device sets it for itself; give it to `gossipfl node` or `gossipfl train`",
+)
 
 
-@command.command(cls=SectionedAddressed, sections=CREATE_SECTIONS, rest="Messages and random seed")
+@command.command(
+    cls=SectionedAddressed,
+    sections=CREATE_SECTIONS,
+    rest="Messages and random seed",
+    absent=CREATE_ABSENT,
+)
 @click.argument("name")
 @path_option(
     "--directory",

@@ -30,6 +30,7 @@ SECTIONS: Final = {
     "Predictions and alarms": (
         *("sure", "alarm", "alarm_url", "alarm_command", "alarm_hide_values", "silence"),
     ),
+    "Anomaly detection": ("false_events", "role"),
     "Protection of the rows": ("require", "allow_downgrade"),
     "Web page": ("page", "page_password_file", "page_url", "hide_predictions"),
     "Network": (

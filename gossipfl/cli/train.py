@@ -28,6 +28,7 @@ SECTIONS: Final = {
         *("validation", "patience", "models", "as_json"),
     ),
     **LEARNING_SECTIONS,
+    "Anomaly detection": (*LEARNING_SECTIONS["Anomaly detection"], "false_events", "role"),
 }
 ABSENT: Final = {
     "--privacy": "differential privacy is for clusters; use `gossipfl simulate` or `cluster create`"

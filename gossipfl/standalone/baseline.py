@@ -36,6 +36,7 @@ from gossipfl.learning.trainer.training import Trainer
 from gossipfl.standalone.local_zone import clock_zone
 from gossipfl.tasks.outcome import Outcome, quality
 from gossipfl.tasks.registry import task_of
+from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.task import Task
 
 EPOCHS: Final = 50
@@ -58,6 +59,7 @@ class Course:
     models: number of models that are trained from different random numbers and combined. None: as
         many as pay.
     is_solved: whether one ridge regression replaces the steps.
+    sensitivity: that of the thresholds which anomaly detection measures after training.
     """
 
     epochs: int | None = None
@@ -66,6 +68,7 @@ class Course:
     validation: float = 0.1
     models: int | None = 1
     is_solved: bool = False
+    sensitivity: Sensitivity = attrs.Factory(Sensitivity)
 
     @property
     def unit(self) -> str:
@@ -113,7 +116,9 @@ def train_baseline(
     rows = prepare(basis, train, scale), None if held is None else prepare(basis, held, scale)
     first = TrainedModel(finished, manifest.initial_model(), scale, known)
     fitted = _solve(first, rows) if course.is_solved else _descend(manifest, first, rows, course)
-    model, assessment = task.finish(fitted.model, readings, held, data, given)
+    model, assessment = task.finish(
+        fitted.model, readings, held, data, given, sensitivity=course.sensitivity
+    )
     validation = fitted.validation
     schema = manifest.schema
     warnings = check_trainable(readings, schema.classes, channels=schema.front_channels)

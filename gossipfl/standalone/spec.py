@@ -5,13 +5,14 @@ from typing import TYPE_CHECKING
 
 from attrs import frozen
 
-from gossipfl.common.options import SHARE, Within, options_of
+from gossipfl.common.options import SHARE, Within, options_of, part
 from gossipfl.common.toml import setting
 from gossipfl.config import FORMAT_KEYS
 from gossipfl.data.format import FileFormat
 from gossipfl.learning.training_fields import TrainingFields
 from gossipfl.tasks.conflicts import refuse
-from gossipfl.tasks.registry import task_of
+from gossipfl.tasks.registry import check_sensitivity, task_of
+from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.spec import ModelSpec
 
 if TYPE_CHECKING:  # `--help` loads this file
@@ -52,6 +53,7 @@ class TrainSpec(ModelSpec):
     )
     test: Path | None = setting(None, "File with test rows.")
     output: Path | None = setting(None, "Model file to write.")
+    sensitivity: Sensitivity = part(Sensitivity)
 
     @property
     def wanted_front_end(self) -> "Wanted":
@@ -79,6 +81,7 @@ class TrainSpec(ModelSpec):
 
         if (self.models or 1) > 1 and not can_combine(manifest):
             refuse("models", "deep model")
+        check_sensitivity(self.sensitivity, manifest.schema)
         own = self.rounds or self.hidden or self.model or self.start
         chosen = own or not task_of(manifest.schema).trains_ensemble
         is_head = manifest.schema.front_end is not None and manifest.is_least_squares
@@ -92,4 +95,5 @@ class TrainSpec(ModelSpec):
             patience=self.patience,
             validation=self.validation,
             models=self.models or (1 if chosen or not can_combine(manifest) else None),
+            sensitivity=self.sensitivity,
         )

@@ -4,11 +4,14 @@ from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
+from gossipfl.common.options import values_of
 from gossipfl.errors import ConfigError
+from gossipfl.tasks.conflicts import refuse
 
 if TYPE_CHECKING:  # `--help` lists the options of all tasks, and must not load NumPy
     from gossipfl.data.schema import Schema
     from gossipfl.data.schema_inference.choices import Choices
+    from gossipfl.tasks.sensitivity import Sensitivity
     from gossipfl.tasks.task import Task
 
 # Folder -> its class in `task.py`, and the fields of `Schema` and of `Choices` that select it. The
@@ -42,3 +45,10 @@ def chosen_task(choices: "Choices") -> "type[Task]":
     if len(names) > 1:
         raise ConfigError(f"a model has one task: choose {' or '.join(names).replace('_', ' ')}")
     return task_class(names[0] if names else "regression")
+
+
+def check_sensitivity(sensitivity: "Sensitivity", *schemas: "Schema") -> None:
+    """Raises ConfigError for a setting that the task of none of these schemas uses."""
+    chosen = [field.name for field, value in values_of(sensitivity) if value]
+    if chosen and not any(task_of(each).name == "anomaly_detection" for each in schemas):
+        refuse(chosen[0], "other task")

@@ -4,8 +4,9 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.options import Pairs
+from gossipfl.common.options import Field, Pairs, Within
 from gossipfl.common.toml import setting
+from gossipfl.errors import OptionError
 
 # False events a week that are acceptable, unless the owner names another number.
 FALSE_EVENTS: Final = 0.5
@@ -13,7 +14,16 @@ FALSE_EVENTS: Final = 0.5
 CAUSE, SYMPTOM = "cause", "symptom"
 
 
-@attrs.frozen(kw_only=True)
+def _check_roles(_: object, __: Field, roles: Pairs) -> None:
+    for column, role in roles:
+        if role not in (CAUSE, SYMPTOM):
+            raise OptionError(f"role {column[:40]}={role[:20]}: a role is {CAUSE} or {SYMPTOM}")
+        if dict(roles)[column] != role:
+            raise OptionError(f"role: {column[:40]} is either a {CAUSE} or a {SYMPTOM}, not both")
+
+
+# Without slots, because `NodeConfig` has another base class with slots.
+@attrs.frozen(kw_only=True, slots=False)
 class Sensitivity:
     """These are settings of a node, and options of `train`."""
 
@@ -21,10 +31,13 @@ class Sensitivity:
         None,
         "Acceptable number of false events a week, for each machine with anomaly detection. A "
         f"higher number finds smaller faults.  [default: {FALSE_EVENTS}]",
+        Within(0.01, 100),
     )
     role: Pairs = setting(
         (),
         "Role of a column in anomaly detection, such as load=cause or outdoor=symptom; repeatable. "
         "A cause explains other columns and is not blamed.  [default: weather, set points, "
         "demand, directions and counters are causes]",
+        _check_roles,
+        metavar="COLUMN=ROLE",
     )

@@ -20,6 +20,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.learning.report import LabelReport, Report, ValueReport
 from gossipfl.tasks.conflicts import refuse
+from gossipfl.tasks.sensitivity import Sensitivity
 
 if TYPE_CHECKING:
     from gossipfl.cluster.manifest import Manifest
@@ -200,6 +201,7 @@ class Task:
         held: Dataset | None,
         data: Path | Arrays,
         given: FileFormat,
+        sensitivity: Sensitivity,
     ) -> "tuple[TrainedModel, Assessment | None]":
         """The model with its state, and `Outcome.assessment`.  readings: all examples of `data`."""
         return model, None

@@ -221,6 +221,7 @@ def test_every_flag_reaches_its_setting(key):
         "encoding": ("cp1250", "cp1250"),
         "sheet": ("Log", "Log"),
         "where": ("room=hall", (("room", "hall"),)),
+        "role": ("load=cause", (("load", "cause"),)),
         "silence": ("10 min", "10 min"),
         "day_first": (None, False),
         "time_zone": ("Europe/Berlin", "Europe/Berlin"),

@@ -26,6 +26,7 @@ from gossipfl.tasks.live.backlog import Backlog
 from gossipfl.tasks.live.history import DAY_S
 from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow
 from gossipfl.tasks.live.predictor import KEPT, Effects, Predictor, Setup
+from gossipfl.tasks.registry import check_sensitivity
 
 # Seconds during which a second question gets the same answer, and at most on slow devices, where
 # reading may take this share of the time.
@@ -73,6 +74,9 @@ class Predictions:
         model.checkpoints.before_save.append(self._keep_soon)
         if context.config.sure is not None and context.job.has_model:
             check_sure(*context.manifests)
+        if context.job.has_model:
+            schemas = (each.schema for each in context.manifests)
+            check_sensitivity(context.config.sensitivity, *schemas)
         if self.task.is_continuous:
             self._resume()
 
@@ -80,9 +84,16 @@ class Predictions:
         """None without a source."""
         context, job = self._context, self._context.job
         if self._predictor is None and job.manifest is not None and job.source is not None:
-            sure = (context.config.sure or 0) / 100
-            kept, is_early = context.saved.kept, context.begins_early
-            setup = Setup(job.manifest, job.source, kept, sure, self.backlog, is_early, self._place)
+            setup = Setup(
+                job.manifest,
+                job.source,
+                kept=context.saved.kept,
+                sure=(context.config.sure or 0) / 100,
+                backlog=self.backlog,
+                is_early=context.begins_early,
+                place=self._place,
+                sensitivity=context.config.sensitivity,
+            )
             self._predictor, self._kept_s = self.task.open_predictor(setup), trio.current_time()
         return self._predictor
 

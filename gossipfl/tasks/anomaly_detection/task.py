@@ -25,6 +25,7 @@ from gossipfl.tasks.anomaly_detection.fitting import (
     without_faults,
 )
 from gossipfl.tasks.anomaly_detection.readings import scored_names
+from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.task import UNITS, Task, table_file
 
 if TYPE_CHECKING:
@@ -126,6 +127,7 @@ class AnomalyDetection(Task):
         held: Dataset | None,
         data: Path | Arrays,
         given: FileFormat,
+        sensitivity: Sensitivity,
     ) -> "tuple[TrainedModel, Assessment | None]":
         normal = normal_readings(self.schema, readings)
         return attrs.evolve(model, state=fit_profile(model, readings, held, readings=normal)), None

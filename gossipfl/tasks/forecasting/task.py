@@ -22,6 +22,7 @@ from gossipfl.tasks.forecasting.builder import ForecastBuilder, read_series
 from gossipfl.tasks.forecasting.intervals import BINS, decode_intervals
 from gossipfl.tasks.forecasting.outlook import is_blended
 from gossipfl.tasks.forecasting.series import STEPS_S
+from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.task import Task, refuse_events, table_file
 
 if TYPE_CHECKING:
@@ -131,6 +132,7 @@ class Forecasting(Task):
         held: Dataset | None,
         data: Path | Arrays,
         given: FileFormat,
+        sensitivity: Sensitivity,
     ) -> "tuple[TrainedModel, Assessment | None]":
         from gossipfl.tasks.forecasting.evaluation import assess_forecasts, measure_forecasts
 

@@ -15,6 +15,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
+from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.task import Task
 from gossipfl.tasks.window_anomalies.builder import WindowBuilder
 from gossipfl.tasks.window_anomalies.fitting import fit_profile, recordings_of
@@ -77,6 +78,7 @@ class WindowAnomalies(Task):
         held: Dataset | None,
         data: Path | Arrays,
         given: FileFormat,
+        sensitivity: Sensitivity,
     ) -> "tuple[TrainedModel, Assessment | None]":
         profile = fit_profile(model, readings.features, recordings_of(readings))
         return attrs.evolve(model, state=profile), None
