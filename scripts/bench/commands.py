@@ -67,6 +67,7 @@ COMMANDS: Final[Mapping[str, str | Parts]] = {
     ),
     "forecasting": "forecasts.clusters:main",
     "gossip": "traffic.schemes.pages:main",
+    "healthy": "real.healthy:main",
     "kernels": "speed.kernels:main",
     "large": "traffic.large_model:main",
     "light": "device_costs.installation:main",

@@ -1,0 +1,175 @@
+"""The benchmark on real logs reads, plants and scores as its documentation says."""
+
+import gzip
+import io
+import math
+import pickle
+
+import numpy as np
+import pytest
+from attrs import evolve
+
+from scripts.bench.real import conversions, sources
+from scripts.bench.real.cluster import false_ratio, joining
+from scripts.bench.real.logs import (
+    DAY_S,
+    HOUR_S,
+    WEEK_S,
+    Fault,
+    Log,
+    LogError,
+    LogSet,
+    find_sets,
+    read_set,
+    write_set,
+)
+from scripts.bench.real.planting import plant, usual_range
+from scripts.bench.real.replay import portions_in_step
+from scripts.bench.real.scoring import Counts, Event, score, total
+
+STEP_S = 900
+JUDGED_S = 7 * DAY_S
+FAULT = Fault("leak", 10 * DAY_S, 10 * DAY_S + HOUR_S)
+
+
+def machine(name="pump", days=35, start_s=0, faults=()) -> Log:
+    """It has a column that moves and one that stands still, and learns from seven days."""
+    times_s = start_s + np.arange(0, days * DAY_S, STEP_S, dtype=float)
+    flow = np.random.default_rng(0).normal(10, 1, len(times_s)).round(3)
+    values = np.column_stack([np.ones(len(times_s)), flow])
+    return Log(name, ("mode", "flow, cold"), times_s, values, faults=faults).learning(7)
+
+
+def test_a_stored_set_is_read_with_its_gaps_and_faults(tmp_path):
+    log = machine(faults=(FAULT,))
+    log.values[3, 1] = np.nan
+    write_set(tmp_path / "pumps", LogSet("pumps", 7, (log,)))
+    [found] = read_set(find_sets(tmp_path)["pumps"]).logs
+    assert (found.columns, found.first_judged, found.faults) == (log.columns, 672, (FAULT,))
+    np.testing.assert_array_equal(found.times_s, log.times_s)
+    np.testing.assert_array_equal(found.values, log.values)
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("when,a\n2026-01-01,1\n2026-01-02,1", "first column"),
+        ("time,a\n2026-01-01,1\n2026-01-02", "2 cells"),
+        ("time,a\n2026-01-02,1\n2026-01-01,1", "order"),
+        ("time,a\n2026-01-01,1\n2026-01-02,open", "'open'"),
+    ],
+)
+def test_a_malformed_log_is_named_with_the_reason(text, reason, tmp_path):
+    (tmp_path / "pump.csv.gz").write_bytes(gzip.compress(text.encode()))
+    with pytest.raises(LogError, match=rf"pump\.csv\.gz: .*{reason}"):
+        read_set(tmp_path, learn_days=1)
+
+
+@pytest.mark.parametrize(("pause_s", "false"), [(HOUR_S, 1), (HOUR_S + STEP_S, 2)])
+def test_events_within_an_hour_count_once_but_their_pause_is_no_alarm(pause_s, false):
+    counts = score(machine(), [Event(at, at) for at in (8 * DAY_S, 8 * DAY_S + pause_s)])
+    assert counts.false == false
+    assert (counts.weeks, counts.alarm_weeks) == pytest.approx((4, 2 * STEP_S / WEEK_S))
+
+
+def test_overlapping_events_count_their_time_once():
+    events = [Event(8 * DAY_S, 9 * DAY_S), Event(8.5 * DAY_S, 8.6 * DAY_S)]
+    assert score(machine(), events) == score(machine(), events[:1])
+
+
+@pytest.mark.parametrize(
+    ("at_s", "false", "found"),
+    [
+        (JUDGED_S - STEP_S, 0, 0),
+        (FAULT.start_s - HOUR_S - STEP_S, 1, 0),
+        (FAULT.start_s - HOUR_S, 0, 0),
+        (FAULT.start_s, 0, 1),
+        (FAULT.end_s + STEP_S, 0, 1),
+        (FAULT.end_s + 2 * STEP_S, 0, 0),
+        (FAULT.end_s + 2 * HOUR_S, 0, 0),
+        (FAULT.end_s + 2 * HOUR_S + STEP_S, 1, 0),
+    ],
+)
+def test_an_event_near_a_fault_is_not_false_and_one_in_it_finds_it(at_s, false, found):
+    counts = score(machine(faults=(FAULT,)), [Event(at_s, at_s)])
+    assert (counts.false, counts.found, counts.faults) == (false, found, 1)
+
+
+def test_an_endless_alarm_finds_faults_only_by_chance():
+    counts = score(machine(faults=(FAULT,)), [Event(0, 99 * DAY_S)])
+    assert (counts.found, counts.chance, counts.alarm_percent) == (1, 1, 100)
+    assert score(machine(faults=(FAULT,)), [Event(FAULT.start_s, FAULT.end_s)]).chance == 0
+
+
+def test_counts_add_up():
+    assert total([Counts(1, 0, 3), Counts(1, 0.5, 2)]) == Counts(2, 0.5, 5)
+    assert total([]) == Counts()
+
+
+def test_planting_changes_only_a_moving_column_during_its_faults():
+    log = machine(faults=(FAULT,))
+    size, planted = usual_range(log, 1), plant(LogSet("pumps", 7, (log,)))
+    assert size == pytest.approx(2 * 1.645, rel=0.1)
+    assert [each.logs.name for each in planted] == ["offset-pumps", "wear-pumps", "frozen-pumps"]
+    for each, hours in zip(planted, (6, 168, 24), strict=True):
+        [changed] = each.logs.logs
+        assert [(x.start_s - JUDGED_S) // DAY_S for x in changed.faults] == [3, 17]
+        added = changed.values - log.values
+        for fault in changed.faults:
+            rows = slice(log.row_at(fault.start_s), log.row_at(fault.end_s) + 1)
+            expected = {
+                "offset": size,
+                "wear": np.linspace(0, size, 4 * hours),
+                "frozen": log.values[rows.start, 1] - log.values[rows, 1],
+            }[each.kind]
+            assert rows.stop - rows.start == 4 * hours
+            np.testing.assert_allclose(added[rows, 1], expected, atol=0.01)
+            added[rows, 1] = 0
+        assert not added.any()
+
+
+def test_the_random_seed_decides_when_faults_begin():
+    pumps = LogSet("pumps", 7, (machine(),))
+    first, again, other = (plant(pumps, seed)[0].logs.logs[0].faults for seed in (0, 0, 1))
+    assert first == again != other
+
+
+def test_nothing_is_planted_into_gaps_or_columns_that_stand_still():
+    log = machine()
+    assert plant(LogSet("pumps", 7, (evolve(log, values=np.ones_like(log.values)),))) == []
+    log.values[log.first_judged :] = np.nan
+    assert [each.logs.logs[0].faults for each in plant(LogSet("pumps", 7, (log,)))] == [()] * 3
+
+
+def test_a_new_machine_has_two_days_and_the_others_know_no_later_row():
+    logs = machine("old"), machine("new")
+    old, linked, alone = joining(logs, logs[1])
+    assert (linked.is_linked, alone.is_linked, linked.log) == (True, False, alone.log)
+    assert (linked.log.first_judged, len(linked.log)) == (2 * 96, 14 * 96)
+    for member in (old, linked):
+        assert member.log.times_s[member.log.first_judged] == JUDGED_S
+    assert (old.log.times_s[0], old.log.times_s[-1]) == (0, linked.log.times_s[-1])
+
+
+@pytest.mark.parametrize(("start_s", "first"), [(DAY_S, [864, 768]), (99 * DAY_S, [864, 864])])
+def test_logs_advance_by_the_clock_unless_they_share_no_time(start_s, first):
+    ends = list(portions_in_step([machine(), machine(start_s=start_s)], 2 * DAY_S))
+    assert (ends[0], ends[-1]) == (first, [35 * 96] * 2)
+
+
+@pytest.mark.parametrize(("together", "alone", "ratio"), [(1, 2, 0.5), (0, 0, 1), (1, 0, math.inf)])
+def test_the_ratio_of_false_events_is_defined_without_any(together, alone, ratio):
+    assert false_ratio(Counts(false=together), Counts(false=alone)) == ratio
+
+
+def test_a_failed_download_names_the_address_and_leaves_no_set(tmp_path, monkeypatch):
+    monkeypatch.setattr(sources, "GITHUB_FILES", tmp_path.as_uri())
+    monkeypatch.setattr(sources, "FOLDER", tmp_path)
+    with pytest.raises(LogError, match=r"cannot get the set solar: .*Train\.csv.* folder of sets"):
+        sources.public_set("solar")
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_downloaded_pickle_can_build_nothing_but_arrays():
+    with pytest.raises(LogError, match=r"asks for _io\.StringIO"):
+        next(conversions.servers(lambda _: pickle.dumps(io.StringIO)))
