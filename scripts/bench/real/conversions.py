@@ -172,13 +172,19 @@ def wells(download: Download) -> Iterator[Log]:
     names = "P-TPT", "T-TPT", "P-MON-CKP", "T-JUS-CKP", "P-JUS-CKGL"
     for start, ends in _WELL_FILES.items():
         paths = (f"original_datasets/3W/data/zip/0/{start}{end}.RData" for end in ends.split())
-        frames = _frames(map(download, paths))
-        rows = np.vstack([np.column_stack([x[n] for n in ("timestamp", *names)]) for x in frames])
-        rows = rows[np.unique(rows[:, 0], return_index=True)[1]]  # some files overlap
-        times_s, *columns = rows[~np.isnan(rows).any(axis=1)].T
-        minutes, groups = np.unique(times_s // MINUTE_S, return_inverse=True)
-        means = np.column_stack([np.bincount(groups, x) / np.bincount(groups) for x in columns])
-        yield _log(start.partition("_")[0], names, minutes * MINUTE_S, means, digits=7)
+        rows = np.vstack([_minute_means(each, names) for each in _frames(map(download, paths))])
+        # Two files can share a minute.
+        rows = rows[np.unique(rows[:, 0], return_index=True)[1]]
+        yield _log(start.partition("_")[0], names, rows[:, 0], rows[:, 1:], digits=7)
+
+
+def _minute_means(frame: dict[str, np.ndarray], names: Sequence[str]) -> np.ndarray:
+    """Rows with the start of a minute and the mean of each column, from the complete readings."""
+    rows = np.column_stack([frame[name] for name in ("timestamp", *names)])
+    times_s, *columns = rows[~np.isnan(rows).any(axis=1)].T
+    minutes, groups = np.unique(times_s // MINUTE_S, return_inverse=True)
+    means = (np.bincount(groups, each) / np.bincount(groups) for each in columns)
+    return np.column_stack([minutes * MINUTE_S, *means])
 
 
 class _ArraysOnly(pickle.Unpickler):
