@@ -64,6 +64,8 @@ def stretch(since_s: float, until_s: float | None, now_s: float) -> str:
     first = moment(since_s, now_s)
     if until_s is None:
         return f"since {first}"
+    if moment(until_s, now_s) == first:
+        return f"at {first}"
     (*day, hour, zone), (*last_day, last_hour, last_zone) = (
         each.split() for each in (first, moment(until_s, now_s))
     )

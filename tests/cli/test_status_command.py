@@ -50,7 +50,7 @@ UNUSUAL = {**CONDITION, "label": "unusual", "since_s": TODAY_S, "column": "Press
         ),
         (
             {**UNUSUAL, "expected": 101.32, "measured": 101.4},
-            "unusual since 00:12: Pressure, expected 101.320, is 101.400",
+            "unusual since 00:12: Pressure, expected 101.32, is 101.4",
         ),
     ],
 )
@@ -99,3 +99,18 @@ def test_the_owner_learns_that_a_forecast_has_no_unit():
 
 def test_nodes_without_predictions_have_no_such_line():
     assert prediction_lines({"name": "pump3"}) == []
+
+
+def test_a_lasting_change_has_a_line_beside_a_normal_machine():
+    change = {"column": "flow", "way": "higher", "since_s": TODAY_S, "of_a_later_release": 1}
+    lines = prediction_lines({"name": "pump3", "predictions": [CONDITION | {"changes": [change]}]})
+    assert lines[0] == ("pump3", "normal")
+    assert lines[1][1].startswith("flow has been higher since 00:12\nno alarm; accept it")
+
+
+def test_normal_is_qualified_for_a_young_machine_and_during_an_alarm():
+    answer = {"name": "pump3", "predictions": [CONDITION | {"is_young": True}]}
+    ((_, young),) = prediction_lines(answer)
+    assert young == "normal so far; still unsure, reports only gross deviations"
+    ((_, alarmed),) = prediction_lines(answer | {"alarms": [{"rule": "flow > 8"}]})
+    assert alarmed == "normal in the newest row, but an alarm is on"

@@ -15,7 +15,7 @@ from gossipfl.data.windows import Windowing
 from gossipfl.fleet.feed import VitalsFeed
 from gossipfl.fleet.shown_predictions import predictions_in, with_predictions
 from gossipfl.fleet.vitals import BODY_MAX, Vitals, decode, encode, fitting, from_codes, to_codes
-from gossipfl.tasks.live.predictions import DAY_STEPS, Prediction
+from gossipfl.tasks.live.predictions import DAY_STEPS, LastingChange, Prediction
 from gossipfl.tasks.live.registry import live_task
 from tests.fleet.test_feed import OVERHEAD_BYTES
 
@@ -174,3 +174,11 @@ def test_steps_without_rows_are_not_taken_for_the_class_none():
     day = ("leak", None) * 47 + ("None", "leak")
     sent = Prediction(target="fault", label="leak", share=0.97, since_s=NOW_S, day=day)
     assert received(Manifest(cluster="pumps", schema=schema, layers=()), sent) == (sent,)
+
+
+def test_lasting_changes_and_youth_stay_on_the_device():
+    targets, calm = live_task(UNLABELLED).targets, Prediction(target="condition", label="normal")
+    change = LastingChange(column="flow", way="higher", since_s=NOW_S)
+    changed = evolve(calm, changes=(change,), is_young=True)
+    first, second = (with_predictions(Vitals(), targets, [each]) for each in (calm, changed))
+    assert first == second

@@ -16,6 +16,7 @@ from gossipfl.fleet.view import Alarm, DeviceView, FleetView
 from gossipfl.fleet.words import describe_silence, since
 from gossipfl.tasks.live.predictions import Prediction, reading
 from gossipfl.tasks.live.registry import maker_of
+from gossipfl.tasks.teaching.labels import NORMAL
 
 # Those of machines.css for dark screens. Black letters are readable on them.
 COLOURS: Final = (
@@ -95,6 +96,9 @@ def _choose_marks(view: FleetView) -> Marks:
 def _describe(device: DeviceView, prediction: Prediction) -> str:
     """As `gossipfl status`. Several targets, and classes such as 1, need the name of the target."""
     words = maker_of(prediction).describe(prediction, describe_moment)
+    is_calm = prediction.learnt is not None and prediction.label == NORMAL
+    if is_calm and (device.alarms or device.fault):
+        words = "no anomaly in the newest row"
     words = f"{prediction.outlook}; {words} now" if prediction.outlook else words
     is_number = prediction.label is not None and not any(map(str.isalpha, prediction.label))
     if len(device.predictions) > 1 or is_number:

@@ -6,9 +6,11 @@ from gossipfl.cli.output.durations import describe_moment
 from gossipfl.cli.output.live_status import live_lines, missing_sensors
 from gossipfl.data.cells.words import clean_text
 from gossipfl.node.status import USEFUL_ROUNDS
+from gossipfl.tasks.live.deviations import describe_change
 from gossipfl.tasks.live.live_task import LiveTask
 from gossipfl.tasks.live.predictions import Prediction, decode_prediction
 from gossipfl.tasks.live.registry import maker_of
+from gossipfl.tasks.teaching.labels import NORMAL
 
 Answer = dict[str, Any]
 # A label and a text.
@@ -19,6 +21,7 @@ PREDICTIONS_MAX: Final = 10
 _LISTS: Final = ("predictions", "alarms", "silences", "problems")
 # Labels of lines that machines often share. They are shown once.
 _COMMON: Final = ("source", "waits")
+_CHANGE_ADVICE: Final = "no alarm; accept it or name it on the page, or with `gossipfl label`"
 
 
 def split_machines(answer: Answer) -> tuple[Lines, Answer]:
@@ -72,6 +75,8 @@ def prediction_lines(answer: Answer) -> Lines:
             continue  # only the word has made it unusual, or is about to
         heading = task.heading(each, is_alone=len(found) == 1)
         text = task.describe(each, describe_moment)
+        if answer.get("alarms") and each.learnt is not None and each.label == NORMAL:
+            text = f"{NORMAL} in the newest row, but an alarm is on"
         texts.append(f"{heading}: {text}" if heading else text)
     if answer.get("silences"):
         texts = [f"unknown; last: {text}" for text in texts]
@@ -82,6 +87,13 @@ def prediction_lines(answer: Answer) -> Lines:
         rows.append(
             ("unusual", f"{clean_text(unusual)}: the model has learnt from no such reading")
         )
+    changes = [
+        clean_text(f"{describe_change(x.column, x.way)} since {describe_moment(x.since_s)}")
+        for _, each in found
+        for x in each.changes
+    ]
+    if changes:
+        rows.append(("changed", "\n".join([*changes, _CHANGE_ADVICE])))
     return rows + [("note", clean_text(each.note)) for _, each in found if each.note]
 
 

@@ -9,6 +9,7 @@ from attrs import define, field, frozen
 from gossipfl.common.listing import escaped, shortened
 from gossipfl.fleet.notes.sentences import ANOMALY, INTERRUPTED, ROUND, SENTENCES, Sentence
 from gossipfl.fleet.words import since, stretch
+from gossipfl.tasks.live.deviations import describe_change
 
 # Longest text of a field, such as an error message.
 FIELD_MAX: Final = 400
@@ -79,6 +80,8 @@ class _Group:
             fields["quality"] = _quality(self.first, self.last)
         if "{period}" in self.sentence.text:
             fields["period"] = _period(self.last)
+        if "{change}" in self.sentence.text:
+            fields["change"] = describe_change(fields["columns"].partition(", ")[0], fields["way"])
         machine = str(self.last.get("machine") or "")
         fields["machine_option"] = machine and f" --machine {shlex.quote(fields['machine'])}"
         advice = self.sentence.advice.format_map(fields)
@@ -222,7 +225,10 @@ def _period(event: Mapping[str, Any]) -> str:
     if since_s is not None and "number" in event:  # a label can be about any day
         return stretch(since_s, until_s, event["time_s"])
     start = since(since_s, until_s or event["time_s"])
-    return f"since {start}" if until_s is None else f"from {start} to {since(until_s, until_s)}"
+    if until_s is None:
+        return f"since {start}"
+    end = since(until_s, until_s)
+    return f"at {end}" if start == end else f"from {start} to {end}"
 
 
 def _quality(first: Mapping[str, Any], last: Mapping[str, Any]) -> str:

@@ -190,6 +190,12 @@ SENTENCES: Final[dict[str, Sentence]] = {
         about=("since_s",),
         solved_by=(ANOMALY, "anomaly.accepted"),
     ),
+    # `change` is no field either.
+    "anomaly.changed": Sentence(
+        "{change} {period}. The node now takes this as the new level, and sends no more alarms for "
+        "it. Accept it or name its fault on the page, or with `gossipfl label`.",
+        about=("since_s", "columns"),
+    ),
     "anomaly.accepted": Sentence("You accepted an event as normal: {columns}."),
     "label.given": Sentence("You gave label {number}: “{word}”, {period}.", about=_LABEL),
     "label.corrected": Sentence("Label {number} is now “{word}”, {period}.", about=_LABEL),
@@ -214,7 +220,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "fault.ended": Sentence("“{word}” has ended.", about=_FAULT),
     "fault.renamed": Sentence("The word is now “{new}”, no longer “{word}”.", about=_FAULT),
     "anomaly.ready": Sentence(
-        "This device has learnt what is normal, from {rows} rows. It now reports what is unusual."
+        "This device has learnt what is normal so far, from {rows} rows, and begins to report."
     ),
     # `quality` is not a field of the event: `write_notes` finds it.
     ROUND: Sentence("Rounds {first_round} to {round}: {quality}."),

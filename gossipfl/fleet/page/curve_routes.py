@@ -19,6 +19,7 @@ from gossipfl.data.streaming.curves import Curves
 from gossipfl.fleet.page.messages import CHANGING, JSON, Request, Response, Routes, say
 from gossipfl.fleet.view import Limit
 from gossipfl.tasks.expected_range import expected_range, hour_of
+from gossipfl.tasks.live.deviations import compared, describe_change
 from gossipfl.tasks.live.predictions import Episode, is_finding
 from gossipfl.tasks.teaching.labels import Recognised
 
@@ -111,10 +112,7 @@ def describe_curves(
         rounded = _rounded(lanes | {"newest": curves.values[-1:, place].astype(np.float64)})
         columns.append({**about, **rounded, "newest": next(iter(rounded["newest"]), None)})
     first_s, last_s = recent.times[[0, -1]].tolist() if len(recent.times) else (None, None)
-    episodes, faults = ([*map(attrs.asdict, each)] for each in (past.episodes, past.faults))
-    episodes = [
-        each | {"is_finding": True} if is_finding(each["column"]) else each for each in episodes
-    ]
+    episodes, faults = [*map(_describe_episode, past.episodes)], [*map(attrs.asdict, past.faults)]
     find = Names(curves.names).find
     limits = [
         attrs.asdict(each) | {"column": find(each.column) or find(without_unit(each.column))}
@@ -125,6 +123,13 @@ def describe_curves(
         **{"start_s": start_s, "step_s": step_s},
         **{"columns": columns, "episodes": episodes, "faults": faults, "limits": limits},
     }
+
+
+def _describe_episode(episode: Episode) -> dict[str, Any]:
+    found = attrs.asdict(episode) | {"numbers": compared(episode.measured, episode.expected)}
+    if episode.way:
+        found["text"] = describe_change(episode.column, episode.way, is_lasting=episode.is_lasting)
+    return found | {"is_finding": True} if is_finding(episode.column) else found
 
 
 def _row_step_s(times: NDArray[np.float64]) -> float:

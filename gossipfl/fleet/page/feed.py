@@ -10,6 +10,7 @@ from gossipfl.fleet.colours import choose_colours
 from gossipfl.fleet.page.sentence import describe_faults, describe_fleet
 from gossipfl.fleet.view import PROBLEMS, DeviceView, FleetView
 from gossipfl.tasks.forecasting.energy import ask_unit, describe_day
+from gossipfl.tasks.live.deviations import compared, describe_change
 from gossipfl.tasks.live.entities import significant
 
 # Points of a trend. More are not visible.
@@ -65,6 +66,9 @@ def _describe(device: DeviceView) -> dict[str, Any]:
     for each, prediction in zip(fields["predictions"], device.predictions, strict=True):
         each["outlook"] = "; ".join(filter(None, (describe_day(prediction), ask_unit(prediction))))
         each["day"] = [_brief(step) for step in each["day"]]
+        each["numbers"] = compared(prediction.measured, prediction.expected)
+        for change in each["changes"]:
+            change["text"] = describe_change(change["column"], change["way"])
     return fields
 
 

@@ -12,8 +12,9 @@ from gossipfl.data.cells.words import clean_text, split_unit, without_unit
 from gossipfl.fleet.colours import meaning_of
 from gossipfl.fleet.view import Condition, DeviceView, FleetView, Silent
 from gossipfl.fleet.words import common_since, describe_silence, since
-from gossipfl.tasks.anomaly_detection.live import UNUSUAL
+from gossipfl.tasks.anomaly_detection.live import NORMAL, UNUSUAL
 from gossipfl.tasks.forecasting.energy import describe_day, watts_of
+from gossipfl.tasks.live.deviations import describe_change
 from gossipfl.tasks.live.predictions import Prediction, is_finding, reading
 from gossipfl.tasks.live.registry import maker_of
 from gossipfl.tasks.teaching.labels import Fault
@@ -90,6 +91,22 @@ def describe_alarms(view: FleetView) -> list[str]:
     return found
 
 
+def describe_changes(view: FleetView) -> list[str]:
+    """A sentence for each machine, such as "At pump3, flow has been higher since Tuesday."."""
+    found = []
+    for device in view.devices:
+        changes = [change for each in device.predictions for change in each.changes]
+        if changes and not device.is_silent:
+            newest, others = max(changes, key=lambda each: each.since_s), len(changes) - 1
+            what = describe_change(_shorten(newest.column), newest.way)
+            more = f", with {others} earlier change{'s' * (others > 1)}" if others else ""
+            day = since(newest.since_s, view.now_s)
+            found.append(f"At {device.name}, {what} since {day}{more}.")
+    if len(found) > ALARMS_MAX:
+        found[ALARMS_MAX - 1 :] = [f"{len(found) - ALARMS_MAX + 1} more machines have changed."]
+    return found
+
+
 def describe_silences(view: FleetView) -> list[str]:
     """A sentence for each kind of source, such as "Silence at attic: no new rows since 10:12."."""
     found = []
@@ -109,8 +126,8 @@ def describe_silences(view: FleetView) -> list[str]:
 def describe_machines(view: FleetView) -> str:
     """Such as "3 pumps are ok, pump3 is clogged since 10:12". Empty without predictions.
 
-    Devices with an alarm or a fault are left out, because that says more. So are silent devices,
-    and those with silent rows or sensors, of which only the past is known.
+    Devices with an alarm, a fault or only a lasting change are left out, because that says more.
+    So are silent devices, and those with silent rows or sensors, of which only the past is known.
     """
     unseen = Condition.SILENT, Condition.SERVING
     present = [each for each in view.devices if each.condition not in unseen]
@@ -120,6 +137,7 @@ def describe_machines(view: FleetView) -> str:
         for each in machines
         if not (each.is_silent or each.fault)
     ]
+    machines = [each for each in machines if not _is_only_changed(each.predictions[0])]
     # A task that has not begun on some machines must not hide the states of the others.
     machines = [each for each in machines if _is_state(each.predictions[0])] or machines
     if not machines:
@@ -142,6 +160,10 @@ def describe_machines(view: FleetView) -> str:
         others = sum(len(found[state]) for state in states[STATES_MAX - 1 :])
         parts[STATES_MAX - 1 :] = [f"{others} are in other states"]
     return ", ".join(parts)
+
+
+def _is_only_changed(prediction: Prediction) -> bool:
+    return bool(prediction.changes) and prediction.label == NORMAL
 
 
 def _is_state(prediction: Prediction) -> bool:
@@ -215,6 +237,8 @@ def _state_of(predictions: Sequence[Prediction], names_states: bool, day: str) -
         return _State("is", "are", f"{label} ({clean_text(predictions[0].column)})")
     if predictions[0].column:
         return _State("is", "are", f"{label} in {_shorten(without_unit(predictions[0].column))}")
+    if label == NORMAL and predictions[0].learnt is not None and predictions[0].is_young:
+        return _State("is", "are", "normal so far (still unsure)", is_usual=True)
     if names_states and _is_word(label):
         is_usual = meaning_of(label) is not None
         is_adjective = is_usual or label == UNUSUAL or _ADJECTIVE.fullmatch(label)

@@ -6,6 +6,7 @@ from typing import Final
 from gossipfl.common.listing import join_names
 from gossipfl.fleet.page.machines import (
     describe_alarms,
+    describe_changes,
     describe_machines,
     describe_silences,
     describe_words,
@@ -52,11 +53,12 @@ def describe_fleet(view: FleetView) -> str:
     ]
     found = ", and ".join(each for each in problems if each)
     alarms, machines = describe_faults(view), describe_machines(view)
+    changes = describe_changes(view)
     work = machines or (
-        "" if alarms else _describe_work(by_device(view.devices), is_detailed=not found)
+        "" if alarms or changes else _describe_work(by_device(view.devices), is_detailed=not found)
     )
     state = "; ".join(each for each in (work, found) if each)
-    return " ".join([*alarms, *([f"{state}."] if state else [])])
+    return " ".join([*alarms, *([f"{state}."] if state else []), *changes])
 
 
 def _describe_work(devices: Sequence[DeviceView], *, is_detailed: bool) -> str:

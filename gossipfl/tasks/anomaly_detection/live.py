@@ -1,12 +1,12 @@
 """Anomaly detection on a running node."""
 
-import math
 import struct
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve, frozen
 
+from gossipfl.tasks.live.deviations import compared
 from gossipfl.tasks.live.entities import (
     DIAGNOSTIC,
     PERCENT,
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 # The only target, and its classes.
 CONDITION, NORMAL, UNUSUAL = "condition", "normal", "unusual"
+# What a young machine says.
+UNSURE: Final = "still unsure, reports only gross deviations"
 # The anomaly score of the newest row, in steps of a fiftieth of the threshold, and the place of the
 # column that contributes most, plus 1, or 0.
 _DETAILS: Final = struct.Struct("<BH")
@@ -145,12 +147,13 @@ class Live(LiveTask):
         if label is None:
             return f"learning what is normal: {learnt} %"
         if not prediction.column:
+            if prediction.is_young and label == NORMAL:
+                return f"{label} so far; {UNSURE}"
             return label + (f", still learning: {learnt} %" if learnt < 100 else "")
         since = "" if since_s is None else f" since {write_time(since_s)}"
         text = f"{label}{since}: {prediction.column}"
-        if prediction.expected is None or prediction.measured is None:
-            return text
-        return f"{text}, {deviation(prediction.expected, prediction.measured)}"
+        found, expected = compared(prediction.measured, prediction.expected)
+        return f"{text}, expected {expected}, is {found}" if expected else text
 
     @staticmethod
     def heading(prediction: Prediction, *, is_alone: bool) -> str:
@@ -161,10 +164,3 @@ def _details(found: Prediction) -> Values:
     """Readings are not sent."""
     level = None if found.level is None else round(found.level, 2)
     return {"column": found.column or None, "level": level, "learnt": percent(found.learnt)}
-
-
-def deviation(expected: float, measured: float) -> str:
-    """Such as "expected 2.1, is 3.4", with two digits of the difference."""
-    apart = abs(measured - expected)
-    digits = min(9, max(0, 1 - math.floor(math.log10(apart)))) if apart else 0
-    return f"expected {expected:.{digits}f}, is {measured:.{digits}f}"

@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from attrs import Factory, fields_dict, frozen
@@ -217,7 +217,14 @@ def decode_prediction(plain: Mapping[str, Any]) -> Prediction:
     """A prediction from the JSON of a node, which can be of another release."""
     ahead = plain.get("ahead") and Ahead(**_known(Ahead, plain["ahead"]))
     bands = plain.get("bands") and Bands(**_known(Bands, plain["bands"]))
-    return Prediction(**_known(Prediction, {**plain, "ahead": ahead, "bands": bands}))
+    changes = tuple(LastingChange(**_known(LastingChange, x)) for x in plain.get("changes", ()))
+    nested = {"ahead": ahead, "bands": bands, "changes": changes}
+    return Prediction(**_known(Prediction, {**plain, **nested}))
+
+
+def latest_episode(episodes: Iterable[Episode]) -> Episode | None:
+    """The newest one that has not ended, or else the newest one."""
+    return max(episodes, key=lambda each: (each.until_s is None, each.since_s), default=None)
 
 
 def is_finding(column: str) -> bool:
@@ -231,4 +238,4 @@ def _known(record: type, plain: Mapping[str, Any]) -> dict[str, Any]:
 
 def reading(value: float) -> str:
     """A value with three digits, as displays of sensors show it. Large numbers are whole."""
-    return f"{value:.0f}" if abs(value) >= 100 or value == 0 else f"{value:#.3g}"
+    return f"{value + 0.0:.0f}" if abs(value) >= 100 or value == 0 else f"{value:#.3g}"

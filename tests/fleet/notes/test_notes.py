@@ -21,6 +21,7 @@ DAY_S = 86_400
 # What notes add to events.
 DATED = (ANOMALY, "label.given", "label.corrected", "fault.suspected", "fault.seen")
 MADE = {ROUND: {"quality"}} | {name: {"period"} for name in DATED}
+MADE["anomaly.changed"] = {"change", "period"}
 FIELD = re.compile(r"\{(?:first_)?(\w+)\}")
 # The names that the source composes.
 COMPOSED = {
@@ -188,3 +189,14 @@ def test_an_ignored_model_is_a_problem_until_it_is_useful():
     assert notes_of(refused)[0].is_problem
     first, _ = notes_of(refused, (9, "exchange.recovered", {"peer": "attic"}))
     assert (first.is_problem, first.is_solved) == (False, True)
+
+
+def test_a_lasting_change_is_told_with_its_day_and_no_event_lasts_from_a_time_to_itself():
+    tuesday_s = time.mktime((2026, 12, 22, 14, 5, 0, 0, 0, -1))
+    fields = {"since_s": tuesday_s, "columns": "flow, power"}
+    brief, change = notes_of(
+        (tuesday_s + 900, ANOMALY, fields | {"until_s": tuesday_s}),
+        (tuesday_s + 2 * DAY_S, "anomaly.changed", fields | {"way": "higher"}),
+    )
+    assert brief.text == "Unusual at 14:05: flow, power."
+    assert change.text.startswith("flow has been higher since Tuesday. The node now takes this as")

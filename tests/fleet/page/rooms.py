@@ -90,6 +90,7 @@ class Rooms:
         self.curves = make_curves(columns)
         self.given: dict[int, Label] = {}
         self.limits: tuple[Limit, ...] = ()
+        self.episodes: tuple[Episode, ...] = EPISODES
         self._number = 0
 
     def routes(self, server: PageServer) -> Routes:
@@ -104,7 +105,7 @@ class Rooms:
         iced = Recognised(
             word="iced evaporator", is_sure=False, since_s=ICED_S + HOUR_S, until_s=None
         )
-        return evolve(past, episodes=EPISODES, faults=[iced]) if machine == "room2" else past
+        return evolve(past, episodes=self.episodes, faults=[iced]) if machine == "room2" else past
 
     async def labels(self, machine: str) -> tuple[Label, ...]:
         return tuple(each for each in self.given.values() if each.machine == machine)

@@ -11,10 +11,11 @@ from attrs import evolve
 from gossipfl.fleet.page.fleet_routes import FleetRoutes
 from gossipfl.fleet.page.messages import Routes
 from gossipfl.fleet.page.server import PageServer
-from gossipfl.fleet.view import Limit
+from gossipfl.fleet.view import Alarm, Limit
+from gossipfl.tasks.live.predictions import Episode, LastingChange
 from tests.fleet.page.browser import PROGRAM, Tab, open_browser
 from tests.fleet.page.client import serving
-from tests.fleet.page.rooms import DOOR_S, GAP_S, HOUR_S, ICED_S, PEAK_W, Rooms
+from tests.fleet.page.rooms import DOOR_S, GAP_S, HOUR_S, ICED_S, PEAK_W, Rooms, make_room
 from tests.fleet.page.standin import DAY_S, NOW_S, Recorder
 
 pytestmark = [
@@ -244,3 +245,34 @@ async def test_wild_readings_are_beyond_the_scale_and_a_limit_has_its_alarms() -
         # The caption has the digits that the scale needs.
         await tab.wait(f"/^[2-5]([.][0-9]+)? °C$/.test({text('.stack .chart .value')})")
         assert "−200000000 to 200000000" in await tab.run(text(".stack .chart figcaption"))
+
+
+async def test_a_lasting_change_is_accepted_for_its_alarm_or_named_up_to_now() -> None:
+    rooms, since_s = Rooms(), NOW_S - 4 * DAY_S
+    facts = {"column": "power", "way": "higher", "since_s": since_s}
+    rooms.episodes = (Episode(until_s=since_s + DAY_S, is_lasting=True, **facts),)
+    says = evolve(make_room("room2").predictions[0], changes=(LastingChange(**facts),))
+    rooms.fleet.change("room2", predictions=(says,), fault=None)
+    async with showing(rooms, "#room2") as tab:
+        for part in ("#summary", "#device .says", "#events ul"):
+            await tab.wait(f"{text(part)}.includes('power has been higher since Friday')")
+        await click(tab, "#events", "This is normal")
+        await answered(tab, "has learnt normal")
+        await click(tab, "#events", "Withdraw")
+        await answered(tab, "withdrawn")
+        await click(tab, "#events", "This is …")
+        await click(tab, "#label", "door left open")
+        await answered(tab, "has learnt door")
+        assert [(x.since_s, x.until_s) for x in rooms.given.values()] == [(since_s, NOW_S)]
+        assert not tab.complaints
+
+
+async def test_a_machine_is_not_just_normal_while_it_is_young_or_has_an_alarm() -> None:
+    rooms, says = Rooms(), text("#device .says")
+    young = evolve(make_room("room1").predictions[0], is_young=True)
+    rooms.fleet.change("room1", predictions=(young,))
+    async with showing(rooms, "#room1") as tab:
+        assert "still unsure, reports only gross deviations" in await tab.run(says)
+        rooms.fleet.change("room1", alarms=(Alarm(rule="air > 8", since_s=NOW_S - 600),))
+        await tab.wait(f"{says}.includes('Alarm')")
+        assert "normal" not in await tab.run(text("#device .prediction p"))

@@ -16,7 +16,7 @@ from gossipfl.fleet.view import (
     Silent,
     sort_devices,
 )
-from gossipfl.tasks.live.predictions import Prediction
+from gossipfl.tasks.live.predictions import LastingChange, Prediction
 from gossipfl.tasks.teaching.labels import Fault
 from tests.fleet.page.standin import DAY_S, NOW_S, make_device, make_prediction
 
@@ -269,3 +269,26 @@ def test_normal_has_no_start_and_a_column_no_unit():
         "2 rooms are learning what is normal, room3 is normal, "
         "room4 is unusual in coil since 13:05."
     )
+
+
+HIGHER = LastingChange(column="flow", way="higher", since_s=NOW_S - 3 * DAY_S)
+
+
+@pytest.mark.parametrize(
+    ("fields", "sentence"),
+    [
+        ({"is_young": True}, "pump is normal so far (still unsure)."),
+        (
+            {"changes": (HIGHER,)},
+            "At pump, flow has been higher since Saturday.",
+        ),
+        (
+            {"changes": (HIGHER,), "label": "unusual", "column": "air"},
+            "pump is unusual in air. At pump, flow has been higher since Saturday.",
+        ),
+    ],
+)
+def test_a_young_or_changed_machine_is_not_just_normal(fields, sentence) -> None:
+    says = evolve(Prediction(target="condition", label="normal", learnt=1.0), **fields)
+    devices = (make_device("pump", predictions=(says,)),)
+    assert describe_fleet(FleetView(cluster="home", now_s=NOW_S, devices=devices)) == sentence

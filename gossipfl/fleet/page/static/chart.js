@@ -63,8 +63,9 @@ export class Chart {
     this.scale = this.isSwitch ? SWITCH : kind === "angle" ? COMPASS : valueScale(Math.min(...all), Math.max(...all));
     this.isEmpty = !values.length;
     this.hasWild = !this.isSwitch && values.some((each) => each < this.scale.low || each > this.scale.high);
+    this.isConstant = !this.isEmpty && values.every((each) => each === values[0] && !(this.isSwitch && each % 1));
     this.summary = this.isEmpty ? "no readings"
-      : this.isSwitch && values.every((each) => each === values[0] && each % 1 === 0) ? `always ${this.write(values[0])}`
+      : this.isSwitch && this.isConstant ? `always ${this.write(values[0])}`
       : this.isSwitch ? `on ${share(means.reduce((sum, each) => sum + each) / means.length)} of the time`
       : this.range(Math.min(...values), Math.max(...values));
     this.canvas.setAttribute("aria-label", `${this.column.name}: ${this.summary} ${this.column.unit}`.trim());
@@ -84,7 +85,8 @@ export class Chart {
       !this.isSwitch && low !== null && high !== null && `expected ${this.range(low, high)}`,
       !this.isSwitch && min !== max && `was ${this.range(min, max)} · mean`,
     ];
-    setText(this.more, time_s !== null ? details.filter(Boolean).join(" · ") : `${this.summary}${newest === null ? "" : " · last"}`);
+    // "last 0 h" would read as a span of time.
+    setText(this.more, time_s !== null ? details.filter(Boolean).join(" · ") : newest === null ? this.summary : this.isConstant ? "always" : `${this.summary} · newest:`);
     setText(this.value, time_s === null ? this.write(newest) : this.write(mean) || "no reading");
   }
 

@@ -53,7 +53,7 @@ export function drawDay(prediction, reading_s) {
 export function rangeOf(day) {
   const values = day.filter((value) => value !== null);
   if (!values.length) return "";
-  return [Math.min(...values), Math.max(...values)].map(reading).join(" to ");
+  return [...new Set([Math.min(...values), Math.max(...values)].map(reading))].join(" to ");
 }
 
 /** Full hours of the day until now or until the newest row, and its end, each with its place from 0 to 1. */
@@ -99,7 +99,7 @@ function tell(runs) {
 }
 
 function drawRun({ label, place, steps, from_s }) {
-  const times = `${clock(from_s)} to ${clock(Math.min(from_s + steps * STEP_S, now()))}`;
+  const times = [...new Set([from_s, Math.min(from_s + steps * STEP_S, now())].map((each) => clock(each)))].join(" to ");
   return svg(
     "rect", { x: place, width: steps, height: HEIGHT, class: colourOf(label) },
     svg("title", {}, `${label}, ${times}`),

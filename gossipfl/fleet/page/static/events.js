@@ -5,13 +5,15 @@ import { arrange, button, html, prose, setText } from "./elements.js";
 import { NORMAL } from "./labels.js";
 import { isUnusual } from "./prediction.js";
 import { get, offers } from "./server.js";
-import { deviation, duration, instant, now, period, reading } from "./words.js";
+import { duration, instant, now, period, since } from "./words.js";
 
 // Entries that the list has at first, and that each request for more adds.
 const SHOWN = 5;
 const MORE = 20;
 // Seconds between two requests for the labels. Others can give some, too.
 const LABELS_S = 10;
+// A label lasts at most 31 days. One of an older change has this many seconds, so that it can grow.
+const NAMED_MAX_S = 28 * 86_400;
 
 /** What is wrong with a machine now, as a stretch, or null. */
 export function presentEvent({ predictions, fault, alarms }) {
@@ -79,7 +81,7 @@ export class Events {
     // A label stands for the events that it covers.
     const open = episodes.filter((each) => !labels.some((label) => covers(label, each)));
     const entries = [...labels, ...open, ...alarms, ...faults.filter((fault) => ![...labels, ...episodes].some((each) => overlap(each, fault) >= 0))]
-      .sort((a, b) => b.since_s - a.since_s);
+      .sort((a, b) => isPresent(b) - isPresent(a) || b.since_s - a.since_s);
     const known = this.rows;
     this.rows = new Map(entries.slice(0, this.count).map((entry) => {
       const fault = episodes.includes(entry) ? faults.findLast((each) => overlap(each, entry) >= 0) : null;
@@ -90,7 +92,7 @@ export class Events {
     this.rest.hidden = entries.length <= this.count;
     setText(this.note, this.failure ?? (entries.length ? "" : "None so far."));
     const stretch = (tone, text) => (each) => ({
-      ...each, tone, text: text(each), isShaded: entries.includes(each), choose: () => offers("labels") && this.form.open(each),
+      ...each, tone, text: text(each), isShaded: entries.includes(each), choose: () => offers("labels") && this.form.open(toName(each)),
     });
     this.curves?.setStretches([
       ...[...episodes, ...alarms].map(stretch("bad", nameEvent)),
@@ -100,37 +102,50 @@ export class Events {
   }
 
   describe(entry, fault) {
-    const { since_s, until_s, column, unit, expected, measured, word, unused } = entry;
+    const { since_s, until_s, column, unit, numbers: [measured, expected] = [], way, is_lasting, word, unused } = entry;
     const isLabel = "number" in entry;
-    const title = isLabel ? word : column === undefined ? nameFault(entry) : fault ? nameFault(fault) : nameEvent(entry);
-    const times = until_s === null ? `since ${instant(since_s)}`
+    const title = isLabel ? word : column === undefined ? nameFault(entry) : fault && !way ? nameFault(fault) : nameEvent(entry);
+    // The end of a change is not known, only that of its alarm.
+    const times = way ? `${is_lasting ? "began" : "for a day or more, from"} ${instant(since_s)}${is_lasting ? " · taken as the new level, no more alarms" : ""}`
+      : until_s === null ? `since ${instant(since_s)}`
       : period(since_s, until_s) + (until_s - since_s >= 1 ? ` · ${duration(until_s - since_s)}` : "");
     const link = this.curves ? null : linkTo(this.device, entry);
     const show = () => {
-      this.curves.lookAt(entry);
+      this.curves.lookAt(toName(entry));
       this.curves.element.scrollIntoView({ block: "nearest" });
     };
     const name = () => {
-      this.curves?.lookAt(entry);
-      this.form.open(entry);
+      this.curves?.lookAt(toName(entry));
+      this.form.open(toName(entry));
     };
+    const verb = is_lasting ? "is" : "was";
     const actions = isLabel
       ? [button("Correct", name, "plain"), button("Withdraw", () => this.form.withdraw(entry), "plain")]
-      : [entry.rule ? null : button("This was normal", () => this.form.accept(entry), "plain"), button("This was …", name, "plain")];
+      : [entry.rule ? null : button(`This ${verb} normal`, () => this.form.accept(entry), "plain"), button(`This ${verb} …`, name, "plain")];
     return html(
-      "li", { "data-tone": isLabel ? (word === NORMAL ? "good" : "serving") : fault || column === undefined ? "warn" : "bad" },
+      "li", { "data-tone": isLabel ? (word === NORMAL ? "good" : "serving") : fault || way || column === undefined ? "warn" : "bad" },
       this.curves ? html("button", { type: "button", class: "title", title: "Show its curves", onclick: show }, title)
         : html(link ? "a" : "span", { class: "title", href: link }, title),
       html("p", { class: "more" }, isLabel ? "label · " : "", times),
-      typeof measured === "number"
-        ? html("p", { class: "more" }, `${column}: ${typeof expected === "number" ? deviation(expected, measured, "was") : `was ${reading(measured)}`}\u00a0${unit}`) : null,
+      expected ? html("p", { class: "more" }, `${way ? "at first" : column}: expected ${expected}, was ${measured}${unit && `\u00a0${unit}`}`) : null,
       unused ? html("p", { class: "unused" }, prose(unused)) : null,
       offers("labels") ? html("p", { class: "answers" }, actions) : null,
     );
   }
 }
 
-function nameEvent({ rule, column, is_finding }) {
+/** Whether an event, an alarm or a change still lasts. Those come first in the list. */
+function isPresent({ until_s, is_lasting }) {
+  return until_s === null || Boolean(is_lasting);
+}
+
+/** A change that lasts is named up to now, and not only up to the end of its alarm. */
+function toName(entry) {
+  return entry.is_lasting ? { since_s: Math.max(entry.since_s, now() - NAMED_MAX_S), until_s: null } : entry;
+}
+
+function nameEvent({ rule, column, is_finding, text, is_lasting, since_s }) {
+  if (text) return is_lasting ? `${text} since ${since(since_s)}` : text;
   return rule ? `alarm “${rule}”` : is_finding ? column : `unusual ${column}`;
 }
 

@@ -75,10 +75,10 @@ function showLegend(machines, change) {
   buttons[focused]?.focus();
 }
 
-/** The classes that a device is in now. With an alarm, it does not count as normal. */
+/** The classes that a device is in now. With an alarm or a fault, it does not count as normal. */
 function labelsOf(device) {
   const labels = new Set(isSilent(device) ? [] : device.predictions.map(({ label }) => label).filter((label) => label !== null));
-  if (device.alarms.length) labels.delete("normal");
+  if (device.alarms.length || device.fault) labels.delete("normal");
   return labels;
 }
 

@@ -2,7 +2,7 @@
 
 import { colourOf, drawDay, hours, isClass, isPast, rangeOf } from "./day.js";
 import { html, prose } from "./elements.js";
-import { deviation, percent, reading, since, withoutUnit } from "./words.js";
+import { percent, reading, since, withoutUnit } from "./words.js";
 
 /** A line in words for one of a device's predictions, with the last day beside it. */
 export function showPrediction(device, prediction) {
@@ -18,18 +18,24 @@ export function showPrediction(device, prediction) {
   // Beside other tasks, a forecast is one line.
   const hasDay = day.length > 0 && !(prediction.outlook && predictions.length > 1);
   const range = hasClasses || prediction.outlook ? "" : rangeOf(day);
+  const isCalm = learnt !== null && label === "normal";
+  // "normal" would contradict the line above it.
+  const isOutranked = isCalm && (device.alarms.length > 0 || Boolean(device.fault));
+  const isChanged = isCalm && prediction.changes.length > 0;
   const more = [
     prediction.is_increase && "increase per row",
-    prediction.is_young && "still learning",
+    prediction.is_young && (learnt === null ? "still learning" : isCalm && "still unsure, reports only gross deviations"),
     isPast(reading_s) ? since(reading_s).replace(/^(?!yesterday)/, "on ") : isTimed && since_s && `since ${since(since_s)}`,
     share !== null && percent(share),
     range,
-    learnt !== null && learnt < 1 && `${isLearning ? "" : "still learning, "}${Math.floor(100 * learnt)} %`,
+    learnt !== null && learnt < 1 && (isLearning || !prediction.is_young) && `${isLearning ? "" : "still learning, "}${Math.floor(100 * learnt)} %`,
     unusual && `unusual: ${unusual}`,
   ].filter((text) => text).join(", ");
   const cause = describeCause(prediction);
   const now = isLearning ? "learning what is normal"
     : isUnsure ? "not sure"
+    : isOutranked ? "no anomaly in the newest row"
+    : isChanged ? "no new event"
     : hasClasses ? label ?? "unknown"
     : measured(value, unit);
   return html(
@@ -39,9 +45,10 @@ export function showPrediction(device, prediction) {
       prediction.ahead || prediction.outlook ? html("span", { class: "target" }, "forecast") : null,
       isNamed ? html("span", { class: "target" }, unit ? withoutUnit(target) : target) : null,
       isSilent(device) ? html("span", { class: "target" }, "last") : null,
-      html("strong", { class: label === null || isSilent(device) ? null : `class ${colourOf(label)}` }, now),
+      html("strong", { class: label === null || isOutranked || isSilent(device) ? null : `class ${colourOf(label)}` }, now),
       more ? html("span", { class: "more" }, more) : null,
       cause ? html("span", { class: "more cause" }, cause) : null,
+      prediction.changes.map(({ text, since_s }) => html("span", { class: "changed-level" }, `${text} since ${since(since_s)}`)),
       prediction.note ? html("span", { class: "more compared" }, prediction.note) : null,
       prediction.outlook ? html("span", { class: "outlook" }, prose(prediction.outlook)) : null,
     ),
@@ -55,8 +62,8 @@ export function isUnusual({ column, label, learnt }) {
 }
 
 /** The column that makes a row unusual. Only the page of the device itself knows its readings. */
-function describeCause({ column, expected, measured }) {
-  return column && expected !== null && measured !== null ? `${withoutUnit(column)}, ${deviation(expected, measured)}` : withoutUnit(column ?? "");
+function describeCause({ column, numbers: [measured, expected] }) {
+  return column && expected ? `${withoutUnit(column)}, expected ${expected}, is ${measured}` : withoutUnit(column ?? "");
 }
 
 /** A line for the word that people have taught for the present state, if one fits. */

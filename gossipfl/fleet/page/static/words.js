@@ -91,7 +91,7 @@ export function period(since_s, until_s) {
 }
 
 export function duration(length_s) {
-  if (length_s < MINUTE_S) return `${Math.round(length_s)} s`;
+  if (Math.round(length_s) < MINUTE_S) return `${Math.round(length_s)} s`;
   if (length_s < 2 * HOUR_S) return `${Math.round(length_s / MINUTE_S)} min`;
   return length_s < 2 * DAY_S ? `${Math.round(length_s / HOUR_S)} h` : `${Math.round(length_s / DAY_S)} days`;
 }
@@ -129,13 +129,6 @@ export function significant(value) {
 /** A value with three digits, as displays of sensors show it. Large numbers are whole. */
 export function reading(value) {
   return Math.abs(value) >= 100 || value === 0 ? value.toFixed(0) : String(value.toPrecision(3));
-}
-
-/** Such as "expected 2.1, is 3.4", with two digits of the difference. */
-export function deviation(expected, measured, verb = "is") {
-  const apart = Math.abs(measured - expected);
-  const digits = apart ? Math.min(9, Math.max(0, 1 - Math.floor(Math.log10(apart)))) : 0;
-  return `expected ${expected.toFixed(digits)}, ${verb} ${measured.toFixed(digits)}`;
 }
 
 const PHASES = {

@@ -1,0 +1,80 @@
+"""How status, page and messages word a reading beside its expected value, and a lasting change."""
+
+import math
+from typing import Final, TypeVar
+
+from attrs import evolve
+
+from gossipfl.data.cells.words import without_unit
+from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.statistics import Scale
+from gossipfl.tasks.live.predictions import Episode, Prediction
+
+# Significant digits of a reading. Those of float32 beyond them are noise.
+DIGITS_MAX: Final = 7
+# A difference below this share of a column's standard deviation explains nothing to a person.
+NOISE: Final = 0.02
+# What a column does while its change lasts, and what it did. "Frozen" would mislead in a cold room.
+_WAYS: Final = {
+    "higher": ("has been higher", "was higher"),
+    "lower": ("has been lower", "was lower"),
+    "frozen": ("has been stuck at one value", "was stuck at one value"),
+}
+_OTHER_WAY: Final = "has behaved differently", "behaved differently"
+T = TypeVar("T", Episode, Prediction)
+
+
+def compared(measured: float | None, expected: float | None) -> tuple[str, str]:
+    """Both as text, with two digits of their difference. A number that is not known is "".
+
+    The expected one is also "" without a reading, and if both are written alike.
+    """
+    if measured is None or not math.isfinite(measured):
+        return "", ""
+    places = _places(measured, DIGITS_MAX)
+    if expected is None or not math.isfinite(expected):
+        return _write(measured, places), ""
+    if expected != measured:
+        places = min(places, _places(measured - expected, 2))
+    found, usual = _write(measured, places), _write(expected, places)
+    return found, "" if usual == found else usual
+
+
+def _places(number: float, digits: int) -> int:
+    """Decimal places that give a number these significant digits."""
+    return min(9, max(0, digits - 1 - math.floor(math.log10(abs(number))))) if number else 9
+
+
+def _write(number: float, places: int) -> str:
+    text = f"{round(number, places) + 0.0:.{places}f}"  # -0.0 + 0.0 is 0.0
+    return text.rstrip("0").rstrip(".") if places else text
+
+
+def describe_change(column: str, way: str, *, is_lasting: bool = True) -> str:
+    """Such as "flow has been higher", which "since ..." can follow, or "flow was higher"."""
+    return f"{column} {_WAYS.get(way, _OTHER_WAY)[not is_lasting]}"
+
+
+class NoiseFilter:
+    """Removes expected values that are only the noise of a model.
+
+    Those are all of switches and modes, and those near the reading for the column's scale.
+    """
+
+    def __init__(self, schema: Schema, scale: Scale | None = None) -> None:
+        """scale: that of the model's inputs."""
+        self._least: dict[str, float] = {}
+        kinds, width = dict(schema.kinds), schema.width
+        inverse = () if scale is None or schema.front_end else scale.inverse_deviation[-width:]
+        for (name, rule), places in zip(schema.named_rules.items(), schema.places, strict=False):
+            if rule.kind != "number" or kinds.get(name) == "state":
+                self._least[without_unit(name)] = math.inf
+            elif len(inverse) == width and inverse[places[0]] not in (0, 1):  # 1: not measured
+                self._least[without_unit(name)] = NOISE / float(inverse[places[0]])
+
+    def apply(self, record: T) -> T:
+        if record.expected is None or record.measured is None:
+            return record
+        least = self._least.get(without_unit(record.column), 0.0)
+        is_noise = abs(record.measured - record.expected) < least
+        return evolve(record, expected=None) if is_noise else record
