@@ -1,5 +1,6 @@
 """The alarms of one or many devices."""
 
+from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from enum import StrEnum
 from typing import Any, Final
@@ -9,14 +10,16 @@ from attrs import evolve, frozen
 
 from gossipfl.fleet.alarms.language import Rule
 from gossipfl.fleet.alarms.rows import LATE_MAX_S, Judged, advance_rows
-from gossipfl.fleet.alarms.state import State, advance
+from gossipfl.fleet.alarms.state import Reported, Span, State, advance
 from gossipfl.fleet.view import Alarm
-from gossipfl.tasks.live.predictions import NewestRow
+from gossipfl.tasks.live.predictions import LastingChange, NewestRow
 from gossipfl.tasks.teaching.labels import Fault
 
 ALARMS_MAX: Final = 10_000
 # Of rows that arrive together, at most this number of alarms is reported for each rule.
 TOGETHER_MAX: Final = 20
+# Of each limit, `take_crossings` returns this number of the newest stretches.
+CROSSINGS_MAX: Final = 100
 UNRULED: Final = "because its rule was removed"
 REMOVED: Final = "because its machine was removed"
 # Device, text of the rule, and the place among its parts.
@@ -45,6 +48,8 @@ class Change:
     column, unit, measured, expected: the column that has begun it, its reading, and for an unusual
         one what the model expected. Only the machine's own device knows the numbers.
     fault: the word that fits the machine.
+    is_further: another event has begun while the alarm is on. The other fields are of this event.
+    lasting: at the end of an alarm, those of its events that have become lasting changes.
     """
 
     device: str
@@ -58,6 +63,8 @@ class Change:
     measured: float | None = None
     expected: float | None = None
     fault: Fault | None = None
+    is_further: bool = False
+    lasting: tuple[LastingChange, ...] = ()
 
 
 class Board:
@@ -68,6 +75,7 @@ class Board:
 
     def __init__(self, rules: Sequence[Rule]) -> None:
         self._states: dict[_Key, State] = {}
+        self._crossings: dict[str, deque[Span]] = {}
         self.use(rules)
 
     def use(self, rules: Sequence[Rule]) -> list[Change]:
@@ -125,7 +133,7 @@ class Board:
                 continue
             if not (rule.is_unusual or rule.is_about(fault)):
                 continue
-            own = [place for place, each in enumerate(found) if each.rule == rule.text]
+            own = [at for at, x in enumerate(found) if x.rule == rule.text and not x.is_further]
             is_new = fault.is_sure and fault.word != state.word
             if own and found[own[-1]].step is Step.BEGAN:
                 found[own[-1]] = evolve(found[own[-1]], fault=fault)
@@ -140,6 +148,19 @@ class Board:
         state = self.state(device, rule)
         if state is not None and state.since_s == since_s:
             self._set(device, rule, evolve(state, since_s=earlier_s))
+
+    def note_reported(self, device: str, rule: Rule, reported: tuple[Reported, ...] | None) -> None:
+        """See `State.reported`."""
+        if (state := self.state(device, rule)) is not None:
+            self._set(device, rule, evolve(state, reported=reported))
+
+    def take_crossings(self) -> dict[str, deque[Span]]:
+        """The alarms of limits on readings that have ended since the last call, by their rule.
+
+        It includes those of the history, which are not reported.
+        """
+        found, self._crossings = self._crossings, {}
+        return found
 
     def end(self, device: str, rule: Rule) -> list[Change]:
         """End the alarm of one of `parts` without waiting for rows, as its cause was no fault."""
@@ -162,7 +183,10 @@ class Board:
         return self._states.get((device, rule.text, self._places[rule]))
 
     def _set(self, device: str, rule: Rule, state: State) -> list[Change]:
-        before = self._shown(device, rule.text)
+        before, own = self._shown(device, rule.text), self.state(device, rule)
+        if own and own.since_s is not None and own.is_on and not (state.is_on or rule.is_predicted):
+            ended = self._crossings.setdefault(rule.text, deque(maxlen=CROSSINGS_MAX))
+            ended.append((own.since_s, max(own.since_s, own.last_s or own.since_s)))
         self._states[device, rule.text, self._places[rule]] = state
         after = self._shown(device, rule.text)
         if after is None:
@@ -239,9 +263,10 @@ def without_flood(changes: Sequence[Change]) -> list[Change]:
     dropped: set[int] = set()
     for rule in {change.rule for change in changes}:
         own = [place for place, change in enumerate(changes) if change.rule == rule]
-        begun = [place for place in own if changes[place].step is Step.BEGAN]
+        begun = [at for at in own if changes[at].step is Step.BEGAN and not changes[at].is_further]
         if len(begun) > TOGETHER_MAX:
             dropped.update(place for place in own if begun[0] <= place < begun[-TOGETHER_MAX])
+        dropped.update([place for place in own if changes[place].is_further][:-TOGETHER_MAX])
     return [change for place, change in enumerate(changes) if place not in dropped]
 
 

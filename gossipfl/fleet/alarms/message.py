@@ -11,8 +11,9 @@ from attrs import evolve, frozen
 
 from gossipfl.fleet.alarms.board import REMOVED, UNRULED, Change, Step
 from gossipfl.fleet.view import Silence, Silent
-from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors
-from gossipfl.tasks.live.predictions import is_finding
+from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors, since
+from gossipfl.tasks.live.deviations import compared, describe_change
+from gossipfl.tasks.live.predictions import LastingChange, is_finding
 
 # What messages about silence have in place of a rule.
 SILENT: Final = "silent"
@@ -27,6 +28,10 @@ _CHECKS: Final = {
     Silent.ROWS: "Check the sensors, and the program that writes the rows.",
     Silent.SENSOR: "Check the sensor's power, and its cable or network.",
 }
+_LASTING: Final = (
+    "The node now takes this as the new level, and sends no more alarms for it. Accept it or name "
+    "its fault on the device's page, or with `gossipfl normal` or `gossipfl label`."
+)
 # Where chat services would see a mention, a tag or a link: @all, <!here>, <b>, [a](b), http://.
 _MARKUP: Final = re.compile(r"(?<=@)(?=\w)|(?<=<)(?=[!@#/A-Za-z])|(?<=\])(?=\()|(?<=:)(?=//)")
 _ZERO_WIDTH_SPACE: Final = "\u200b"
@@ -79,7 +84,7 @@ def describe(change: Change | SilenceChange, origin: Origin, now_s: float) -> di
         facts = {"source": silence.source.value, "column": silence.column}
     if change.step is Step.ENDED:
         facts["until_s"] = round(until_s)
-        if until_s > since_s:
+        if until_s - since_s >= 1 and "way" not in facts:
             body += f" It lasted {_length(until_s - since_s)}, from {day_and_hour(since_s, now_s)}."
     shown_until_s = max(since_s, until_s if change.step is Step.ENDED else now_s)
     place = {"machine": change.device, "since": round(since_s), "until": round(shown_until_s)}
@@ -140,32 +145,39 @@ def _word_alarm(change: Change, now_s: float) -> tuple[str, str]:
     if change.step is Step.ENDED:
         if change.cause in (UNRULED, REMOVED):
             return f"{alarm} has ended, {change.cause}", ""
+        if change.lasting:
+            return _word_lasting(change.lasting, now_s)
         named = f"It {'was' if fault.is_sure else 'looked like'} {fault.word}." if fault else ""
         return "no longer unusual" if is_unusual else f"{alarm} has ended", named
     state, sentences = "unusual" if is_unusual else alarm, [_word_reading(change)]
-    if fault and fault.is_sure and is_unusual:
+    if change.is_further:
+        state = "also unusual"
+    elif fault and fault.is_sure and is_unusual:
         state = fault.word
     elif fault and fault.word.casefold() != change.rule.casefold():
         sentences.append(f"{'Recognised as' if fault.is_sure else 'Looks like'} {fault.word}.")
     return f"{state} since {day_and_hour(change.since_s, now_s)}", " ".join(filter(None, sentences))
 
 
+def _word_lasting(changes: Sequence[LastingChange], now_s: float) -> tuple[str, str]:
+    title, *others = (
+        f"{describe_change(each.column, each.way)} since {since(each.since_s, now_s)}"
+        for each in changes
+    )
+    return title, " ".join([*(f"Also, {each}." for each in others), _LASTING])
+
+
 def _word_reading(change: Change) -> str:
     """Such as "air is 8.6 °C, expected 6.4 °C."."""
-    measured, expected = _known(change.measured), _known(change.expected)
+    measured, expected = compared(change.measured, change.expected)
     if not change.column:
         return ""
     if is_finding(change.column):
         return f"{change.column[0].upper()}{change.column[1:]}."
-    if measured is None:
+    if not measured:
         return "" if change.column in change.rule else f"Mostly in {change.column}."
     unit = f" {change.unit}".rstrip()
-    if expected is None or expected == measured:
-        return f"{change.column} is {measured:.7g}{unit}."
-    # Two digits of the difference show it, without the noise of a model.
-    places = max(0, 1 - math.floor(math.log10(abs(measured - expected))))
-    measured, expected = (round(each, places) + 0.0 for each in (measured, expected))
-    return f"{change.column} is {measured:.10g}{unit}, expected {expected:.10g}{unit}."
+    return f"{change.column} is {measured}{unit}{expected and f', expected {expected}{unit}'}."
 
 
 def _facts(change: Change) -> dict[str, Any]:
@@ -173,6 +185,8 @@ def _facts(change: Change) -> dict[str, Any]:
     found: dict[str, Any] = {"column": change.column, "unit": change.unit}
     for name, number in (("value", change.measured), ("expected", change.expected)):
         found[name] = "" if _known(number) is None else float(f"{number:.7g}")
+    if change.lasting:
+        found |= {"column": change.lasting[0].column, "way": change.lasting[0].way}
     if change.fault:
         found |= {"word": change.fault.word, "is_sure": change.fault.is_sure}
     return {name: value for name, value in found.items() if value != ""}

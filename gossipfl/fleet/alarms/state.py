@@ -26,6 +26,8 @@ QUIET_S: Final = 900.0
 QUIET_STEPS: Final = 3
 # Unix time of a first and a last row.
 Span = tuple[float, float]
+# The span of an event when it was reported, and its column.
+Reported = tuple[float, float, str]
 
 
 @frozen(kw_only=True)
@@ -41,6 +43,7 @@ class State:
     is_quiet: whether rows have stopped coming during the alarm.
     last_s: Unix time of the newest row in which the condition held.
     word: that of the fault, once it has been reported.
+    reported: the events for which an alarm of unusual rows has sent a message. None: not known.
 
     For many rows at once, see `rows.py`:
 
@@ -62,6 +65,7 @@ class State:
     is_quiet: bool = False
     last_s: float | None = None
     word: str = ""
+    reported: tuple[Reported, ...] | None = None
     is_primed: bool = False
     is_known: bool = False
     own_s: float | None = None
@@ -114,5 +118,6 @@ def take(
         is_on=is_on,
         last_s=row_s if applies else state.last_s,
         word=state.word if is_on else "",
+        reported=state.reported if is_on else None,
         is_quiet=state.is_quiet and not is_new,
     )

@@ -2,20 +2,17 @@
 
 import math
 from collections.abc import Sequence
-from typing import Final
 
 from attrs import evolve
 
-from gossipfl.fleet.alarms.board import Board, Change, Step
+from gossipfl.fleet.alarms.board import Board, Change
 from gossipfl.fleet.alarms.language import Rule
 from gossipfl.fleet.alarms.rows import Judged
+from gossipfl.node.alarms.unusual import UnusualAlarm
 from gossipfl.node.jobs.predictions import Predictions
 from gossipfl.node.status import USEFUL_ROUNDS
 from gossipfl.tasks.live.predictions import NewestRow
 from gossipfl.tasks.teaching.labels import Fault
-
-# What an alarm takes from its event.
-_FACTS: Final = ("column", "unit", "measured", "expected")
 
 
 class Predicted:
@@ -25,7 +22,7 @@ class Predicted:
         """name: of the machine."""
         self._name, self._board = name, board
         self._rules: dict[Predictions, list[Rule]] = {}
-        self._with_event: set[Rule] = set()  # those whose alarm had an event at the last look
+        self._unusual = {x: UnusualAlarm(name, board, x) for x in board.parts if x.is_unusual}
         for rule in (each for each in board.parts if each.is_predicted and not each.is_word):
             found = (job for job in jobs if _place(job, rule) is not None)
             if (job := next(found, None)) is not None:
@@ -53,8 +50,12 @@ class Predicted:
         """Judge what `read` has found.  now_s, wall_s: see `Board.see`."""
         board, changes = self._board, list[Change]()
         for job, rules in self._rules.items():
-            changes += self._explained(job, self._judge_rows(job, rules, now_s, wall_s))
-            changes += self._end_accepted(job, fault)
+            found = self._judge_rows(job, rules, now_s, wall_s)
+            for alarm in (self._unusual[rule] for rule in rules if rule.is_unusual):
+                events = job.episodes()
+                found = alarm.explain(found, events)
+                found += alarm.end_if_accepted(events, has_fault=bool(fault and fault.is_sure))
+            changes += found
             # A prediction for the present time has no rows in the backlog.
             if job.backlog.is_open and job.latest and not job.task.predicts_rows:
                 changes += board.look(self._name, evolve(job.latest, readings={}), now_s, rules)
@@ -79,39 +80,6 @@ class Predicted:
         for rule in rules:
             changes += self._board.prime(self._name, rule, now_s)
         return changes
-
-    def _end_accepted(self, job: Predictions, fault: Fault | None) -> list[Change]:
-        """An alarm ends at once when people have called all its events normal."""
-        changes = []
-        for rule in (each for each in self._rules[job] if each.is_unusual):
-            state, had_event = self._board.state(self._name, rule), rule in self._with_event
-            self._with_event.discard(rule)
-            if state is None or state.since_s is None or not state.is_on:
-                continue
-            if any((each.until_s or math.inf) >= state.since_s for each in job.episodes()):
-                self._with_event.add(rule)
-            elif had_event and not (fault and fault.is_sure):
-                changes += self._board.end(self._name, rule)
-        return changes
-
-    def _explained(self, job: Predictions, changes: list[Change]) -> list[Change]:
-        """Alarms of unusual rows get the column and the start of their event."""
-        rules, found = {rule.text: rule for rule in self._rules[job] if rule.is_unusual}, []
-        for change in changes:
-            is_begun = change.step is Step.BEGAN and change.rule in rules
-            events = [
-                each
-                for each in (job.episodes() if is_begun else ())
-                if each.since_s <= change.row_s and (each.until_s or change.row_s) >= change.since_s
-            ]
-            if not events:
-                found.append(change)
-                continue
-            since_s, event = min(change.since_s, events[0].since_s), events[-1]
-            self._board.backdate(self._name, rules[change.rule], change.since_s, since_s)
-            facts = {name: getattr(event, name) for name in _FACTS}
-            found.append(evolve(change, since_s=since_s, **facts))
-        return found
 
 
 def _place(job: Predictions, rule: Rule) -> int | None:

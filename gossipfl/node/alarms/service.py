@@ -11,7 +11,7 @@ from gossipfl.fleet.alarms.language import Rule
 from gossipfl.fleet.alarms.message import compare
 from gossipfl.fleet.view import Alarm, Limit
 from gossipfl.node.alarms.before_model import find_limits, source_for
-from gossipfl.node.alarms.crossings import Crossings
+from gossipfl.node.alarms.crossings import Beyond, Crossings
 from gossipfl.node.alarms.outlets import Outlets
 from gossipfl.node.alarms.predicted import Predicted
 from gossipfl.node.alarms.readings import Readings
@@ -80,6 +80,8 @@ class Alarms:
         self._reporter = Reporter(context, self._board, outlets)
         self._readings = _open_readings(context, self._board, early)
         self._crossings = Crossings(context, self._board.texts)
+        self._beyond, self._jobs = Beyond(context, self._board), predictions
+        self._note_beyond()
         self._changed = trio.Event()
         self._predicted = Predicted(context.name, self._board, predictions)
         self._interval_s = min(INTERVAL_S, context.config.folder_interval_s)
@@ -182,6 +184,10 @@ class Alarms:
         changes += self._board.look(context.name, None, now_s)  # notices that no rows come
         return self._announce(without_flood(changes))
 
+    def _note_beyond(self) -> None:
+        for job in self._jobs:
+            job.note_beyond(self._beyond.stretches)
+
     def _announce_live(self, changes: list[Change]) -> None:
         before = self._context.progress.silences
         self._announce(without_flood(changes))
@@ -202,6 +208,8 @@ class Alarms:
         self._reporter.report([*silences, *changes])
         if changes:
             self._crossings.note(changes, self._readings.limits)
+        if self._beyond.look():
+            self._note_beyond()
         if context.job.recorder and any(each.step is Step.BEGAN for each in changes):
             context.job.recorder.save_soon()
         if silences or changes:

@@ -23,8 +23,9 @@ from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import USUAL_ERRORS_MAX, UsualErrors
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.backlog import Backlog
+from gossipfl.tasks.live.deviations import NoiseFilter
 from gossipfl.tasks.live.history import DAY_S
-from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow
+from gossipfl.tasks.live.predictions import Episode, NewestRow, Prediction, Stretch
 from gossipfl.tasks.live.predictor import KEPT, Effects, Predictor, Setup
 from gossipfl.tasks.registry import check_sensitivity
 
@@ -69,6 +70,7 @@ class Predictions:
         self._looking: trio.Event | None = None
         self._lock = trio.Lock()  # threads use the predictor
         self._predictor: Predictor | None = None
+        self._noise: NoiseFilter | None = None
         self._until_s = -math.inf
         self._kept_s = math.inf
         model.checkpoints.before_save.append(self._keep_soon)
@@ -165,6 +167,8 @@ class Predictions:
         if predictor is None or inputs is None:
             return None if learner is None else self.task.observe(learner, now_s)
         vector, scale = self._model.to_predict_with(self._releases.models.in_use)
+        if self.task.can_accept:
+            self._noise = NoiseFilter(predictor.manifest.schema, scale)
         first_s, last_s = context.progress.oldest_row_s, context.progress.newest_row_s
         span_s = None if first_s is None or last_s is None else last_s - first_s
 
@@ -188,15 +192,24 @@ class Predictions:
             self.keep()
         if predictor.newest is None:
             return None
-        found = predictor.describe(now_s)
+        found = tuple(map(self._shown, predictor.describe(now_s)))
         # Only a cluster without a file begins with so few rows. Anomalies have their own phase.
         if context.begins_early and span_s is not None and span_s < DAY_S:
-            found = tuple(evolve(each, is_young=each.learnt is None) for each in found)
+            found = tuple(
+                evolve(each, is_young=each.is_young or each.learnt is None) for each in found
+            )
         return evolve(predictor.newest, predictions=found)
+
+    def _shown(self, prediction: Prediction) -> Prediction:
+        """While an event lasts, one row within the thresholds does not make a machine normal."""
+        if prediction.column and prediction.label and (targets := self.task.targets):
+            prediction = evolve(prediction, label=targets.notable or prediction.label)
+        return prediction if self._noise is None else self._noise.apply(prediction)
 
     def episodes(self) -> tuple[Episode, ...]:
         """See `Predictor.episodes`."""
-        return () if self._predictor is None else self._predictor.episodes()
+        found = () if self._predictor is None else self._predictor.episodes()
+        return found if self._noise is None else tuple(map(self._noise.apply, found))
 
     async def accept(self, from_s: float | None = None, until_s: float | None = None) -> str:
         """Call events normal: the latest one, or all between these Unix times.
@@ -216,11 +229,16 @@ class Predictions:
         if self.task.can_accept and (predictor := self._open()) is not None:
             await self._change(predictor, partial(predictor.take_back, from_s, until_s or math.inf))
 
-    def note_faulty(self, faulty: Faulty) -> None:
-        """See `Predictor.faulty`."""
-        if self._predictor is not None:
-            self._predictor.faulty = faulty
+    def note_faulty(self, labelled: tuple[Stretch, ...], since_s: float) -> None:
+        """See `Faulty`."""
+        if (predictor := self._predictor) is not None:
+            predictor.faulty = evolve(predictor.faulty, labelled=labelled, since_s=since_s)
             self.renew()
+
+    def note_beyond(self, stretches: tuple[Stretch, ...]) -> None:
+        """See `Faulty`."""
+        if (predictor := self._predictor) is not None:
+            predictor.faulty = evolve(predictor.faulty, beyond=stretches)
 
     async def _change(self, predictor: Predictor, change: Callable[[], T]) -> T:
         async with self._lock:

@@ -10,7 +10,7 @@ from gossipfl.data.streaming.curves import Curves
 from gossipfl.node.context import Context
 from gossipfl.node.jobs.predictions import Predictions
 from gossipfl.node.machines.past import Past
-from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow, Stretch
+from gossipfl.tasks.live.predictions import Episode, NewestRow, Stretch
 from gossipfl.tasks.teaching.labels import Fault
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ class Machine:
         return await self._past.read(since_s, until_s)
 
     def episodes(self) -> tuple[Episode, ...]:
-        """The unusual events of the last month, the newest last. Only with anomaly detection."""
+        """The unusual events of the last month, by their start. Only with anomaly detection."""
         return tuple(each for job in self.predictions for each in job.episodes())
 
     def note_fault(self, fault: Fault | None) -> None:
@@ -100,7 +100,7 @@ class Machine:
         """People have called these stretches a fault. So their rows are never normal."""
         self._labelled, fault = tuple(stretches), self.fault
         since_s = fault.since_s if fault is not None and fault.is_sure else math.inf
-        self._detecting.note_faulty(Faulty(self._labelled, since_s))
+        self._detecting.note_faulty(self._labelled, since_s)
 
     async def fault_changed(self) -> None:
         """Returns after the next change of `fault`."""

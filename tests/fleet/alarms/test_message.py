@@ -10,6 +10,7 @@ from gossipfl.fleet.alarms.board import UNRULED, Change, Step
 from gossipfl.fleet.alarms.message import Origin, SilenceChange, describe, to_environment
 from gossipfl.fleet.alarms.services import encode
 from gossipfl.fleet.view import Silence, Silent
+from gossipfl.tasks.live.predictions import LastingChange
 from gossipfl.tasks.teaching.labels import Fault
 
 SINCE_S, NOW_S = (round(datetime(2027, 1, 12, *at).timestamp()) for at in ((21, 17), (23, 22)))
@@ -50,6 +51,8 @@ SINCE = "room5: unusual since 21:17. "
             {"rule": "air > 8", "measured": 8.001, "expected": None},
             "room5: alarm “air > 8” since 21:17. air is 8.001 °C.",
         ),
+        ({"is_further": True}, "room5: also unusual since 21:17. air is 8.6 °C, expected 6.4 °C."),
+        ({"step": Step.ENDED, "row_s": SINCE_S + 0.2}, "room5: no longer unusual"),
         ({"step": Step.ENDED}, "room5: no longer unusual. It lasted 2 h 5 min, from 21:17."),
         (
             {"step": Step.ENDED, "rule": "air > 8", "cause": UNRULED, "row_s": SINCE_S},
@@ -141,3 +144,15 @@ def test_the_silence_of_all_values_of_a_device_names_the_device():
 
 def test_the_link_of_an_alarm_that_has_just_begun_has_no_end():
     assert describe(WARM, LINKED, SINCE_S)["link"] == LINK.partition("&until")[0]
+
+
+def test_an_alarm_that_ends_in_a_lasting_change_says_so_and_what_to_do():
+    changes = (
+        LastingChange(column="flow", way="higher", since_s=SINCE_S - 4 * 86_400),
+        LastingChange(column="air", way="frozen", since_s=SINCE_S - 86_400),
+    )
+    found = describe(evolve(WARM, step=Step.ENDED, lasting=changes), PLAIN, NOW_S)
+    assert found["title"] == "room5: flow has been higher since Friday"
+    assert found["body"].startswith("Also, air has been stuck at one value since yesterday. The")
+    assert found["body"].endswith("`gossipfl normal` or `gossipfl label`.")
+    assert (found["event"], found["column"], found["way"]) == ("alarm.ended", "flow", "higher")
