@@ -132,8 +132,9 @@ class Agent:
             chosen = self.machines.find(machine)
             before = chosen.episodes()
             sentence = await chosen.accept(from_s if is_time else None)
-            left = {each.since_s for each in chosen.episodes()}
-            events = [(x.since_s, x.until_s, x.column) for x in before if x.since_s not in left]
+            left = {(each.since_s, each.column) for each in chosen.episodes()}
+            gone = (x for x in before if (x.since_s, x.column) not in left)
+            events = [(x.since_s, None if x.is_lasting else x.until_s, x.column) for x in gone]
             return {"accepted": sentence, "machine": chosen.name, "events": events}
         except ConfigError as error:
             return {"error": str(error)}

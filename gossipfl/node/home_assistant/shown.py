@@ -30,6 +30,7 @@ from gossipfl.node.state.saved import Kept
 from gossipfl.protocol.devices.mqtt import Published
 from gossipfl.tasks.live.entities import PRESSED, Entities
 from gossipfl.tasks.live.live_task import LiveTask
+from gossipfl.tasks.live.predictions import latest_episode
 from gossipfl.tasks.teaching.labels import NORMAL
 
 # Commands that wait for the present one. Further ones are dropped.
@@ -171,8 +172,8 @@ class ShownNode:
         if not _takes_labels(machine):
             return {}
         teaching, word = self._agent.teaching, None
-        if events := machine.episodes() or [*filter(None, [machine.fault])]:
-            since_s, labels = events[-1].since_s, await teaching.labels(machine.name)
+        if event := latest_episode(machine.episodes()) or machine.fault:
+            since_s, labels = event.since_s, await teaching.labels(machine.name)
             word = next((each.word for each in reversed(labels) if each.until_s >= since_s), None)
         return label_values(machine.fault, word, teaching.words, self._answers.get(machine.name))
 

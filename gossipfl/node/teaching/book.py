@@ -13,6 +13,8 @@ from gossipfl.tasks.teaching.words import key_of
 
 LABELS_MAX: Final = 2000
 LENGTH_MAX_S: Final = 31 * 86_400
+# The label of an older lasting change has these last seconds, so that it can still grow.
+NAMED_MAX_S: Final = 28 * 86_400
 # Two labels whose starts differ by less name the same stretch. Pages and files round to seconds.
 SAME_START_S: Final = 1.0
 # A label grows in steps of this share of its length, and of at least these seconds. Each step
@@ -173,10 +175,10 @@ class Book:
     def grown(self, entry: Entry, episodes: Iterable[Episode], now_s: float) -> Entry:
         """An entry that grows, with the present end of its event. It stops at the next label."""
         label = entry.label
-        ends = [each.until_s for each in episodes if each.since_s <= label.until_s]
+        ends = event_ends(label, episodes)
         later = (each.label.since_s for each in self.of(label.machine))
         limit_s = min([label.since_s + LENGTH_MAX_S, *(x for x in later if x > label.since_s)])
-        if ends[-1:] != [None]:
+        if None not in ends:
             end_s = max((x for x in ends if x and x >= label.since_s), default=label.until_s)
             return evolve(entry, grows=False).changing(until_s=min(end_s, limit_s))
         if now_s - label.until_s < max(GROWTH_S, GROWTH * (label.until_s - label.since_s)):
@@ -232,3 +234,19 @@ def _overlap(one: Label, other: Label) -> bool:
     """A label may begin at the moment at which another one ends."""
     is_inside = one.since_s < other.until_s and other.since_s < one.until_s
     return is_inside or _start_together(one, other)
+
+
+def event_ends(label: Label, episodes: Iterable[Episode]) -> list[float | None]:
+    """The ends of the events that a label is about. None for one that lasts.
+
+    A label that starts with an event is not about an earlier one that overlaps it. A lasting
+    change counts only if it starts within the label, or if the label is as long as it can be.
+    """
+    met, first_s = [x for x in episodes if x.since_s <= label.until_s], label.since_s - SAME_START_S
+    if any(abs(each.since_s - label.since_s) < SAME_START_S for each in met):
+        met = [each for each in met if each.since_s > first_s]
+    is_long = label.until_s - label.since_s >= NAMED_MAX_S - GROWTH_S
+    changes = [each for each in met if each.way and (is_long or each.since_s > first_s)]
+    # `until_s` of a change is the end of its alarm, so the label keeps its own.
+    ends = [None if each.is_lasting else label.until_s for each in changes]
+    return ends + [each.until_s for each in met]

@@ -12,9 +12,9 @@ from gossipfl.errors import ConfigError
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.node.runtime.environment import RunBlocking
 from gossipfl.node.runtime.observer import Observer
-from gossipfl.node.teaching.book import LENGTH_MAX_S, Book, Entry
+from gossipfl.node.teaching.book import LENGTH_MAX_S, NAMED_MAX_S, Book, Entry, event_ends
 from gossipfl.node.teaching.book_file import read_book, write_book
-from gossipfl.tasks.live.predictions import Episode
+from gossipfl.tasks.live.predictions import Episode, latest_episode
 from gossipfl.tasks.teaching.labels import NORMAL, Label
 from gossipfl.tasks.teaching.words import clean_word, key_of, near_word, spellings
 
@@ -221,7 +221,7 @@ class Labeller:
         if running is not None:  # the clock of a logger can be ahead
             last_s = max([now_s, *(await running.curves(now_s)).times[-1:].tolist()])
         if is_event := since_s is None:
-            since_s, end_s = self._latest_event(machine)
+            since_s, end_s = self._latest_event(machine, word)
             until_s = end_s if until_s is None else until_s
         if since_s > last_s:
             raise ConfigError(
@@ -246,10 +246,10 @@ class Labeller:
             until_s=float(until_s),
             given_s=now_s,
         )
-        lasts = any(each.until_s is None for each in events)
+        lasts = None in event_ends(label, events) or any(each.until_s is None for each in events)
         return Entry(label=label, is_event=is_event, grows=is_open and lasts and word != NORMAL)
 
-    def _latest_event(self, machine: str) -> tuple[float, float | None]:
+    def _latest_event(self, machine: str, word: str) -> tuple[float, float | None]:
         running = self.machines.get(machine)
         if running is None:
             raise ConfigError("only a running node knows its latest event: give --since")
@@ -259,7 +259,11 @@ class Labeller:
             for each in self.book.of(machine)
             if each.is_event and not each.is_fault
         ]
-        found += [(each.since_s, each.until_s) for each in running.episodes()]
+        if event := latest_episode(running.episodes()):
+            if event.is_lasting and word != NORMAL:  # a fault goes on after the end of its alarm
+                found.append((max(event.since_s, self._wall_clock() - NAMED_MAX_S), None))
+            else:
+                found.append((event.since_s, event.until_s))
         fault = running.fault  # it can be recognised without an event
         if fault is not None and all(end_s and end_s < fault.since_s for _, end_s in found):
             return fault.since_s, None

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.node.runtime.environment import run_inline
@@ -184,3 +185,50 @@ async def test_the_number_of_a_corrected_label_stays_whole(tmp_path):
     await labeller.label("a", "iced", *hours(5, 3))
     await label_queries(labeller, "pi")["correct"](1.0, until_s=NOW_S)
     assert [type(each[0]) for each in await listed(tmp_path)] == [int]
+
+
+def with_events(folder: Path, events: list[Episode]) -> Labeller:
+    async def curves(_: float) -> SimpleNamespace:
+        return SimpleNamespace(times=np.array([]))
+
+    machine = SimpleNamespace(name="a", episodes=lambda: events, curves=curves, fault=None)
+    return Labeller(folder, {"a": machine}, Observer(), run_inline, lambda: NOW_S)
+
+
+def change(since_h: float) -> Episode:
+    since_s, until_s = hours(since_h, since_h - 24)
+    return Episode(since_s=since_s, until_s=until_s, column="x", way="higher", is_lasting=True)
+
+
+@pytest.mark.parametrize(
+    ("word", "since_h", "times"),
+    [("worn", 72, (72, 0)), ("worn", 1000, (28 * 24, 0)), ("normal", 72, (72, 48))],
+)
+async def test_only_the_fault_of_a_lasting_change_goes_on(tmp_path, word, since_h, times):
+    labeller = with_events(tmp_path, [change(since_h)])
+    await labeller.label("a", word)
+    assert await listed(tmp_path) == [(1, word, *times)]
+    assert labeller.book.entries[0].grows == (word != "normal")
+
+
+async def test_the_label_of_a_change_grows_with_it_and_keeps_its_length_at_its_end(tmp_path):
+    labeller = with_events(tmp_path, [change(72)])
+    await labeller.label("a", "worn")
+    book, later_s = labeller.book, NOW_S + 86_400
+    grown = book.grown(book.entries[0], [change(72)], later_s)
+    ended = book.grown(grown, [evolve(change(72), is_lasting=False)], later_s + 600)
+    assert (grown.label.until_s, grown.grows) == (later_s, True)
+    assert (ended.label.until_s, ended.grows) == (later_s, False)
+
+
+async def test_a_label_follows_its_own_event_among_overlapping_ones(tmp_path):
+    first, second, end_s = hours(9, 5, 4)
+    lasting = Episode(since_s=first, until_s=None, column="x")
+    brief = Episode(since_s=second, until_s=end_s, column="y")
+    labeller = with_events(tmp_path, [change(72), lasting, brief])
+    await labeller.label("a", "iced")
+    book = labeller.book
+    assert await listed(tmp_path) == [(1, "iced", 9, 0)]
+    assert book.grown(book.entries[0], [lasting, brief], NOW_S).grows
+    of_brief = book.entries[0].changing(since_s=second)
+    assert not book.grown(of_brief, [change(72), lasting, brief], NOW_S).grows
