@@ -35,7 +35,8 @@ def compared(measured: float | None, expected: float | None) -> tuple[str, str]:
     if expected is None or not math.isfinite(expected):
         return _write(measured, places), ""
     if expected != measured:
-        places = min(places, _places(measured - expected, 2))
+        least = int(abs(measured) < 100)  # 39.5 must not be 40 beside its curve
+        places = min(places, max(least, _places(measured - expected, 2)))
     found, usual = _write(measured, places), _write(expected, places)
     return found, "" if usual == found else usual
 
