@@ -14,7 +14,7 @@ from gossipfl.data.streaming.curves import Curves
 from gossipfl.node.machines.machine import Machine
 from gossipfl.node.teaching.book import Entry
 from gossipfl.tasks.live.history import DAY_S
-from gossipfl.tasks.teaching.baseline import KNEE, Baseline, select
+from gossipfl.tasks.teaching.baseline import KNEE, Baseline, Stretch, select
 from gossipfl.tasks.teaching.labels import Fault, Label, Recognised
 from gossipfl.tasks.teaching.lasting import lasting
 from gossipfl.tasks.teaching.recogniser import RECENT_S, Lesson, Recogniser
@@ -115,7 +115,8 @@ class Recognising:
         is_due = made_from != self._made_from or trio.current_time() >= self._renew_s
         is_due |= self._run[0] > last_s
         if is_due or self._recogniser is None:
-            made = self._baseline(month, entries), _lessons(taught, machine.name)
+            baseline = self._baseline(month, entries).without(*self._named(taught)).settled()
+            made = baseline, _lessons(taught, machine.name)
             self._recogniser, self._made_from = await self._run_alone(Recogniser, *made), made_from
             span_s = month.times[-1] - month.times[0] if len(month.times) else 0.0
             self._renew_s = trio.current_time() + min(GROWTH * span_s, RENEW_S)
@@ -146,6 +147,12 @@ class Recognising:
         faults = [(each.label.since_s, each.label.until_s) for each in entries if each.is_fault]
         normal = [(each.label.since_s, each.label.until_s) for each in entries if not each.is_fault]
         return Baseline(curves, [*events, *faults], normal)
+
+    def _named(self, taught: Sequence[Taught]) -> list[Stretch]:
+        """The stretches that had a sure word which is still taught. They do not become normal."""
+        words = {word for word, *_ in taught}
+        named = (each for each in self._past if each.is_sure and each.word in words)
+        return [(each.since_s, each.until_s or math.inf) for each in named]
 
     def _note(self, fault: Fault | None) -> None:
         machine, observer = self._machine, self._context.observer

@@ -1,8 +1,4 @@
-"""What is normal for one machine, and how far a window departs from it.
-
-A history can hold faults that no label or episode marks. So it is cut into parts, and estimates
-are quantiles over the parts: a fault in two of the eight parts changes little.
-"""
+"""What is normal for one machine, and how far a window departs from it."""
 
 import warnings
 from collections.abc import Iterable
@@ -14,12 +10,16 @@ from attrs import frozen
 
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.tasks.teaching.states import SAMPLE_MAX, States
+from gossipfl.tasks.teaching.stuck import Repeats
+from gossipfl.tasks.teaching.usual import PARTS, usual_size
 from gossipfl.tasks.teaching.windows import (
     BLOCKS,
     CELLS_MAX,
     LEVELS,
     RESIDUAL,
+    ROUGHNESS,
     SPANS_S,
+    STUCK,
     WIDTHS,
     Flags,
     Floats,
@@ -34,25 +34,15 @@ HISTORY_ROWS_MAX: Final = 50_000
 HISTORY_BLOCKS_MAX: Final = 12_000
 # The normal history must be this number of windows long.
 WINDOWS_MIN: Final = 10
-PARTS: Final = 8
 # Departures are proportional up to KNEE usual deviations, and logarithmic beyond. So a pattern
 # keeps its shape when the fault is weaker or stronger.
 KNEE: Final = 3.0
 DEPARTURE_MAX: Final = 12.0
 # A history of less than a day has not seen all that is normal. Its limits are this much wider.
 DOUBT: Final = 1.5
+# Rows count as normal for recognising faults when they are this old; see `Baseline.settled`.
+SETTLE_S: Final = 7 * 86_400
 _MARKS: Final = np.linspace(0.01, 0.99, 33)
-
-
-def usual_peak(scores: Floats) -> float:
-    """The highest score that an ordinary part of the history reaches."""
-    return float(np.quantile([part.max() for part in np.array_split(scores, PARTS)], 0.7))
-
-
-def usual_size(cells: Floats) -> Floats:
-    """The root mean square in an ordinary part of the history, along the first axis."""
-    squares = [np.nanmean(part**2, axis=0) for part in np.array_split(cells, PARTS)]
-    return np.asarray(np.sqrt(np.nanmedian(squares, axis=0)))
 
 
 def overlaps(ends: Floats, span_s: float, stretches: Iterable[Stretch]) -> Flags:
@@ -93,6 +83,7 @@ class Scale:
     @classmethod
     def fit(cls, traits: Floats) -> "Scale":
         traits = traits[:: 1 + len(traits) // 3000].astype(np.float64)
+        traits[..., WIDTHS] = traits[..., WIDTHS].clip(0)
         with warnings.catch_warnings(action="ignore", category=RuntimeWarning):  # empty columns
             # This gives a unit to a column that never changes.
             least = 1e-4 * np.abs(np.nanmedian(traits[..., :1], axis=0)) + 1e-9
@@ -115,7 +106,7 @@ class Scale:
         return cls(widths / 10, centre, unit * drift, marks, fine * drift)
 
     def departures(self, traits: Floats) -> Floats:
-        """f32[n, columns * TRAITS]. A missing reading does not depart."""
+        """f32[n, columns * TRAITS]. A missing reading does not depart, and a stuck one most."""
         found = np.zeros(traits.shape, np.float32)
         rows = max(1, CELLS_MAX // self.centre.size)
         for first in range(0, len(traits), rows):
@@ -126,6 +117,7 @@ class Scale:
             away = (logged - self.centre) / self.unit
             away += np.sign(away) * np.maximum(gaps / self.fine - 1, 0)
             found[first : first + rows] = np.nan_to_num(KNEE * np.arcsinh(away / KNEE))
+        found[traits[..., ROUGHNESS] == STUCK, ROUGHNESS] = -DEPARTURE_MAX
         found.clip(-DEPARTURE_MAX, DEPARTURE_MAX, out=found)
         return found.reshape(len(found), self.centre.size)
 
@@ -138,7 +130,8 @@ def _quantiles(cells: Floats, shares: Floats) -> Floats:
 
 
 def _with_logarithms(traits: Floats, offsets: Floats) -> Floats:
-    return np.concatenate([traits[..., LEVELS], np.log(traits[..., WIDTHS] + offsets)], axis=-1)
+    widths = np.log(traits[..., WIDTHS].clip(0) + offsets)
+    return np.concatenate([traits[..., LEVELS], widths], axis=-1)
 
 
 @frozen(eq=False)
@@ -146,8 +139,10 @@ class Gauge:
     """Measures the departures of a machine in windows of one length."""
 
     span_s: int
+    step_s: float
     readings_min: Floats
     states: States
+    repeats: Repeats
     scale: Scale
 
     @property
@@ -155,10 +150,19 @@ class Gauge:
         """For each departure, whether the machine has readings of its column."""
         return np.isfinite(self.scale.unit).ravel()
 
-    def read(self, curves: Curves) -> tuple[Floats, Floats]:
-        """The ends of all windows, and their departures.  curves: from `select`."""
-        residuals = self.states.residuals(curves.values)
-        ends, traits = describe(curves, residuals, self.span_s, self.readings_min)
+    @property
+    def lead_s(self) -> float:
+        """For how long before a window the rows matter, because they show a stuck reading."""
+        return self.repeats.rows_max * self.step_s
+
+    def read(self, curves: Curves, *, in_hindsight: bool = False) -> tuple[Floats, Floats]:
+        """The ends of all windows, and their departures.
+
+        curves: from `select`.  in_hindsight: as in `Repeats.stuck`.
+        """
+        is_stuck = self.repeats.stuck(curves.values, in_hindsight=in_hindsight)
+        residuals = self.states.residuals(curves.values, is_stuck)
+        ends, traits = describe(curves, residuals, is_stuck, self.span_s, self.readings_min)
         return ends, self.scale.departures(traits)
 
 
@@ -210,12 +214,23 @@ class Baseline:
     def doubt(self) -> float:
         return DOUBT if len(self._times) < 86_400 / self._step_s else 1.0
 
-    def without(self, stretch: Stretch) -> "Baseline":
-        """The same history without this stretch, unless too little of it would be left."""
-        if not overlaps(self._times, 0, [stretch]).any():
+    def without(self, *stretches: Stretch) -> "Baseline":
+        """The same history without these stretches, unless too little of it would be left."""
+        if not overlaps(self._times, 0, stretches).any():
             return self
-        rest = Baseline(self._curves, (*self._without, stretch), self._accepted)
+        rest = Baseline(self._curves, (*self._without, *stretches), self._accepted)
         return rest if rest.spans_s and 2 * len(rest._times) >= len(self._times) else self
+
+    def settled(self) -> "Baseline":
+        """The same history without its newest week, as far as a week remains.
+
+        Otherwise a fault that grows over days would become normal before it shows.
+        """
+        count = SETTLE_S / self._step_s
+        if not 0 < count < len(self._times) - 1:
+            return self
+        since_s = max(self._times[int(count)], self._curves.times[-1] - SETTLE_S)
+        return Baseline(self._curves, (*self._without, (since_s, np.inf)), self._accepted)
 
     def normal(self, span_s: int) -> Normal | None:
         """None if too few windows are normal.  span_s: one of `spans_s`."""
@@ -224,15 +239,19 @@ class Baseline:
         curves = self._between(times[0], times[-1])
         # A block needs half of the readings that its column usually has.
         readings_min = np.maximum(1, block_rows / 2 * np.isfinite(curves.values).mean(axis=0))
-        ends, traits = describe(curves, self._states.residuals(curves.values), span_s, readings_min)
+        is_stuck = self._repeats.stuck(curves.values)
+        residuals = self._states.residuals(curves.values, is_stuck)
+        ends, traits = describe(curves, residuals, is_stuck, span_s, readings_min)
         traits = traits[self._is_normal(ends, span_s) & np.isfinite(traits).any(axis=(1, 2))]
         if len(traits) < 2 * WINDOWS_MIN:
             return None
-        gauge = Gauge(span_s, readings_min, self._states, Scale.fit(traits))
+        gauge = Gauge(
+            span_s, self._step_s, readings_min, self._states, self._repeats, Scale.fit(traits)
+        )
         usual = gauge.scale.departures(traits)
         # They are read apart, because they can be older than the rows above.
         accepted = [
-            gauge.read(self._between(since_s - span_s, until_s + span_s))[1]
+            gauge.read(self._between(since_s - span_s, until_s + span_s), in_hindsight=True)[1]
             for since_s, until_s in self._accepted
         ]
         return Normal(gauge, usual, np.concatenate([usual[:0], *accepted]), self.doubt, block_rows)
@@ -242,9 +261,15 @@ class Baseline:
         # The golden ratio spreads the sample evenly, and never in step with a machine's cycle.
         shares = np.arange(SAMPLE_MAX) * 0.6180339887 % 1
         times = self._times[np.unique((shares * len(self._times)).astype(int))]
-        rows = self._curves.values[self._curves.times.searchsorted(times)]
+        return States.fit(self._rows_at(times), len(self._times) * self._step_s)
+
+    @cached_property
+    def _repeats(self) -> Repeats:
+        return Repeats.fit(self._rows_at(self._times))
+
+    def _rows_at(self, times: Floats) -> Floats:
         places = [self._curves.names.index(each) for each in self.names]
-        return States.fit(rows[:, places], len(self._times) * self._step_s)
+        return self._curves.values[np.ix_(self._curves.times.searchsorted(times), places)]
 
     def _between(self, since_s: float, until_s: float) -> Curves:
         return select(self._curves.between(since_s, until_s), self.names)

@@ -13,7 +13,8 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.tasks.teaching.baseline import Normal, usual_peak
+from gossipfl.tasks.teaching.baseline import Normal
+from gossipfl.tasks.teaching.usual import usual_peak
 from gossipfl.tasks.teaching.windows import BLOCKS, CELLS_MAX, LEVELS, TRAITS, Flags, Floats
 
 # Machines differ, so a pattern from another one is not trusted in the finest correlations.

@@ -77,7 +77,7 @@ class Recogniser:
         for number, lesson in enumerate(chosen if spans_s else ()):
             for pattern in lesson.signature.patterns:
                 span_s = min(max(pattern.span_s, spans_s[0]), spans_s[-1])
-                patterns.setdefault(span_s, []).append((number, pattern))
+                patterns.setdefault(span_s, []).extend((number, x) for x in pattern.variants())
         for span_s in sorted(patterns):
             if (normal := baseline.normal(span_s)) is None:
                 continue
@@ -98,7 +98,8 @@ class Recogniser:
         if not len(curves.times) or not any(self._tracks(curves, spans=3)):
             return None
         # Go back to a time without a match. What was before it does not matter.
-        now_s, settle_s = curves.times[-1], 2 * self._groups[-1][0].span_s + GRACE_MAX_S
+        now_s, longest = curves.times[-1], self._groups[-1][0]
+        settle_s = 2 * longest.span_s + longest.lead_s + GRACE_MAX_S
         back_s = 3 * settle_s
         while True:
             tracks = list(self._tracks(curves.between(now_s - back_s, now_s)))
@@ -143,7 +144,7 @@ class Recogniser:
         """spans: looks only at this number of windows before the time of grace."""
         for gauge, templates in self._groups if len(curves.times) else ():
             span_s, now_s = gauge.span_s, curves.times[-1]
-            recent = curves.between(now_s - spans * span_s - GRACE_MAX_S, now_s)
+            recent = curves.between(now_s - spans * span_s - gauge.lead_s - GRACE_MAX_S, now_s)
             ends, departures = gauge.read(select(recent, self._names))
             # A window holds until the next one, but not through a pause of the logger.
             expiries = np.minimum(np.append(ends[1:], np.inf), ends + span_s)

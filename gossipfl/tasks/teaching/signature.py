@@ -17,17 +17,26 @@ from gossipfl.tasks.teaching.baseline import (
     Baseline,
     Normal,
     select,
-    usual_peak,
-    usual_size,
 )
 from gossipfl.tasks.teaching.matching import MEMORY, PROOF, Space, Template, steadiness
-from gossipfl.tasks.teaching.windows import BLOCKS, SPANS_S, TRAITS, Flags, Floats
+from gossipfl.tasks.teaching.usual import usual_peak, usual_size
+from gossipfl.tasks.teaching.windows import (
+    BLOCKS,
+    RESIDUAL,
+    ROUGHNESS,
+    SPANS_S,
+    TRAITS,
+    Flags,
+    Floats,
+)
 
 # Departures are rounded to multiples of this.
 GRAIN: Final = 0.5
 DIRECTIONS_MAX: Final = 6
 # A direction needs this share of the first one's variance.
 DIRECTION_MIN: Final = 0.05
+# A roughness that departs this far is that of a stuck reading.
+STUCK_MIN: Final = 0.75 * DEPARTURE_MAX
 _VERSION: Final = 3
 _KEY_BYTES: Final = 4
 SIGNATURE_BYTES_MAX: Final = 4 + COLUMNS_MAX * (_KEY_BYTES + (1 + DIRECTIONS_MAX) * len(TRAITS))
@@ -38,8 +47,12 @@ ENOUGH: Final = 0.75
 # Windows reach beyond a fault, so long ones seem to cover more of a wide label. This number of
 # them is discounted.
 SMEAR: Final = 6
-# A label swings if its levels are less steady than this.
+# A label swings if its levels are less steady than this, in the share SWINGING of its windows.
 STEADINESS_MAX: Final = 0.5
+SWINGING: Final = 0.1
+# A swinging pattern also fits the opposite fault. So it must recognise this multiple of what the
+# steady one does.
+BETTER: Final = 1.2
 # A fault is followed beyond both ends of its label, for this multiple of the label's length.
 FURTHER: Final = 2
 # A pattern must be this multiple of what normal stretches of its length reach by chance.
@@ -75,6 +88,20 @@ class Pattern:
     def departures(self) -> Floats:
         grains = np.frombuffer(self.grains, np.int8)
         return GRAIN * grains.reshape(max(self.swings, 1), -1, len(TRAITS))
+
+    def variants(self) -> Iterator["Pattern"]:
+        """Itself. If it mainly calms one column, also the pattern of that column being stuck.
+
+        A coarser sensor then stops altogether. Release 0.4 also described stuck readings as calm.
+        """
+        yield self
+        found = self.departures[0]
+        found[:, RESIDUAL] = 0
+        column = found[:, ROUGHNESS].argmin()
+        calm = -found[column, ROUGHNESS]
+        if not self.swings and 0 < np.abs(found).max() == calm < STUCK_MIN:
+            found[column, ROUGHNESS] = -DEPARTURE_MAX
+            yield Pattern.of(self.span_s, 0, found)
 
 
 @frozen
@@ -142,7 +169,7 @@ def make_signature(curves: Curves, baseline: Baseline, since_s: float, until_s: 
         is_known |= normal.gauge.is_known[:: len(TRAITS)]
         span_s = normal.gauge.span_s
         around = curves.between(since_s - further_s - span_s, until_s + further_s + span_s)
-        ends, departures = normal.gauge.read(around)
+        ends, departures = normal.gauge.read(around, in_hindsight=True)
         is_marked = (ends >= since_s + span_s / BLOCKS) & (ends <= until_s + span_s / BLOCKS)
         space = Space.of(normal, normal.gauge.is_known)
         # A wide label begins best with its unusual windows. But those can be its edges alone.
@@ -171,7 +198,7 @@ def make_signature(curves: Curves, baseline: Baseline, since_s: float, until_s: 
 
 
 def _choose(found: Sequence[tuple[float, Pattern]]) -> Iterator[Pattern]:
-    """A steady pattern, and one that swings if it recognises more of the stretch.
+    """A steady pattern, and one that swings if it recognises clearly more of the stretch.
 
     found: how well each pattern recognises the stretch, the shortest window first.
     """
@@ -180,7 +207,7 @@ def _choose(found: Sequence[tuple[float, Pattern]]) -> Iterator[Pattern]:
         kind = [(share, each) for share, each in found if bool(each.swings) == swings]
         if (best := max((share for share, _ in kind), default=0)) > least:
             yield next(each for share, each in kind if share >= ENOUGH * best)
-            least = best
+            least = best * BETTER
 
 
 def _pattern_of(
@@ -211,7 +238,7 @@ def _pattern_of(
             return nothing
     if shows.sum() < PROOF or np.abs(pattern).max() < GRAIN:
         return nothing
-    if swings and steadiness(departures[shows], MEMORY).min() > STEADINESS_MAX:
+    if swings and np.quantile(steadiness(departures[shows], MEMORY), SWINGING) > STEADINESS_MAX:
         return nothing
     if not _differs(departures[shows], normal, space, swings=swings):
         return nothing

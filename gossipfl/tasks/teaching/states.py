@@ -12,7 +12,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.tasks.teaching.windows import CELLS_MAX, Floats
+from gossipfl.tasks.teaching.windows import CELLS_MAX, Flags, Floats
 
 STATES_MAX: Final = 16
 ROWS_PER_STATE: Final = 100
@@ -67,13 +67,18 @@ class States:
         weights = precision / np.sqrt(precision.diagonal())
         return cls(middle, unit, centres[is_usual], np.sqrt(covariance.diagonal()), weights)
 
-    def residuals(self, rows: Floats) -> Floats:
-        """f32[n, columns]. 0 without the reading, or without those that predict it."""
+    def residuals(self, rows: Floats, is_stuck: Flags | None = None) -> Floats:
+        """f32[n, columns]. 0 without the reading, or without those that predict it.
+
+        A stuck reading counts as missing.
+        """
         found, count = np.empty(rows.shape, np.float32), CELLS_MAX // max(self.centres.shape)
         reach, needs = REACH * self.spread, (self.spread[:, None] * self.weights) ** 2
         for first in range(0, len(rows), count):
             part = (rows[first : first + count] - self.middle) / self.unit
             is_read = np.isfinite(part)
+            if is_stuck is not None:
+                is_read &= ~is_stuck[first : first + count]
             part = np.where(is_read, part.clip(-1e3, 1e3), 0)
             offsets = is_read * (part - self.centres[_nearest(part, self.centres, is_read)])
             near = offsets.clip(-reach, reach)

@@ -13,7 +13,7 @@ from gossipfl.tasks.teaching.signature import Signature
 LESSONS_MAX: Final = 128
 # The fits from which a machine looks like a word, and from which the word can be sure.
 LIKE: Final = 0.5
-SURE: Final = 0.69
+SURE: Final = 0.72
 # After a short history, drift is a part of every departure, and can resemble a word.
 SURE_IN_DOUBT: Final = 0.8
 # Fits are equal if they differ by less than MARGIN, or than LEAD of what the best one lacks to 1.
@@ -23,7 +23,10 @@ LEAD: Final = 0.5
 SLACK: Final = 0.08
 # Patterns with this cosine describe the same fault, whatever their words.
 ALIKE: Final = 0.7
-ALIKE_IN_DOUBT: Final = 0.6
+# From this cosine on, they differ no more than two events of one fault do. They count as fitting
+# equally well, so one teacher's two words for them are never sure.
+TWINS: Final = 0.78
+TWINS_IN_DOUBT: Final = 0.6
 # A sure word needs more than this share of the votes: two of three.
 MAJORITY: Final = 0.6
 
@@ -67,7 +70,8 @@ class Ballot:
         signatures = [each.signature for each in lessons]
         patterns = [np.nan_to_num(each.arrange(each.patterns[0], names)[0]) for each in signatures]
         units = np.array([each / (np.linalg.norm(each) + 1e-9) for each in patterns], ndmin=2)
-        self._is_alike = units @ units.T >= (ALIKE_IN_DOUBT if is_in_doubt else ALIKE)
+        self._is_alike = units @ units.T >= (TWINS_IN_DOUBT if is_in_doubt else ALIKE)
+        self._is_twin = units @ units.T >= (TWINS_IN_DOUBT if is_in_doubt else TWINS)
 
     def decide(
         self, fits: Mapping[int, float], proven: Mapping[int, float], shown: Verdict | None
@@ -80,9 +84,8 @@ class Ballot:
         if fits[best] < LIKE - SLACK:
             return None
         margin, matched = max(MARGIN, LEAD * (1 - fits[best])), fits
-        if self._is_in_doubt:
-            # Which of two similar patterns fits better, or passes its gate, is then chance.
-            fits = {**fits, **dict.fromkeys(np.flatnonzero(self._is_alike[best]), fits[best])}
+        # Which of two twins fits better, or passes its gate, is chance.
+        fits = {**fits, **dict.fromkeys(np.flatnonzero(self._is_twin[best]), fits[best])}
         # Other teachers have a say if they know the same pattern, also where it fits less well.
         heard = [
             n

@@ -19,10 +19,11 @@ Flags = NDArray[np.bool_]
 BLOCKS: Final = 5
 # The lengths that a window can have: 5 seconds to 43 hours. Signatures name one by its place.
 SPANS_S: Final = tuple(BLOCKS * each for each in (1, 2, 4, 8, 15, *(30 << n for n in range(11))))
-# roughness: the mean change from one reading to the next. It is 0 for a stuck value.
+# roughness: the mean change from one reading to the next. It is STUCK for a stuck reading.
 # residual: the mean of what the other columns do not explain; see states.py.
 TRAITS: Final = ("mean", "lowest", "highest", "residual", "spread", "roughness")
-RESIDUAL, SPREAD = TRAITS.index("residual"), TRAITS.index("spread")
+RESIDUAL, SPREAD, ROUGHNESS = map(TRAITS.index, ("residual", "spread", "roughness"))
+STUCK: Final = -1.0
 LEVELS: Final = slice(0, SPREAD)
 WIDTHS: Final = slice(SPREAD, None)
 # Cells that are worked on at once. It keeps the temporary arrays at a few MB.
@@ -31,11 +32,11 @@ JOINED_MAX: Final = 2000  # windows
 
 
 def describe(
-    curves: Curves, residuals: Floats, span_s: int, readings_min: Floats
+    curves: Curves, residuals: Floats, is_stuck: Flags, span_s: int, readings_min: Floats
 ) -> tuple[Floats, Floats]:
     """The ends of all complete windows, f64[n], and their traits, f32[n, columns, TRAITS].
 
-    residuals: one for each reading.
+    residuals, is_stuck: one for each reading.
     readings_min: f64[columns], what a block needs. Traits are NaN if most blocks have fewer.
     """
     block_s, columns = span_s / BLOCKS, len(curves.names)
@@ -48,7 +49,11 @@ def describe(
     for first in range(0, columns, width):
         part = slice(first, first + width)
         blocks = _describe_blocks(
-            curves.values[:, part], residuals[:, part], firsts, readings_min[part]
+            curves.values[:, part],
+            residuals[:, part],
+            is_stuck[:, part],
+            firsts,
+            readings_min[part],
         )
         for start in range(0, len(ends), JOINED_MAX):
             some = blocks[start : start + JOINED_MAX + BLOCKS - 1]
@@ -59,7 +64,7 @@ def describe(
 
 
 def _describe_blocks(
-    rows: Floats, residuals: Floats, firsts: NDArray[np.intp], readings_min: Floats
+    rows: Floats, residuals: Floats, is_stuck: Flags, firsts: NDArray[np.intp], readings_min: Floats
 ) -> Floats:
     """f64[blocks, columns, TRAITS].  firsts: the first row of each block."""
     is_read = np.isfinite(rows)
@@ -77,6 +82,7 @@ def _describe_blocks(
     )
     lowest, highest = np.fmin.reduceat(values, firsts), np.fmax.reduceat(values, firsts)
     spread = np.sqrt(np.maximum(square - mean**2, 0))
+    roughness[np.add.reduceat(is_stuck.astype(np.float64), firsts) > count / 2] = STUCK
     traits = np.stack([mean, lowest, highest, residual, spread, roughness], axis=-1)
     traits[np.isnan(count)] = np.nan
     return traits

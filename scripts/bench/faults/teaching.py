@@ -1,8 +1,9 @@
 """Measures how well a fault that was labelled on one machine is recognised on the others.
 
-Run it as scripts/bench/teaching [FOLDER] [--quick] [--only NAME] [--tuning].
+Run it as scripts/bench/teaching [FOLDER ...] [--quick] [--only NAME] [--tuning].
 
-FOLDER has the public data sets; see faults/plants.py. Without it, only cold rooms are measured.
+FOLDER has public data sets (see faults/plants.py), or sets of logs of real machines (see
+real/logs.py), into which the part `planted` plants faults. Cold rooms need no FOLDER.
 An event gets the right word if that is the sure word which is shown longest while the fault lasts.
 Each kind of fault has the same weight. No anomaly detector runs; "looks like" counts as no word.
 The part `nodes` measures real processes; see faults/nodes.py.
@@ -10,8 +11,9 @@ The part `nodes` measures real processes; see faults/nodes.py.
 
 import subprocess
 import tempfile
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from functools import cache, partial
 from pathlib import Path
 from statistics import fmean
@@ -30,10 +32,12 @@ from gossipfl.tasks.teaching.windows import Floats
 from scripts.bench.common.datasets import DIGITS as SCIKIT_LEARN
 from scripts.bench.common.environments import environment
 from scripts.bench.common.figures import Figures, make_parser, measure_part, progress, small
-from scripts.bench.faults import nodes, plants
+from scripts.bench.faults import nodes, planted, plants
 from scripts.bench.faults.plants import Plant, Run, Trial
+from scripts.bench.real.logs import LogError, find_sets
 
-NODES: Final = "nodes"
+NODES, PLANTED = "nodes", "planted"
+SEEDS: Final = 6  # for planted faults
 WEEK_S: Final = 7 * 86_400
 TARGETS: Final = {1: 70, 3: 85}
 Shown = list[tuple[Run, list[Showing]]]
@@ -50,10 +54,10 @@ np.save(sys.argv[2], forest.fit(given["rows"], given["words"]).predict(given["as
 class _Gauge(Gauge):
     """Reads the rows of each run once, for all trials."""
 
-    def read(self, curves: Curves) -> tuple[Floats, Floats]:
-        key = self, curves.times.tobytes(), hash(curves.values.tobytes())
+    def read(self, curves: Curves, *, in_hindsight: bool = False) -> tuple[Floats, Floats]:
+        key = self, in_hindsight, curves.times.tobytes(), hash(curves.values.tobytes())
         if key not in _READ:
-            _READ[key] = super().read(curves)
+            _READ[key] = super().read(curves, in_hindsight=in_hindsight)
         return _READ[key]
 
 
@@ -64,7 +68,7 @@ class _Baseline(Baseline):
         super().__init__(history)
         self._known: dict[int, Normal | None] = {}
 
-    def without(self, stretch: Stretch) -> Baseline:
+    def without(self, *stretches: Stretch) -> Baseline:
         """No history has a part of a labelled fault, and simulated runs all begin at time 0."""
         return self
 
@@ -157,12 +161,8 @@ def _features(
 
 
 def _longest(run: Run, shown: Sequence[Showing]) -> str:
-    seconds = Counter[str]()
-    for each in shown:
-        seconds[each.word] += max(
-            0, int(min(each.until_s, run.fault[1]) - max(each.shown_s, run.fault[0]))
-        )
-    return max(+seconds, key=seconds.__getitem__, default="")
+    seconds = planted.seconds_shown(shown, run.fault)
+    return max(seconds, key=seconds.__getitem__, default="")
 
 
 def _right(results: Shown) -> dict[str, float]:
@@ -212,6 +212,7 @@ def measure(figures: Figures, name: str, plant: Plant, forest: Path | None, quic
         print(f"{name}, {labels} labels: {_describe(results)}")
         print("   ", ", ".join(f"{word} {share:.0f}" for word, share in right.items()), flush=True)
         figures.add(f"{name}-right-after-{labels}", fmean(right.values()), "%", ">=", target)
+        figures.add(f"{name}-wrong-after-{labels}", _other(results), "%", "<=", 10)
         seen = [share for word, share in right.items() if word not in plant.unobservable]
         if plant.unobservable:
             figures.add(f"{name}-observable-right-after-{labels}", fmean(seen), "%", ">=", target)
@@ -243,36 +244,62 @@ def measure(figures: Figures, name: str, plant: Plant, forest: Path | None, quic
     figures.add(f"{name}-untaught-with-sure-word", 100 * fmean(untaught), "%", "<=", 10)
 
 
-def _plants(folder: Path | None, *, quick: bool, is_tuning: bool) -> dict[str, Callable[[], Plant]]:
-    """Settings were chosen only on what `is_tuning` selects."""
+def _plants(
+    folders: Sequence[Path], *, quick: bool, is_tuning: bool
+) -> dict[str, Callable[[], Plant]]:
+    """The parts whose data is there.  is_tuning: selects the data for choosing settings."""
     seed, machines = (100 if is_tuning else 1), small(4 if quick else 8, 2)
     found: dict[str, Callable[[], Plant]] = {"rooms": lambda: plants.cold_rooms(seed, machines)}
-    if folder is not None:
-        runs = plants.SKAB_TUNING if is_tuning else plants.SKAB_REPORTED
-        found["skab"] = lambda: plants.skab(folder / "skab", runs)
-        found["tep"] = lambda: plants.tennessee_eastman(folder / "tep", seed, machines)
-        if not is_tuning:
-            found["tep-files"] = lambda: plants.tennessee_eastman_files(folder / "tep")
-            found["lbnl"] = lambda: plants.lbnl(folder / "lbnl", "MZVAV-2-2")
-        for each in ("MZVAV-2-1", "SZVAV", "SZCAV") if is_tuning else ():
-            found[each.lower()] = partial(plants.lbnl, folder / "lbnl", each)
+    for folder in folders:
+        if (skab := folder / "skab").is_dir():
+            runs = plants.SKAB_TUNING if is_tuning else plants.SKAB_REPORTED
+            found["skab"] = partial(plants.skab, skab, runs)
+        if (tep := folder / "tep").is_dir():
+            found["tep"] = partial(plants.tennessee_eastman, tep, seed, machines)
+            if not is_tuning:
+                found["tep-files"] = partial(plants.tennessee_eastman_files, tep)
+        if (lbnl := folder / "lbnl").is_dir():
+            tuning = {each.lower(): each for each in ("MZVAV-2-1", "SZVAV", "SZCAV")}
+            for name, file in (tuning if is_tuning else {"lbnl": "MZVAV-2-2"}).items():
+                found[name] = partial(plants.lbnl, lbnl, file)
+    return found
+
+
+def _sets(folders: Sequence[Path]) -> list[Path]:
+    found = list[Path]()
+    for folder in folders:
+        with suppress(LogError):  # it has other data
+            found += find_sets(folder).values()
     return found
 
 
 def main() -> None:
     parser = make_parser(__doc__, "four machines, of which two teach")
-    parser.add_argument("folder", nargs="?", type=Path, help="has the folders tep, skab and lbnl")
+    parser.add_argument(
+        "folders",
+        nargs="*",
+        type=Path,
+        metavar="FOLDER",
+        help="has the folders tep, skab or lbnl, or is or has sets of logs",
+    )
     parser.add_argument("--only", help="run only this part")
     parser.add_argument("--tuning", action="store_true", help="the data for choosing settings")
     arguments, figures = parser.parse_args(), Figures()
-    parts = _plants(arguments.folder, quick=arguments.quick, is_tuning=arguments.tuning)
-    if arguments.only and arguments.only not in (*parts, NODES):
-        parser.error(f"--only takes one of {', '.join([*parts, NODES])}")
-    for name in [arguments.only] if arguments.only else [*parts, NODES]:
+    folders, quick = arguments.folders, arguments.quick
+    for folder in folders:
+        if not _sets([folder]) and len(_plants([folder], quick=quick, is_tuning=False)) == 1:
+            parser.error(f"{folder} has no folder tep, skab or lbnl, and no set of logs")
+    parts, sets = _plants(folders, quick=quick, is_tuning=arguments.tuning), _sets(folders)
+    names = [*parts, *[PLANTED] * bool(sets), NODES]
+    if arguments.only and arguments.only not in names:
+        parser.error(f"--only takes one of {', '.join(names)}")
+    for name in [arguments.only] if arguments.only else names:
         if name == NODES:
-            measure_part(name, partial(nodes.measure, figures, arguments.quick))
-            continue
-        progress(f"part {name}")
-        forest = environment("forest", SCIKIT_LEARN)
-        measure(figures, name, parts[name](), forest, arguments.quick)
+            measure_part(name, partial(nodes.measure, figures, quick))
+        elif name == PLANTED:
+            seeds = [100 * arguments.tuning + each for each in range(1 if quick else SEEDS)]
+            measure_part(name, partial(planted.measure, figures, sets, seeds))
+        else:
+            progress(f"part {name}")
+            measure(figures, name, parts[name](), environment("forest", SCIKIT_LEARN), quick)
     figures.finish()

@@ -209,8 +209,13 @@ def test_contradicting_words_only_look_alike_and_only_during_an_episode() -> Non
     assert not fault.is_sure
 
 
-@pytest.mark.parametrize(("rows", "words"), [(800, set()), (3000, {"inlet"})])
-def test_similar_words_are_told_apart_only_after_a_day_of_history(rows: int, words: set) -> None:
+@pytest.mark.parametrize(
+    ("rows", "outlet", "words"),
+    [(800, (-8, 6), set()), (3000, (-8, 6), {"inlet"}), (3000, (-8, 2), set())],
+)
+def test_similar_words_need_a_day_of_history_and_twins_are_never_sure(
+    rows: int, outlet: tuple[int, int], words: set
+) -> None:
     marked = 60.0 * (rows - 200), 60.0 * rows
 
     def pump(seed: int, shift: tuple[int, int]) -> Curves:
@@ -218,11 +223,91 @@ def test_similar_words_are_told_apart_only_after_a_day_of_history(rows: int, wor
         curves.values[-200:] += shift
         return curves
 
-    shifts = {"inlet": (-8, 0), "outlet": (-8, 2)}
+    shifts = {"inlet": (-8, 0), "outlet": outlet}
     taught = [Lesson(word, "pi1", signature_of(pump(1, x), marked)) for word, x in shifts.items()]
     curves = pump(2, shifts["inlet"])
     found = Recogniser(Baseline(curves, [marked]), taught).findings(curves)
     assert {each.word for each in found if each.is_sure} == words
+
+
+def test_a_word_is_not_sure_while_its_stronger_twin_has_not_passed_its_gate() -> None:
+    marked = 60.0 * 2800, 60.0 * 3000
+
+    def pump(seed: int, shift: float) -> Curves:
+        curves = noise(seed, 3000)
+        curves.values[-200:, 0] += shift
+        return curves
+
+    weak, strong = (Lesson(f"{x}", "pi1", signature_of(pump(1, x), marked)) for x in (1.5, 100))
+    assert sure_words(pump(2, 1.5), weak) == {weak.word}
+    assert not sure_words(pump(2, 1.5), weak, strong)
+
+
+def plant(seed: int, days: int = 8) -> Curves:
+    """A row every 15 minutes. Two columns follow the sun, and are 0 at night; two are warmth."""
+    rng, times = np.random.default_rng(seed), 900.0 * np.arange(96 * days)
+    sun = np.maximum(-np.cos(2 * np.pi * times / 86_400), 0) * rng.uniform(0.6, 1, len(times))
+    air = np.cumsum(rng.normal(0, 0.1, len(times))) + 5 * sun
+    values = np.column_stack([sun, 900 * sun, air, air + 20 * sun]).astype(np.float32)
+    values *= 1 + rng.normal(0, 0.01, values.shape)
+    return Curves(names=("sun", "power", "air", "panel"), times=times, values=values)
+
+
+def frozen(seed: int, column: int, hour: int) -> tuple[Curves, Stretch]:
+    """The column keeps its value from this hour of the seventh day on, for a day."""
+    curves, first = plant(seed), 96 * 6 + 4 * hour
+    curves.values[first : first + 96, column] = curves.values[first, column]
+    return curves, (curves.times[first], curves.times[first + 95])
+
+
+@pytest.mark.parametrize("column", [0, 3])
+@pytest.mark.parametrize(("taught", "tested"), [(12, 2), (2, 12), (9, 17)])
+def test_a_frozen_sensor_is_recognised_at_any_level(column: int, taught: int, tested: int) -> None:
+    made = Lesson("frozen", "pi1", signature_of(*frozen(1, column, taught)))
+    assert sure_words(frozen(2, column, tested)[0], made) == {"frozen"}
+    assert not sure_words(frozen(2, 2, tested)[0], made)
+    assert not sure_words(plant(2), made)
+
+
+def test_a_sensor_that_freezes_at_its_value_of_rest_has_its_word_while_it_lasts() -> None:
+    def sun_alone(seed: int) -> tuple[Curves, Stretch]:
+        curves, marked = frozen(seed, 0, 1)
+        return select(curves, ("sun", "air")), marked
+
+    curves, (_, until_s) = sun_alone(2)
+    taught = Lesson("frozen", "pi1", signature_of(*sun_alone(1)))
+    fault = Recogniser(Baseline(curves), [taught]).look(curves.between(0, until_s))
+    assert fault
+    assert fault.is_sure
+
+
+def test_a_signature_of_release_0_4_still_teaches() -> None:
+    old = Signature.decode(
+        bytes.fromhex(
+            "030407d715ed1fe752312534e2de9fe430e507000000000000000000030000000000000000fefefefdf9f727fffffffeff01010101faffffff0000000000020202050709000000020001010101050000000000000000000000fe0101"
+        )
+    )
+    assert sure_words(room(2, STUCK), Lesson(STUCK, "pi1", old), lesson(ICED)) == {STUCK}
+
+
+def test_wear_over_a_week_does_not_become_normal_before_it_shows() -> None:
+    def worn(seed: int) -> Curves:
+        curves = plant(seed, 17)
+        curves.values[-7 * 96 :, 3] += np.linspace(0, 10, 7 * 96)
+        return curves
+
+    curves = worn(2)
+    taught = Lesson("worn", "pi1", signature_of(worn(1), (10 * 86_400, curves.times[-1])))
+    assert Recogniser(Baseline(curves), [taught]).look(curves) is None
+    fault = Recogniser(Baseline(curves).settled(), [taught]).look(curves)
+    assert fault
+    assert fault.is_sure
+
+
+@pytest.mark.parametrize("days", [0, 1, 7])
+def test_a_history_of_up_to_a_week_is_used_whole(days: int) -> None:
+    baseline = Baseline(plant(1, 8).between(1, 86_400 * days))
+    assert baseline.settled() is baseline
 
 
 def test_a_teacher_has_one_vote_however_many_labels_it_gives() -> None:
