@@ -96,10 +96,10 @@ class Pattern:
         """
         yield self
         found = self.departures[0]
-        found[:, RESIDUAL] = 0
         column = found[:, ROUGHNESS].argmin()
         calm = -found[column, ROUGHNESS]
         if not self.swings and 0 < np.abs(found).max() == calm < STUCK_MIN:
+            found[:, RESIDUAL] = 0
             found[column, ROUGHNESS] = -DEPARTURE_MAX
             yield Pattern.of(self.span_s, 0, found)
 

@@ -13,13 +13,14 @@ from gossipfl.tasks.teaching.labels import NORMAL, Label, Recognised
 from gossipfl.tasks.teaching.recogniser import Lesson, Recogniser
 from gossipfl.tasks.teaching.signature import (
     SIGNATURE_BYTES_MAX,
+    Pattern,
     Signature,
     TeachesNothing,
     make_signature,
 )
 from gossipfl.tasks.teaching.stretches import as_labelled, earliest_start, runs_of
 from gossipfl.tasks.teaching.votes import LESSONS_MAX, choose_lessons
-from gossipfl.tasks.teaching.windows import TRAITS
+from gossipfl.tasks.teaching.windows import RESIDUAL, ROUGHNESS, TRAITS
 
 START_S = 60.0 * 5900
 MINUTES = {DOOR: 60, ICED: 600, CONDENSER: 600, STUCK: 300, "": 600}
@@ -288,6 +289,13 @@ def test_a_signature_of_release_0_4_still_teaches() -> None:
         )
     )
     assert sure_words(room(2, STUCK), Lesson(STUCK, "pi1", old), lesson(ICED)) == {STUCK}
+
+
+def test_a_fault_that_calms_a_column_by_the_way_is_no_frozen_sensor() -> None:
+    offset = np.zeros((4, len(TRAITS)))
+    offset[0, RESIDUAL], offset[0, ROUGHNESS] = 7, -1.5
+    pattern = Pattern.of(4800, 0, offset)
+    assert list(pattern.variants()) == [pattern]
 
 
 def test_wear_over_a_week_does_not_become_normal_before_it_shows() -> None:
