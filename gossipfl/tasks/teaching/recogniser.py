@@ -1,6 +1,6 @@
 """Compares a machine with the lessons of the cluster, and finds the word that fits it.
 
-Nothing is remembered between calls. The word follows from the recent rows, so a restart or a
+Nothing is remembered between calls. The word follows from the baseline and the recent rows, so a
 withdrawn label leaves no trace.
 """
 
