@@ -269,7 +269,7 @@ class Baseline:
 
     def _rows_at(self, times: Floats) -> Floats:
         places = [self._curves.names.index(each) for each in self.names]
-        return self._curves.values[np.ix_(self._curves.times.searchsorted(times), places)]
+        return self._curves.values[np.searchsorted(self._curves.times, times)[:, None], places]
 
     def _between(self, since_s: float, until_s: float) -> Curves:
         return select(self._curves.between(since_s, until_s), self.names)
