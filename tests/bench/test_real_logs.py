@@ -1,9 +1,7 @@
 """The benchmark on real logs reads, plants and scores as its documentation says."""
 
 import gzip
-import io
 import math
-import pickle
 
 import numpy as np
 import pytest
@@ -170,6 +168,6 @@ def test_a_failed_download_names_the_address_and_leaves_no_set(tmp_path, monkeyp
     assert not list(tmp_path.iterdir())
 
 
-def test_a_downloaded_pickle_can_build_nothing_but_arrays():
-    with pytest.raises(LogError, match=r"asks for _io\.StringIO"):
-        next(conversions.servers(lambda _: pickle.dumps(io.StringIO)))
+def test_a_downloaded_pickle_is_read_only_as_an_array():
+    with pytest.raises(LogError, match="no pickled array"):
+        next(conversions.servers(lambda _: b"c_io\nStringIO\n)R."))

@@ -6,7 +6,7 @@ Readings are rounded to at most seven digits, which removes the noise of floatin
 import csv
 import io
 import json
-import pickle
+import pickletools
 import tempfile
 import zipfile
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -103,11 +103,11 @@ def office(download: Download) -> Iterator[Log]:
     yield _log("room", names, times_s, _numbers(rows, names).round(2), digits=6)
 
 
-def servers(download: Download) -> Iterator[Log]:
+def servers(download: Download, numbers: Iterable[int] = range(1, 7)) -> Iterator[Log]:
     """The source has no dates and no names of columns. Only its test rows have labels."""
-    for name in (f"omi-{number}" for number in range(1, 7)):
+    for name in (f"omi-{number}" for number in numbers):
         train, test, labels = (
-            _ArraysOnly(io.BytesIO(download(f"data/processed/{name}_{part}.pkl"))).load()
+            _pickled_array(download(f"data/processed/{name}_{part}.pkl"))
             for part in ("train", "test", "test_label")
         )
         values = np.vstack([train, test])
@@ -187,18 +187,18 @@ def _minute_means(frame: dict[str, np.ndarray], names: Sequence[str]) -> np.ndar
     return np.column_stack([minutes * MINUTE_S, *means])
 
 
-class _ArraysOnly(pickle.Unpickler):
-    """A pickle can run any code. This reader builds nothing but NumPy arrays."""
-
-    def find_class(self, module: str, name: str) -> Any:
-        allowed = {
-            ("numpy.core.multiarray", "_reconstruct"): np.zeros(0).__reduce__()[0],
-            ("numpy", "ndarray"): np.ndarray,
-            ("numpy", "dtype"): np.dtype,
-        }
-        if (module, name) not in allowed:
-            raise LogError(f"a file of arrays asks for {module}.{name}")
-        return allowed[module, name]
+def _pickled_array(content: bytes) -> np.ndarray:
+    """Loading a pickle can run any code. So this only reads the shape, type and bytes in it."""
+    try:
+        found = [(code.name, value) for code, value, _ in pickletools.genops(content)]
+        kind = next(at for at, (_, value) in enumerate(found) if value in ("f4", "f8"))
+        # The first two numbers are the size of an empty array, and a version.
+        shape = [value for name, value in found[:kind] if name.startswith("BININT")][2:]
+        cells = max((value for _, value in found if isinstance(value, bytes)), key=len)
+        order = "F" if ("NEWTRUE", None) in found else "C"
+        return np.frombuffer(cells, f"<{found[kind][1]}").reshape(shape, order=order)
+    except (ValueError, StopIteration):
+        raise LogError("a file is no pickled array of floating-point numbers") from None
 
 
 def _frames(files: Iterable[bytes]) -> list[dict[str, np.ndarray]]:

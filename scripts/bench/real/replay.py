@@ -249,7 +249,9 @@ def _wait(
 
 def _create_cluster(like: Log, folder: Path) -> Operator:
     history, place = like.write(folder / "like.csv", end=like.first_judged), folder / "cluster"
-    _command("cluster", "create", "bench", "--like", history, "--anomalies", "--directory", place)
+    # Only then do members tell each other in which hours they were restless.
+    options = "--anomalies", "--show-predictions", "--directory", place
+    _command("cluster", "create", "bench", "--like", history, *options)
     return Operator(place)
 
 
