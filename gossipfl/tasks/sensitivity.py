@@ -9,7 +9,7 @@ from gossipfl.common.toml import setting
 from gossipfl.errors import OptionError
 
 # False events a week that are acceptable, unless the owner names another number.
-FALSE_EVENTS: Final = 0.5
+FALSE_EVENTS: Final = 1.0
 # A cause explains other columns and is not blamed. A symptom shows the condition of the machine.
 CAUSE, SYMPTOM = "cause", "symptom"
 

@@ -161,6 +161,6 @@ async def test_a_new_pump_knows_from_the_others_what_is_normal(clock, tmp_path):
         found = await new.says()
         assert found.label == "normal"
         assert found.learnt < 0.2
-        await run([new], 5, leak=0.5)
+        await run([new], 5, leak=1.5)  # until it has learnt, it reports only what is gross
         found = await new.says()
         assert (found.label, found.column) == ("unusual", "pressure")

@@ -94,6 +94,7 @@ class Predictions:
                 backlog=self.backlog,
                 is_early=context.begins_early,
                 place=self._place,
+                shares_predictions=context.shares_predictions,
                 sensitivity=context.config.sensitivity,
             )
             self._predictor, self._kept_s = self.task.open_predictor(setup), trio.current_time()

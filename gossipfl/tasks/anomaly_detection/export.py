@@ -13,6 +13,8 @@ from gossipfl.tasks.anomaly_detection.detectors import (
     forecasts,
     frozen,
     limits,
+    normal,
+    relations,
     schedule,
     scorer,
     scores,
@@ -33,7 +35,7 @@ from gossipfl.tasks.exports import Constant, Wrapper
 
 Tables = dict[str, NDArray[Any]]
 # The templates use the constants of these modules, by their names.
-_SHARED: Final = (averages, forecasts, frozen, limits, scorer, scores, states)
+_SHARED: Final = (averages, forecasts, frozen, limits, normal, relations, scorer, scores, states)
 
 
 def score_wrapper(model: UsableModel) -> Wrapper:
@@ -71,7 +73,8 @@ def score_wrapper(model: UsableModel) -> Wrapper:
     if profile.readings is not None:
         memory += _add_detectors(tables, constants, profile.readings)
         timed = _add_schedule(tables, constants, profile.readings.schedule)
-        templates = (timed, "readings")
+        related = _add_relations(tables, profile.readings.relations)
+        templates = (timed, "readings", related)
     return Wrapper(
         summary="judge() says how unusual a row is",
         templates=(*templates, "judge"),
@@ -107,6 +110,21 @@ def _add_schedule(
     return "schedule"
 
 
+def _add_relations(tables: Tables, known: relations.Relations | None) -> str:
+    """Add what the template of the relations needs. Returns its name."""
+    if known is None:
+        return "no_relations"
+    tables |= {
+        "related_means": known.mean,
+        "related_deviations": known.deviation,
+        "related_precisions": known.precision.astype(np.float32),
+        "related_limits": known.limits,
+        "slopes": known.slopes,
+        "intercepts": known.intercepts,
+    }
+    return "relations"
+
+
 def _add_detectors(tables: Tables, constants: dict[str, Constant], readings: NormalReadings) -> int:
     """Add what the template of the detectors needs. Returns the bytes of its variables."""
     known, related = readings.states.known, readings.states.columns
@@ -131,6 +149,8 @@ def _add_detectors(tables: Tables, constants: dict[str, Constant], readings: Nor
     }
     tables |= {name: np.asarray(values, np.float32) for name, values in floats.items()}
     tables["widened"] = readings.states.directions.astype(np.uint8)
+    roles = [np.isin(range(len(readings.limits)), x) for x in (readings.causes, readings.settings)]
+    tables["causes"] = roles[0].astype(np.uint8) + roles[1]
     tables["brief"] = np.array([each.is_brief for each in known], np.uint8)
     tables["rare"] = np.array([each.is_rare for each in known], np.uint8)
     tables["passages"] = np.array([each.is_passage for each in known], np.uint8)
@@ -142,8 +162,10 @@ def _add_detectors(tables: Tables, constants: dict[str, Constant], readings: Nor
         "LEVEL_MAX": SCORE_MAX,
     }
     words = (
-        6
+        8
+        + averages.LONG
+        + (0 if readings.relations is None else 1 + 2 * relations.LASTING * related)
         + 2 * readings.columns
         + (2 * SPAN + related + averages.KINDS * averages.LONG + 2) * related
     )
-    return 4 * words + averages.LONG + readings.columns + related + 5 * len(readings.limits)
+    return 4 * words + averages.LONG + readings.columns + related + 10 * len(readings.limits)

@@ -1,6 +1,6 @@
 """Measures the normal profile of a device, on the rows of its learning phase."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol
 
 import attrs
@@ -12,6 +12,7 @@ from gossipfl.common.arrays import Flags, Floats
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
+from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED
 from gossipfl.tasks.anomaly_detection.detectors.history import find_last_fault
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
     ROWS_MIN,
@@ -30,6 +31,7 @@ from gossipfl.tasks.anomaly_detection.readings import (
     scored_names,
     scores_readings,
 )
+from gossipfl.tasks.anomaly_detection.roles import find_roles
 from gossipfl.tasks.anomaly_detection.summary import rare_notes
 
 # Smallest size of an error, as a share of the range of known readings.
@@ -75,6 +77,9 @@ def fit_profile(
         least = LEAST * (high - low)
     if readings is not None:
         least = np.fmax(0 if least is None else least, list(map(resolution, rows.targets.T)))
+        least[np.isin(np.arange(len(least)), (*readings.causes, *readings.ignored))] = (
+            UNLIMITED**0.5
+        )
     held_errors = None if held is None else errors_of(model, held)
     errors = errors_of(model, rows)
     if readings is not None:
@@ -93,27 +98,44 @@ def fit_profile(
     )
 
 
-def normal_readings(schema: Schema, rows: Examples, spacing: float = 1.0) -> NormalReadings | None:
+def normal_readings(
+    schema: Schema, rows: Examples, spacing: float = 1.0, named: Mapping[str, str] | None = None
+) -> NormalReadings | None:
     """What is normal for the readings themselves, or None if they are not scored.
 
     spacing: number of rows for which each example stands, if they are a sample.
+    named: see `named_roles`.
     """
     if not scores_readings(schema) or len(rows.targets) < ROWS_MIN:
         return None
-    return measure_readings(_lanes(schema, rows), _layout(schema), spacing)
+    lanes = _lanes(schema, rows)
+    return measure_readings(lanes, layout_of(schema, lanes, named), spacing)
 
 
-def sound_rows(schema: Schema, rows: Examples, row_s: float = 0) -> tuple[Flags, list[str]]:
+def sound_rows(
+    schema: Schema, rows: Examples, row_s: float = 0, named: Mapping[str, str] | None = None
+) -> tuple[Flags, list[str]]:
     """bool[n]: the examples that show no fault, and so count as normal. And notes for the user.
 
-    row_s: see `find_last_fault`.
+    row_s: see `find_last_fault`.  named: see `named_roles`.
     """
-    kept, notes = np.ones(len(rows.targets), np.bool_), list[str]()
     if not scores_readings(schema):
-        return kept, notes
-    lanes, layout = _lanes(schema, rows), _layout(schema)
-    rare = layout.rare_readings(lanes)
-    is_fault = ~kept
+        return np.ones(len(rows.targets), np.bool_), []
+    lanes = _lanes(schema, rows)
+    layout = layout_of(schema, lanes, named)
+    kept, is_fault, notes = find_faults(schema, lanes, layout, row_s)
+    clean = kept & ~with_windows(is_fault, schema)  # a fault can take some rows to get far
+    if clean.sum() >= ROWS_MIN:
+        clean &= ~_has_far_inputs(schema, rows, clean, layout)
+    return (clean if clean.sum() >= ROWS_MIN else kept & ~is_fault), notes
+
+
+def find_faults(
+    schema: Schema, lanes: Floats, layout: Layout, row_s: float
+) -> tuple[Flags, Flags, list[str]]:
+    """The rows f32[n, w] outside of the `find_last_fault`, those with rare faults, and notes."""
+    rare, notes = layout.rare_readings(lanes), list[str]()
+    kept, is_fault = np.ones(len(lanes), np.bool_), np.zeros(len(lanes), np.bool_)
     for each in rare:
         is_fault[each.rows] |= not each.is_state
     # Glitches in the older rows would hide a fault at the end.
@@ -127,10 +149,7 @@ def sound_rows(schema: Schema, rows: Examples, row_s: float = 0) -> tuple[Flags,
             "unusual and are not learnt; if the machine has changed for good, train on the new rows"
         )
     notes += rare_notes(schema, [each for each in rare if kept[each.rows].any()])
-    clean = kept & ~with_windows(is_fault, schema)  # a fault can take some rows to get far
-    if clean.sum() >= ROWS_MIN:
-        clean &= ~_has_far_inputs(schema, rows, clean)
-    return (clean if clean.sum() >= ROWS_MIN else kept & ~is_fault), notes
+    return kept, is_fault, notes
 
 
 def with_windows(is_anomaly: Flags, schema: Schema) -> Flags:
@@ -147,13 +166,14 @@ def without_faults(readings: Dataset, schema: Schema) -> Dataset:
     return attrs.evolve(sound, notes=(*readings.notes, *notes))
 
 
-def _has_far_inputs(schema: Schema, rows: Examples, sound: Flags) -> Flags:
+def _has_far_inputs(schema: Schema, rows: Examples, sound: Flags, layout: Layout) -> Flags:
     """bool[n]: the windows with a glitch that is no target, as in the first rows of a file."""
     low, high = rows.targets[sound].min(axis=0), rows.targets[sound].max(axis=0)
     windows = rows.features.reshape(len(sound), -1, schema.width)
     ends = (each(axis=1)[:, forecast_places(schema)] for each in (windows.min, windows.max))
     is_far = (next(ends) < 2 * low - high) | (next(ends) > 2 * high - low)
-    return np.asarray((is_far & (low < high)).any(axis=1))
+    is_symptom = ~np.isin(np.arange(len(low)), (*layout.causes, *layout.ignored))
+    return np.asarray((is_far & (low < high) & is_symptom).any(axis=1))
 
 
 def errors_of(model: UsableModel, rows: Examples) -> Floats:
@@ -171,10 +191,12 @@ def _lanes(schema: Schema, rows: Examples) -> Floats:
     return example_lanes(rows.features, rows.targets, schema)
 
 
-def _layout(schema: Schema) -> Layout:
-    lanes, rules = lane_places(schema).tolist(), zip(schema.rules, schema.places, strict=True)
-    clocks = tuple(lanes.index(places[0]) for rule, places in rules if rule.kind == "clock")
-    return Layout(changing(schema), len(scored_names(schema)), clocks, schema.rare)
+def layout_of(schema: Schema, lanes: Floats, named: Mapping[str, str] | None = None) -> Layout:
+    """What the readings of rows f32[n, w] in the order of time are.  named: see `named_roles`."""
+    order, rules = lane_places(schema).tolist(), zip(schema.rules, schema.places, strict=True)
+    clocks = tuple(order.index(places[0]) for rule, places in rules if rule.kind == "clock")
+    causes, ignored = find_roles(schema, lanes, named or {})
+    return Layout(changing(schema), len(scored_names(schema)), clocks, schema.rare, causes, ignored)
 
 
 def _as_known(readings: NormalReadings, model: UsableModel) -> NormalReadings:

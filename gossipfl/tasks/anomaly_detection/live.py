@@ -97,7 +97,9 @@ class Live(LiveTask):
     ) -> "TaskState | None":
         from gossipfl.tasks.anomaly_detection.online.condition import KEPT, Condition
 
-        return Condition(model.manifest.schema, read(KEPT)).measure(model)
+        condition = Condition(model.manifest.schema, read(KEPT))
+        condition.begin(model)
+        return condition.profile
 
     def greeting(self, place: int = 0) -> bytes:
         return self._thresholds.greeting(place)

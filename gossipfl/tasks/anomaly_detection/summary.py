@@ -12,6 +12,7 @@ from gossipfl.data.table import count_rows
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.rare import RareReadings
 from gossipfl.tasks.anomaly_detection.features import changing, forecast_places
+from gossipfl.tasks.anomaly_detection.roles import roles_sentence
 
 COLUMNS_MAX: Final = 8
 GROUPS_MAX: Final = 5
@@ -19,6 +20,14 @@ GROUPS_MAX: Final = 5
 DEVIATIONS: Final = 3.0
 # Limits are named if they are more than this number of ranges beyond the normal range.
 WIDE: Final = 2.0
+CALIBRATED: Final = (
+    "thresholds are calibrated on the last days of the file; --false-events sets how many false "
+    "events a week are acceptable"
+)
+UNCALIBRATED: Final = (
+    "thresholds are not calibrated, which needs three days of dated rows; on a real machine, "
+    "expect false events on most days"
+)
 
 
 def rare_notes(schema: Schema, found: Sequence[RareReadings]) -> Iterator[str]:
@@ -45,8 +54,9 @@ def normal_lines(schema: Schema, profile: object) -> Iterator[str]:
     """A line for each column, with its range in each state. States that overlap in it are one."""
     if not isinstance(profile, NormalProfile) or profile.readings is None:
         return
-    limits, states = profile.readings.limits, profile.readings.states
-    for place in range(min(states.columns, COLUMNS_MAX)):
+    normal = profile.readings
+    limits, states = normal.limits, normal.states
+    for place in (x for x in range(min(states.columns, COLUMNS_MAX)) if x not in normal.ignored):
         ranges: list[list[float]] = []
         ends = (
             (*(one.mean[place] + DEVIATIONS * one.deviation[place] * np.array([-1, 1])), one.share)
@@ -65,12 +75,16 @@ def normal_lines(schema: Schema, profile: object) -> Iterator[str]:
             for low, high, share in ranges
         )
         line = f"normal {_name(schema, place)}: {', '.join(parts)}"
-        if (margin := limits.margin[place]) / WIDE > most - least > 0:
+        margin = limits.margin[place]
+        if margin / WIDE > most - least > 0 and place not in normal.causes:
             wide = _span(schema, place, least - margin, most + margin)
             line += f"; it drifts, so an alarm is certain only outside of {wide}"
         yield line
     if (more := len(schema.target) - COLUMNS_MAX) > 0:
         yield f"and the ranges of {more:,} more"
+    if sentence := roles_sentence(schema, normal.causes, normal.ignored):
+        yield sentence
+    yield UNCALIBRATED if normal.relations is None else CALIBRATED
 
 
 def _name(schema: Schema, place: int) -> str:

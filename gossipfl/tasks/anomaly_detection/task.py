@@ -20,8 +20,6 @@ from gossipfl.tasks.anomaly_detection.columns import scored_sentence
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import decode_profile
 from gossipfl.tasks.anomaly_detection.features import changing
 from gossipfl.tasks.anomaly_detection.fitting import (
-    fit_profile,
-    normal_readings,
     without_faults,
 )
 from gossipfl.tasks.anomaly_detection.readings import scored_names
@@ -129,8 +127,11 @@ class AnomalyDetection(Task):
         given: FileFormat,
         sensitivity: Sensitivity,
     ) -> "tuple[TrainedModel, Assessment | None]":
-        normal = normal_readings(self.schema, readings)
-        return attrs.evolve(model, state=fit_profile(model, readings, held, readings=normal)), None
+        from gossipfl.tasks.anomaly_detection.training import calibrated_profile
+
+        path = data if isinstance(data, Path) else None
+        profile = calibrated_profile(model, readings, held, path, given, sensitivity)
+        return attrs.evolve(model, state=profile), None
 
     def describe_outcome(
         self, outcome: "Outcome", kept: str, test: "Sequence[Line]"

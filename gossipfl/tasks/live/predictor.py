@@ -52,6 +52,7 @@ class Setup:
     backlog: takes the prediction for each row, for alarms.
     is_early: whether to give provisional results, because the device began without any rows.
     place: of the machine among those of the device.
+    shares_predictions: whether other members may know the state of the machine.
     """
 
     manifest: Manifest
@@ -61,6 +62,7 @@ class Setup:
     backlog: Backlog = Factory(Backlog)
     is_early: bool = False
     place: int = 0
+    shares_predictions: bool = False
     sensitivity: Sensitivity = Factory(Sensitivity)
 
 

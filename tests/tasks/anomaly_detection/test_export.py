@@ -36,6 +36,7 @@ from tests.tasks.anomaly_detection.detectors.motor import (
     sump,
     write,
 )
+from tests.tasks.anomaly_detection.plant import DAY, plant
 
 NAMES = ("pressure", "flow")
 COLUMNS = (*NAMES, "pump")
@@ -195,7 +196,7 @@ def test_all_detectors_in_c_are_those_of_python(is_accepted, tmp_path):
     unusual = expected.scores.is_anomaly
     blamed = [names[column] for column in expected.scores.column[unusual]]
     assert [found[row][1] for row in expected.rows[unusual]] == blamed
-    assert {"pressure" if is_accepted else "current", "flow", "leak", "wind direction"} <= {*blamed}
+    assert {"pressure" if is_accepted else "current", "flow", "leak"} <= {*blamed}
     assert (found[330][0] < 1) == is_accepted
 
 
@@ -246,3 +247,25 @@ def test_a_simulated_model_has_a_profile_and_its_header_names_what_to_subtract(t
         command = ["cc", "-fsyntax-only", *flags, "main.c"]
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, check=True)
         assert (b"subtract 101500" in done.stderr) == is_told
+
+
+def test_calibrated_relations_and_causes_in_c_are_those_of_python(tmp_path):
+    normal = write(tmp_path / "normal.csv", plant(0, 10 * DAY))
+    model = gossipfl.train(normal, anomalies=True, epochs=2, time_zone="UTC").trained
+    rows = np.arange(4 * DAY)
+    later = plant(10 * DAY, len(rows), outdoor=7 * (rows // 30 == 6), setpoint=rows // 10 == 30)
+    later["power"][20:50] += 2.5
+    later["flow"][80:83] += 5
+    later["water"][190:200] += 9
+    later["outdoor"][100:105] = later["pressure"][30:35] = np.nan
+    path, schema = write(tmp_path / "later.csv", later), model.manifest.schema
+    expected, names = score_rows(model, path), scored_names(schema)
+    table = np.column_stack([later[name].round(3) for name in schema.row_columns])
+    found = judged_in_c(model, (table - np.array(schema.offsets or 0)).astype("f4"), tmp_path)
+    levels = [found[row][0] for row in expected.rows]
+    np.testing.assert_allclose(levels, expected.scores.score, rtol=5e-3, atol=2e-3)
+    unusual = expected.scores.is_anomaly
+    blamed = [names[column] for column in expected.scores.column[unusual]]
+    assert [found[row][1] for row in expected.rows[unusual]] == blamed
+    assert model.state.readings.relations is not None
+    assert {"power", "water"} <= {*blamed} <= {"power", "water", "flow", "pressure"}

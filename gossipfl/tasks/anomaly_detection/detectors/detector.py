@@ -1,7 +1,7 @@
 """What all detectors get, and what they answer."""
 
 from collections.abc import Iterable
-from typing import Final, Protocol, Self
+from typing import Final, Self
 
 import attrs
 import numpy as np
@@ -17,6 +17,11 @@ UNLIMITED: Final = 1e30
 ACCEPTED_SCORE: Final = 0.7
 # Deviations from which a reading in an accepted column spoils what is expected of the others.
 SPOILS: Final = 3.0
+# The detectors, those that are surest of the column first. Relations have four tests.
+DETECTORS: Final = 10
+FROZEN, LIMITS, STATES, STAYS, SCHEDULE = range(5)
+RELATIONS: Final = slice(5, 9)
+FORECASTS: Final = 9
 
 
 @attrs.frozen(eq=False)
@@ -82,12 +87,10 @@ class Scores(_Rows):
         """bool[n]: whether each row is anomalous."""
         return np.asarray(self.score >= 1)
 
-
-class Detector(Protocol):
-    """Knows one aspect of normal operation. It keeps nothing from call to call."""
-
-    def scores(self, rows: Observed) -> Scores:
-        """The scores of these rows, for the first columns of `readings`."""
+    def divided(self, divisors: Floats) -> "Scores":
+        """Lower by a divisor f32[n] for each row."""
+        score, columns = self.score / divisors, self.columns / divisors[:, None]
+        return Scores(score, self.column, columns, self.suspects & (score >= 1)[:, None])
 
 
 def highest(found: list[Scores]) -> Scores:

@@ -5,10 +5,13 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Places
+from gossipfl.common.arrays import Exact, Flags, Floats, Places
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, Observed, Scores, vector
 
-# A frozen reading lasts this multiple of the longest normal run, and at least this number of rows.
+# A frozen reading lasts these multiples of the three longest normal runs, and at least ROWS_MIN
+# rows. The longest ones count less, because they can be the start of a fault.
+MULTIPLES: Final = (1.5, 2.0, 3.0)
+# A reading is a rest if it repeats for this multiple of the runs of all others.
 LONGER: Final = 4
 ROWS_MIN: Final = 20
 # A column with fewer changes is a setting, which can stay as it is for any time.
@@ -54,6 +57,11 @@ class Frozen:
         rests = (readings == self.rests).any(axis=2)
         return Scores.of_columns(np.where(rests, 0, rows.repeats[:, : len(self.rows)]) / most)
 
+    def scaled(self, factors: Exact) -> "Frozen":
+        """With runs that are longer by these factors f64[k]."""
+        rows = self.rows * factors[: len(self.rows), None]
+        return attrs.evolve(self, rows=np.minimum(rows, UNLIMITED))
+
     def including(self, rows: Observed) -> "Frozen":
         """Without the columns that are frozen in these rows, because they can evidently rest."""
         is_frozen = np.asarray((self.scores(rows).columns >= 1).any(axis=0))
@@ -97,8 +105,8 @@ def measure_frozen(readings: Floats, changing: Flags, spacing: float = 1.0) -> F
         steps.append(10.0 ** (power + np.arange(ROUNDINGS)))
         moving = np.where(np.isin(known, rests[-1]), np.nan, known)
         rounded = (np.rint(moving / step) for step in steps[-1])
-        longest.append([_longest(each) for each in (moving, *rounded)])
-    rows = np.clip(LONGER * spacing * np.array(longest), ROWS_MIN, UNLIMITED)
+        longest.append([_too_long(each) for each in (moving, *rounded)])
+    rows = np.clip(spacing * np.array(longest), ROWS_MIN, UNLIMITED)
     return Frozen(rows, steps, rests)
 
 
@@ -109,9 +117,11 @@ def runs(column: Floats) -> tuple[Floats, Places]:
     return column[starts][is_run], np.diff(starts, append=len(column))[is_run]
 
 
-def _longest(column: Floats) -> float:
-    lengths = runs(column)[1]
-    return float(lengths.max()) if len(lengths) >= CHANGES_MIN else UNLIMITED
+def _too_long(column: Floats) -> float:
+    lengths = np.sort(runs(column)[1])[::-1]
+    if len(lengths) < CHANGES_MIN:
+        return UNLIMITED
+    return float((lengths[: len(MULTIPLES)] * MULTIPLES).max())
 
 
 def _rests(column: Floats) -> list[float]:

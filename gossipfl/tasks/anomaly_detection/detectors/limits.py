@@ -69,6 +69,10 @@ class Limits:
         """The scores of rows f32[n, w], in any order."""
         return Scores.of_columns(self._distances(readings) / self.margin)
 
+    def scaled(self, factors: Exact) -> "Limits":
+        """With margins that are wider by these factors f64[k]."""
+        return attrs.evolve(self, margin=np.minimum(self.margin * factors, UNLIMITED))
+
     def including(self, rows: Observed) -> "Limits":
         """With wider margins for the columns that make these rows anomalous."""
         most = np.nan_to_num(self._distances(rows.readings)).max(axis=0, initial=0)

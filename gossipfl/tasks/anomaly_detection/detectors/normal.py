@@ -1,27 +1,35 @@
 """The detectors that score the readings themselves. They do not depend on the model."""
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Exact, Flags, Floats, Places
 from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
+    DETECTORS,
+    FROZEN,
+    LIMITS,
+    RELATIONS,
+    SCHEDULE,
+    STATES,
+    STAYS,
     UNLIMITED,
-    Detector,
     Observed,
     Scores,
     highest,
     vector,
 )
 from gossipfl.tasks.anomaly_detection.detectors.frozen import Frozen, Repeats, measure_frozen
-from gossipfl.tasks.anomaly_detection.detectors.limits import Limits, measure_limits
+from gossipfl.tasks.anomaly_detection.detectors.limits import DROPOUT, Limits, measure_limits
 from gossipfl.tasks.anomaly_detection.detectors.rare import RareReadings, find_rare
+from gossipfl.tasks.anomaly_detection.detectors.relations import Relations, measure_relations
 from gossipfl.tasks.anomaly_detection.detectors.schedule import Schedule, measure_schedule
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
 from gossipfl.tasks.anomaly_detection.detectors.state_search import STATES_MAX, find_states
-from gossipfl.tasks.anomaly_detection.detectors.states import PATIENCE, State, States
+from gossipfl.tasks.anomaly_detection.detectors.states import PATIENCE, Placed, State, States
 from gossipfl.tasks.anomaly_detection.detectors.stays import Stays, measure_stays
 
 # Fewer rows show too little of a machine's range.
@@ -29,6 +37,20 @@ ROWS_MIN: Final = 50
 # Rows that are scored at a time, and earlier rows on which their scores depend.
 BLOCK_ROWS: Final = 2048
 CONTEXT_ROWS: Final = 2 * (SPAN + PATIENCE + LONG)
+# A cause outside of its normal range makes the symptoms unknown. Their scores are divided by 1 plus
+# this multiple of its largest distance from the range in the last LONG rows, in ranges. Relations
+# follow a cause beyond its range, so they need less.
+NOVEL: Final = 8.0
+NOVEL_RELATED: Final = 1.0
+NOVELTY_MAX: Final = 30.0
+# A cause that moves in a smaller share of the rows has not shown how the machine follows it. So
+# each of its steps is as new as can be.
+SETTING_MOVES: Final = 0.002
+# If two columns no longer fit together, the states know better which is wrong. So from this score
+# on, they also name the column for the relations.
+NAMING_SCORE: Final = 0.6
+# The sensor of a cause has failed if it leaves the range by this number of ranges, and by its size.
+CAUSE_MARGIN: Final = 5.0
 
 
 @attrs.frozen(eq=False)
@@ -39,18 +61,28 @@ class Layout:
     scored: number of columns that can be blamed. Switches follow those that are forecast.
     clocks: the place of the sine of each clock. Its cosine follows.
     rare: see `Schema`.
+    causes, ignored: places of columns, see `find_roles`.
     """
 
     changing: Flags
     scored: int
     clocks: tuple[int, ...] = ()
     rare: str = ""
+    causes: tuple[int, ...] = ()
+    ignored: tuple[int, ...] = ()
+
+    def without_ignored(self, readings: Floats) -> Floats:
+        """Rows f32[n, w] as if these columns had no sensors."""
+        if not self.ignored:
+            return readings
+        return np.where(np.isin(np.arange(readings.shape[1]), self.ignored), np.nan, readings)
 
     def rare_readings(self, readings: Floats) -> list[RareReadings]:
         """Those in rows f32[n, w] in the order of time."""
         count = len(self.changing)
         switches = min(self.clocks, default=readings.shape[1]) - count
-        return find_rare(readings, count, switches, self.rare)
+        found = find_rare(self.without_ignored(readings), count, switches, self.rare)
+        return [each for each in found if each.column not in self.causes]
 
 
 @attrs.frozen(eq=False)
@@ -58,6 +90,8 @@ class NormalReadings:
     """seen: f32[2, k], the lowest and the highest reading that the model knows, in the columns that
     drift and in switches.
     schedule: None without a clock.
+    relations: None if the rows cover too few days to calibrate them.
+    causes, ignored: see `Layout`.  settings: the causes that seldom change.
     """
 
     frozen: Frozen
@@ -66,6 +100,10 @@ class NormalReadings:
     stays: Stays
     seen: Floats = attrs.field(converter=vector)
     schedule: Schedule | None = None
+    relations: Relations | None = None
+    causes: tuple[int, ...] = ()
+    ignored: tuple[int, ...] = ()
+    settings: tuple[int, ...] = ()
 
     def __attrs_post_init__(self) -> None:
         if not self.states.columns <= self.columns <= len(self.limits) <= self.width:
@@ -79,6 +117,12 @@ class NormalReadings:
             and self.schedule.clocks.max() + 1 < self.width
         ):
             raise ValueError("a schedule of other columns")
+        if self.relations is not None and self.relations.columns != self.states.columns:
+            raise ValueError("relations of other columns")
+        if not all(
+            0 <= place < len(self.limits) for place in self.causes + self.ignored + self.settings
+        ):
+            raise ValueError("roles of other columns")
 
     @property
     def columns(self) -> int:
@@ -90,10 +134,70 @@ class NormalReadings:
         """Number of readings in a row."""
         return self.columns + len(self.states.known[0].low)
 
-    @property
-    def detectors(self) -> tuple[Detector, ...]:
-        """Those that are surest of the column come first."""
-        return self.frozen, self.limits, self.states, self.stays, *filter(None, [self.schedule])
+    def each(self, rows: Observed, placed: Placed | None = None) -> dict[int, Scores]:
+        """The scores by the number of each detector, in this order.  placed: see `States.place`."""
+        found = {
+            FROZEN: self.frozen.scores(rows),
+            LIMITS: self.limits.scores(rows),
+            STATES: self.states.scores(rows, placed),
+            STAYS: self.stays.scores(rows),
+        }
+        if self.schedule is not None:
+            found[SCHEDULE] = self.schedule.scores(rows)
+        if self.relations is not None:
+            states = found[STATES]
+            for number, each in enumerate(self.relations.tests(rows.readings), RELATIONS.start):
+                column = np.where(states.score >= NAMING_SCORE, states.column, each.column)
+                found[number] = attrs.evolve(each, column=column)
+        return self._explained(found, self.novelty(rows.readings))
+
+    def novelty(self, readings: Floats, rows: int = LONG) -> Floats:
+        """f32[n]: how far the causes have been outside of their range in the last rows."""
+        found, causes = np.zeros(len(readings) + rows - 1, np.float32), list(self.causes)
+        if not (causes and len(readings)):
+            return found[rows - 1 :]
+        widths = (self.limits.high - self.limits.low)[causes]
+        beyond = np.nan_to_num(np.abs(self.limits.beyond(readings)[:, causes]))
+        found[rows - 1 :] = (beyond / np.maximum(widths, 1 / UNLIMITED)).clip(0, NOVELTY_MAX).max(1)
+        steps = np.nan_to_num(np.diff(readings[:, list(self.settings)], axis=0)) * (rows > 1)
+        found[rows:][steps.any(axis=1)] = NOVELTY_MAX
+        return np.asarray(np.lib.stride_tricks.sliding_window_view(found, rows).max(axis=1))
+
+    def _explained(self, found: dict[int, Scores], novelty: Floats) -> dict[int, Scores]:
+        """Without what new causes can explain. The failure of a cause's own sensor still counts."""
+        if not novelty.any():
+            return found
+        divisors, limits = 1 + NOVEL * novelty, found[LIMITS].columns
+        is_cause = np.isin(np.arange(limits.shape[1]), self.causes)
+        return {
+            number: each.divided(1 + NOVEL_RELATED * novelty if number > SCHEDULE else divisors)
+            for number, each in found.items()
+        } | {
+            **{number: each for number, each in found.items() if number == FROZEN},
+            LIMITS: Scores.of_columns(np.where(is_cause, limits, limits / divisors[:, None])),
+        }
+
+    def scaled(self, factors: Exact) -> "NormalReadings":
+        """With thresholds that are higher by these factors f64[DETECTORS, k]."""
+        return attrs.evolve(
+            self,
+            frozen=self.frozen.scaled(factors[FROZEN]),
+            limits=self.limits.scaled(factors[LIMITS]),
+            states=self.states.scaled(factors[STATES]),
+            stays=self.stays.scaled(factors[STAYS]),
+            schedule=self.schedule and self.schedule.scaled(factors[SCHEDULE]),
+            relations=self.relations and self.relations.scaled(factors[RELATIONS]),
+        )
+
+    def related(self, readings: Floats, rare: Sequence[Places] = ()) -> "NormalReadings":
+        """With the relations in normal rows f32[n, w].  rare: the rows of each rare state."""
+        places = np.arange(self.states.columns)
+        own = np.where(np.isin(places, self.ignored), np.nan, readings[:, : len(places)])
+        is_rare = np.isin(np.arange(len(own)), np.concatenate([places[:0], *rare]))
+        is_cause = np.isin(places, self.causes)
+        found = measure_relations(own, is_cause, is_rare)
+        limits = np.where(is_cause, UNLIMITED, found.limits)
+        return attrs.evolve(self, relations=attrs.evolve(found, limits=limits))
 
     def counted(self, readings: Floats) -> Floats:
         """f32[n, c + k]: the values of rows f32[n, w] whose repeats are counted."""
@@ -108,26 +212,36 @@ class NormalReadings:
         for first in range(0, max(1, len(rows)), BLOCK_ROWS):
             start = max(0, first - CONTEXT_ROWS)
             part = rows.take(slice(start, first + BLOCK_ROWS))
-            scores = highest([each.scores(part) for each in self.detectors])
+            scores = highest([*self.each(part).values()])
             found.append(scores.take(slice(first - start, None)))
         return Scores.joined(found)
 
     def single(self, readings: Floats) -> Scores:
         """The scores of rows f32[n, w] by the detectors that need no other rows."""
-        detectors = self.limits, self.states, self.schedule
-        return highest([each.single(readings) for each in detectors if each is not None])
+        found = {LIMITS: self.limits.single(readings), STATES: self.states.single(readings)}
+        if self.schedule is not None:
+            found[SCHEDULE] = self.schedule.single(readings)
+        return highest([*self._explained(found, self.novelty(readings, 1)).values()])
 
     def including(self, rows: Observed, cause: int) -> "NormalReadings":
         """Rows like these are normal, too.  cause: see `States.including`."""
-        frozen, limits = self.frozen.including(rows), self.limits.including(rows)
-        states, stays = self.states.including(rows, cause), self.stays.including(rows)
-        schedule = self.schedule and self.schedule.including(rows)
-        return NormalReadings(frozen, limits, states, stays, self.seen, schedule)
+        return attrs.evolve(
+            self,
+            frozen=self.frozen.including(rows),
+            limits=self.limits.including(rows),
+            states=self.states.including(rows, cause),
+            stays=self.stays.including(rows),
+            schedule=self.schedule and self.schedule.including(rows),
+            relations=self.relations and self.relations.including(rows, cause),
+        )
 
     def offsets(self, readings: Floats) -> Exact:
         """f64[n, k]: measured minus expected readings, for rows f32[n, w]."""
         found = self.limits.beyond(readings)
         found[:, : self.states.columns] = self.states.offsets(readings)
+        if self.relations is not None:
+            own, related = found[:, : self.states.columns], self.relations.offsets(readings)
+            np.copyto(own, related, where=np.abs(related) > np.abs(own))
         if self.schedule is not None:
             timed = self.schedule.offsets(readings)
             np.copyto(found[:, : self.schedule.columns], timed, where=~np.isnan(timed))
@@ -135,52 +249,85 @@ class NormalReadings:
 
     def encode(self) -> list[Any]:
         """Plain values for `decode_normal`."""
-        states = [_fields(each) for each in self.states.known]
-        parts = _fields(self.frozen), _fields(self.limits), states, _fields(self.stays)
-        schedule = [] if self.schedule is None else [_fields(self.schedule)]
-        return [*parts, self.states.accepted, pack(self.seen), *schedule]
+        states = [fields_of(each) for each in self.states.known]
+        parts = fields_of(self.frozen), fields_of(self.limits), states, fields_of(self.stays)
+        schedule = [] if self.schedule is None else [fields_of(self.schedule)]
+        more = {
+            "relations": self.relations and fields_of(self.relations),
+            "causes": self.causes,
+            "ignored": self.ignored,
+            "settings": self.settings,
+        }
+        more = {name: part for name, part in more.items() if part}
+        return [*parts, self.states.accepted, pack(self.seen), *schedule, *[more] * bool(more)]
 
 
-def measure_readings(readings: Floats, layout: Layout, spacing: float = 1.0) -> NormalReadings:
+def measure_readings(
+    readings: Floats, layout: Layout, spacing: float = 1.0, changes: Sequence[Places] = ()
+) -> NormalReadings:
     """What is normal for rows f32[n, w] in the order of time, at least ROWS_MIN.
 
     spacing: number of rows for which each of these stands, if they are a sample.
+    changes: the rows of each new way of working. They become states, however few they are.
     """
-    count = len(layout.changing)
+    count, readings = len(layout.changing), layout.without_ignored(readings)
     scored = readings[:, : layout.scored]
-    rare = [each.rows for each in layout.rare_readings(readings) if each.is_state]
+    rare = [*changes, *(each.rows for each in layout.rare_readings(readings) if each.is_state)]
     states, drifts = find_states(readings, count, layout.scored, spacing, rare)
     seen = np.fmin.reduce(scored, axis=0), np.fmax.reduce(scored, axis=0)
     is_bound = np.pad(drifts, (0, layout.scored - count), constant_values=True) & ~np.isnan(seen[0])
-    return NormalReadings(
+    found = NormalReadings(
         measure_frozen(readings[:, :count], layout.changing, spacing),
         measure_limits(scored, drifts, rare),
         states,
         measure_stays(scored, layout.changing, spacing, layout.rare),
         np.where(is_bound, seen, [[-UNLIMITED], [UNLIMITED]]),
         measure_schedule(readings, layout.clocks, drifts[: states.columns]),
+        causes=layout.causes,
+        ignored=layout.ignored,
     )
+    return _without_blame(found, scored) if layout.causes else found
+
+
+def _without_blame(found: NormalReadings, readings: Floats) -> NormalReadings:
+    """A cause is anomalous only if its sensor is frozen or far off.  readings: f32[n, k]."""
+    is_cause = np.isin(np.arange(len(found.limits)), found.causes)
+    factors = np.ones((DETECTORS, len(is_cause)))
+    factors[STATES:, is_cause] = UNLIMITED
+    low = np.where(is_cause, np.fmin.reduce(readings, initial=UNLIMITED), found.limits.low)
+    high = np.where(is_cause, np.fmax.reduce(readings, initial=-UNLIMITED), found.limits.high)
+    low, high = np.minimum(low, high), np.maximum(low, high)
+    far = np.maximum(CAUSE_MARGIN * (high - low), DROPOUT * np.maximum(np.abs(low), np.abs(high)))
+    margin = np.where(is_cause, np.where(low < high, far, UNLIMITED), found.limits.margin)
+    moves = (np.abs(np.diff(readings, axis=0)) > 0).mean(axis=0)
+    settings = tuple(place for place in found.causes if moves[place] < SETTING_MOVES)
+    return attrs.evolve(found.scaled(factors), limits=Limits(low, high, margin), settings=settings)
 
 
 def decode_normal(stored: Any) -> NormalReadings:
     """The reverse of `encode`. Raises ValueError or TypeError for other values."""
     frozen, limits, states, stays, accepted, seen, *schedule = stored
-    known = tuple(_of_fields(State, each) for each in states)
+    more = schedule.pop() if schedule and isinstance(schedule[-1], dict) else {}
+    known = tuple(of_fields(State, each) for each in states)
     return NormalReadings(
-        _of_fields(Frozen, frozen),
-        _of_fields(Limits, limits),
+        of_fields(Frozen, frozen),
+        of_fields(Limits, limits),
         States(known, tuple((int(place), int(sign)) for place, sign in accepted)),
-        _of_fields(Stays, stays),
+        of_fields(Stays, stays),
         unpack(seen),
-        *(_of_fields(Schedule, each) for each in schedule),
+        schedule=of_fields(Schedule, *schedule) if schedule else None,
+        relations=of_fields(Relations, more["relations"]) if "relations" in more else None,
+        **{x: tuple(map(int, more.get(x, ()))) for x in ("causes", "ignored", "settings")},
     )
 
 
-def _fields(part: attrs.AttrsInstance) -> list[Any]:
+def fields_of(part: attrs.AttrsInstance) -> list[Any]:
+    """A record of arrays as plain values."""
     return [pack(each) for each in attrs.astuple(part, recurse=False)]
 
 
-def _of_fields(kind: Any, stored: Any) -> Any:
+def of_fields(kind: Any, stored: Any) -> Any:
+    """The reverse of `fields_of`. Raises ValueError or TypeError."""
     fields = zip(attrs.fields(kind), stored, strict=True)
     return kind(**{field.name: unpack(each) for field, each in fields})
 

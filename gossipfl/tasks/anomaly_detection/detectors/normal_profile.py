@@ -10,7 +10,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats, pack_floats
 from gossipfl.data.windows import LENGTH_MAX
-from gossipfl.tasks.anomaly_detection.detectors.detector import vector
+from gossipfl.tasks.anomaly_detection.detectors.detector import DETECTORS, FORECASTS, vector
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
     NormalReadings,
     decode_normal,
@@ -38,6 +38,7 @@ THRESHOLD_MIN: Final = 1e-3
 # The largest errors of this share of the rows count for this number of usual sizes at most.
 FREQUENT: Final = 0.97
 FREQUENT_SIZE: Final = 3.0
+_ARRAYS: Final = ("accepted", "typical", "factors", "restless")
 
 
 @attrs.frozen(kw_only=True, eq=False)
@@ -51,6 +52,9 @@ class NormalProfile:
     accepted: f32[c], the factor by which the owner has widened each size, or None.
     window: number of rows from which one is forecast, if `readings` or `accepted` is set.
     typical: f32[s, c], the mean readings in the main states, for other devices. See `shared`.
+    factors: f32[DETECTORS, k], by which its days have raised the thresholds, for other devices.
+    restless: f32[m, 2], hours since 1970 and the columns that were then near their threshold, for
+        other devices.
     Raises ValueError for numbers out of range.
     """
 
@@ -62,6 +66,8 @@ class NormalProfile:
     accepted: Floats | None = None
     window: int = 0
     typical: Floats | None = None
+    factors: Floats | None = None
+    restless: Floats | None = None
 
     def __attrs_post_init__(self) -> None:
         if self.centre.ndim != 1 or self.centre.shape != self.size.shape:
@@ -86,21 +92,27 @@ class NormalProfile:
             self.typical.ndim == 2 and len(self.typical) <= STATES_MAX
         ):
             raise ValueError("too many states")
+        if self.factors is not None and (self.factors.ndim != 2 or len(self.factors) != DETECTORS):
+            raise ValueError("factors for each detector")
+        if self.restless is not None and self.restless.shape[1:] != (2,):
+            raise ValueError("an hour and a column in each row")
+
+    def scaled(self, factors: Exact) -> "NormalProfile":
+        """With thresholds that are higher by these factors f64[DETECTORS, k]."""
+        readings = self.readings and self.readings.scaled(factors)
+        threshold = self.threshold * float(factors[FORECASTS].max())
+        return attrs.evolve(self, readings=readings, threshold=threshold)
 
     def shared(self) -> "NormalProfile":
         """What neighbours get. Without `readings`, it is what earlier releases understand."""
-        sizes = NormalProfile(
-            centre=self.centre, size=self.size, threshold=self.threshold, rows=self.rows
-        )
-        return attrs.evolve(sizes, typical=self.typical)
+        return attrs.evolve(self, readings=None, accepted=None, window=0)
 
     def encode(self) -> bytes:
         vectors = [pack_floats(each) for each in (self.centre, self.size)]
         more = {
             "readings": None if self.readings is None else self.readings.encode(),
-            "accepted": None if self.accepted is None else pack(self.accepted),
             "window": self.window or None,
-            "typical": None if self.typical is None else pack(self.typical),
+            **{name: pack(x) for name in _ARRAYS if (x := getattr(self, name)) is not None},
         }
         more = {name: part for name, part in more.items() if part is not None}
         parts = [*vectors, float(self.threshold), self.rows, *[more] * bool(more)]
@@ -121,9 +133,8 @@ def decode_profile(packed: bytes, columns: int) -> NormalProfile:
             threshold=float(threshold),
             rows=int(rows),
             readings=decode_normal(more["readings"]) if "readings" in more else None,
-            accepted=unpack(more["accepted"]) if "accepted" in more else None,
             window=int(more.get("window", 0)),
-            typical=unpack(more["typical"]) if "typical" in more else None,
+            **{name: unpack(more[name]) for name in _ARRAYS if name in more},
         )
     except (ValueError, TypeError, OverflowError):
         raise ValueError("not the usual errors of a device") from None

@@ -75,6 +75,11 @@ class Schedule:
         worst = np.take_along_axis(off, scores.argmax(axis=0)[None], axis=0)[0]
         return np.where(scores.max(axis=0) >= 1, worst, np.nan)
 
+    def scaled(self, factors: Exact) -> "Schedule":
+        """With margins that are wider by these factors f64[k]."""
+        margin = self.margin * factors[: self.columns]
+        return attrs.evolve(self, margin=np.minimum(margin, UNLIMITED))
+
     def including(self, rows: Observed) -> "Schedule":
         """With wider margins at all times, for the columns that make these rows anomalous.
 

@@ -1,5 +1,6 @@
 """Scores rows with all detectors, in the order in which the rows arrive."""
 
+from collections.abc import Iterator
 from typing import Final
 
 import attrs
@@ -7,10 +8,15 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, Floats, Places
 from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
-from gossipfl.tasks.anomaly_detection.detectors.detector import Observed, Scores, highest
+from gossipfl.tasks.anomaly_detection.detectors.detector import (
+    FORECASTS,
+    Observed,
+    Scores,
+    highest,
+)
 from gossipfl.tasks.anomaly_detection.detectors.forecasts import ForecastErrors
 from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
-from gossipfl.tasks.anomaly_detection.detectors.normal import BLOCK_ROWS
+from gossipfl.tasks.anomaly_detection.detectors.normal import BLOCK_ROWS, NOVEL
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
 from gossipfl.tasks.anomaly_detection.detectors.states import PATIENCE
@@ -38,7 +44,6 @@ class Scorer:
         self._before: Observed | None = None
         self._blamed: int | None = None
         self._held = 0
-        self._detectors = () if profile.readings is None else profile.readings.detectors
 
     def scores(
         self, errors: Floats, readings: Floats | None = None, whole: Flags | None = None
@@ -47,40 +52,45 @@ class Scorer:
 
         readings: needed if `profile` has readings.
         """
-        found, size = [], min(max(1, BLOCK // errors.shape[1]), BLOCK_ROWS)
+        found = []
+        for each in self.by_detector(errors, readings, whole):
+            found.append(highest([*each.values()]))
+            self._settle(found[-1], each[FORECASTS])
+        return Scores.joined(found)
+
+    def by_detector(
+        self, errors: Floats, readings: Floats | None = None, whole: Flags | None = None
+    ) -> Iterator[dict[int, Scores]]:
+        """The scores of each detector by its number, for successive blocks of these rows."""
+        size = min(max(1, BLOCK // errors.shape[1]), BLOCK_ROWS)
         for start in range(0, max(1, len(errors)), size):
             part = slice(start, start + size)
             own = errors[part] if readings is None else readings[part]
             repeats = self._repeats.count(counted(self.profile, own))
             is_whole = None if whole is None else whole[part]
-            found.append(
-                self._continue(observe(self.profile, errors[part], own, repeats, is_whole))
-            )
-        return Scores.joined(found)
+            yield self._continue(observe(self.profile, errors[part], own, repeats, is_whole))
 
-    def _continue(self, new: Observed) -> Scores:
+    def _continue(self, new: Observed) -> dict[int, Scores]:
         rows = new if self._before is None else Observed.joined([self._before, new])
         self._before = rows.take(np.arange(len(rows))[-context_rows(self.profile) :])
-        each: list[Scores] = []
+        each: dict[int, Scores] = {}
         if (normal := self.profile.readings) is not None:
-            states, placed = normal.states, normal.states.place(rows.readings)
-            for one in self._detectors:
-                each.append(states.scores(rows, placed) if one is states else one.scores(rows))
+            placed = normal.states.place(rows.readings)
+            each = normal.each(rows, placed)
             # Forecasts from a fault would blame healthy columns, also after it has ended.
-            is_faulty = np.max([one.score for one in each], axis=0) >= FAULTY
+            is_faulty = np.max([one.score for one in each.values()], axis=0) >= FAULTY
             spoilt = np.append(False, lasts(is_faulty, self.profile.window - 1))[:-1]
-            spoilt |= states.spoils(rows.readings, self.profile.window, placed)
+            spoilt |= normal.states.spoils(rows.readings, self.profile.window, placed)
             rows = attrs.evolve(rows, whole=rows.whole & ~spoilt)
-        each.append(ForecastErrors(self.profile).scores(rows))
-        each = [one.take(slice(len(rows) - len(new), None)) for one in each]
-        found = highest(each)
-        self._settle(found, each[-1])
-        return found
+        each[FORECASTS] = ForecastErrors(self.profile).scores(rows)
+        if normal is not None and normal.causes:
+            each[FORECASTS] = each[FORECASTS].divided(1 + NOVEL * normal.novelty(rows.readings))
+        return {at: one.take(slice(len(rows) - len(new), None)) for at, one in each.items()}
 
     def _settle(self, found: Scores, forecasts: Scores) -> None:
         """Hold alarms. Of several suspects, the one that has jumped is blamed while it is one."""
         column, score = found.column, found.score
-        for row in np.flatnonzero(score >= (HOLD if self._detectors else 1)).tolist():
+        for row in np.flatnonzero(score >= (1 if self.profile.readings is None else HOLD)).tolist():
             before = (column[row - 1] if score[row - 1] >= 1 else None) if row else self._blamed
             self._held = self._held + 1 if score[row] < 1 else 0
             jumped = forecasts.column[row]
@@ -129,6 +139,19 @@ def observe(
         excused = profile.readings.states.place(readings).excused
     whole = np.ones(len(errors), np.bool_) if whole is None else whole
     return Observed(errors, readings, repeats, whole, excused)
+
+
+def frozen_rows(profile: NormalProfile, readings: Floats, repeats: Places) -> Places:
+    """i64[n, w]: the repeats of readings that are frozen within their limits, and otherwise 0."""
+    found, count = np.zeros(readings.shape, np.int64), len(profile.centre)
+    if (normal := profile.readings) is not None:
+        flags = np.zeros(len(readings), np.bool_)
+        rows = Observed(readings[:, :count], readings, repeats, flags, flags)
+        is_within = normal.limits.scores(rows).columns[:, :count] < 1
+        found[:, :count] = (
+            repeats[:, :count] * (normal.frozen.scores(rows).columns >= 1) * is_within
+        )
+    return found
 
 
 def accept(profile: NormalProfile, rows: Observed, cause: int, window: int) -> NormalProfile:

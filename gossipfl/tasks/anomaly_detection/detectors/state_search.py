@@ -383,7 +383,7 @@ def _with_limits(states: States, readings: Floats, margins: Exact, spacing: floa
         slow[0] = np.maximum(slow[0], STEPS * steps / state.units[1])
         # A spread says nothing if it varies in normal rows, or if these are not successive.
         is_known = (reached < AVERAGES_MIN) & (state.deviation > steps) & (spacing <= 1)
-        is_known &= state.share >= SPREAD_SHARE
+        is_known &= (state.share >= SPREAD_SHARE) & (steps > 0)
         is_known[AMPLITUDES] &= _oscillates(state, placed.distances[own, 0])
         slow[AMPLITUDES.start] += unsure[0] / 2
         slow[SPREADS] = np.where(is_known, slow, UNLIMITED**0.5)[SPREADS]

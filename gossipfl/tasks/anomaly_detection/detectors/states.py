@@ -24,6 +24,7 @@ from gossipfl.tasks.anomaly_detection.detectors.averages import (
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     SPOILS,
+    UNLIMITED,
     Observed,
     Scores,
     vector,
@@ -123,20 +124,40 @@ class State:
         """f64[n, 2, c]: signed deviations alone and among the others, and 0 for missing readings.
         f64[n]: the squared Mahalanobis distance of each row.
         """
-        alone = (readings[:, : len(self.mean)].astype(np.float64) - self.mean) / self.deviation
-        missing = np.isnan(alone)
-        alone[missing] = 0
-        alone.clip(-DISTANCE_MAX, DISTANCE_MAX, out=alone)
-        pulls = alone @ self.precision
-        among = pulls / np.sqrt(np.diag(self.precision))
-        for own, known in _gaps(missing):
-            # The readings that are there are scored as if the others had no sensors.
-            precision = np.linalg.inv(self.correlation[np.ix_(known, known)].astype(np.float64))
-            cells = np.ix_(own, known)
-            pulls[own] = among[own] = 0
-            pulls[cells] = alone[cells] @ precision
-            among[cells] = pulls[cells] / np.sqrt(np.diag(precision))
+        alone, among, pulls = standardised(
+            readings, self.mean, self.deviation, self.correlation, self.precision
+        )
         return np.stack([alone, among], axis=1), np.einsum("ij,ij->i", alone, pulls)
+
+    def scaled(self, factors: Exact) -> "State":
+        """With limits that are higher by these factors f64[c]."""
+        limits, peaks, averages = (
+            np.minimum(each * factors, UNLIMITED)
+            for each in (self.limits, self.peaks, self.averages)
+        )
+        return attrs.evolve(self, limits=limits, peaks=peaks, averages=averages)
+
+
+def standardised(
+    readings: Floats, mean: Floats, deviation: Floats, correlation: Floats, precision: Exact
+) -> tuple[Exact, Exact, Exact]:
+    """Each f64[n, c], with 0 for missing readings: the deviations of rows f32[n, w] alone and among
+    the others, and the former multiplied by the precision.
+    """
+    alone = (readings[:, : len(mean)].astype(np.float64) - mean) / deviation
+    missing = np.isnan(alone)
+    alone[missing] = 0
+    alone.clip(-DISTANCE_MAX, DISTANCE_MAX, out=alone)
+    pulls = alone @ precision
+    among = pulls / np.sqrt(np.diag(precision))
+    for own, known in _gaps(missing):
+        # The readings that are there are scored as if the others had no sensors.
+        inverse = np.linalg.inv(correlation[np.ix_(known, known)].astype(np.float64))
+        cells = np.ix_(own, known)
+        pulls[own] = among[own] = 0
+        pulls[cells] = alone[cells] @ inverse
+        among[cells] = pulls[cells] / np.sqrt(np.diag(inverse))
+    return alone, among, pulls
 
 
 def _gaps(missing: Flags) -> Iterator[tuple[Places, Places]]:
@@ -187,6 +208,11 @@ class States:
     def columns(self) -> int:
         """Number of columns that are scored."""
         return len(self.known[0].mean)
+
+    def scaled(self, factors: Exact) -> "States":
+        """With limits that are higher by these factors f64[k]."""
+        known = tuple(each.scaled(factors[: self.columns]) for each in self.known)
+        return States(known, self.accepted)
 
     def place(self, readings: Floats) -> Placed:
         """Put each row f32[n, w] into the most likely state that its switches allow.

@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Places
+from gossipfl.common.arrays import Exact, Flags, Floats, Places
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, Observed, Scores, vector
 from gossipfl.tasks.anomaly_detection.detectors.frozen import ROWS_MIN, runs
 from gossipfl.tasks.anomaly_detection.detectors.rare import LONG_OCCASIONS
@@ -56,6 +56,10 @@ class Stays:
     def scores(self, rows: Observed) -> Scores:
         most = np.where(self.sides(rows.readings) == 1, self.rows[1], self.rows[0])
         return Scores.of_columns(rows.repeats[:, -len(self.cuts) :] / most)
+
+    def scaled(self, factors: Exact) -> "Stays":
+        """With stays that are longer by these factors f64[k]."""
+        return Stays(self.cuts, np.minimum(self.rows * factors, UNLIMITED))
 
     def including(self, rows: Observed) -> "Stays":
         """Without a limit for the stays that are too long in the last of these rows."""

@@ -4,8 +4,8 @@ import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from copy import copy, deepcopy
-from functools import cache
-from typing import Any, Final
+from functools import cache, partial
+from typing import Any, Final, cast
 
 import attrs
 import numpy as np
@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Exact, Floats, Places
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import readings_of
@@ -20,6 +21,9 @@ from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.data.streaming.newest import Recent
 from gossipfl.tasks.anomaly_detection.between import find_spikes
+from gossipfl.tasks.anomaly_detection.calibration import YOUNG_FACTOR, find_factors, own_factors
+from gossipfl.tasks.anomaly_detection.dated import DatedRows
+from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.forecasts import forecast_errors
 from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
 from gossipfl.tasks.anomaly_detection.detectors.normal import decode_normal
@@ -31,11 +35,14 @@ from gossipfl.tasks.anomaly_detection.detectors.scorer import (
     count_width,
     counted,
     expected_of,
+    frozen_rows,
     offsets,
 )
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
+from gossipfl.tasks.anomaly_detection.detectors.states import PATIENCE
 from gossipfl.tasks.anomaly_detection.features import CIRCLE
 from gossipfl.tasks.anomaly_detection.fitting import Examples, with_windows
+from gossipfl.tasks.anomaly_detection.online import changes
 from gossipfl.tasks.anomaly_detection.online.departures import find_departure, first_after_pause
 from gossipfl.tasks.anomaly_detection.online.events import (
     COLUMNS_MAX,
@@ -51,8 +58,12 @@ from gossipfl.tasks.anomaly_detection.online.normal_rows import (
     choose_normal,
     decode_forecasts,
 )
+from gossipfl.tasks.anomaly_detection.online.together import GROSS, Together, are_shared
+from gossipfl.tasks.anomaly_detection.online.upkeep import Upkeep
 from gossipfl.tasks.anomaly_detection.readings import Measured, lasts, scored_names, scores_readings
-from gossipfl.tasks.live.predictions import Prediction, Stretch
+from gossipfl.tasks.anomaly_detection.roles import named_roles
+from gossipfl.tasks.live.predictions import Faulty, LastingChange, Prediction, Stretch
+from gossipfl.tasks.sensitivity import Sensitivity
 
 # Name under which the store keeps what is normal, and the newest events.
 KEPT: Final = "anomalies"
@@ -62,8 +73,8 @@ LASTS: Final = SPAN
 ROWS_MIN: Final = 30
 # If fewer rows are left without anomalous ones, the earlier rows remain those that are normal.
 LEFT_MIN: Final = 0.5
-# What is normal for the readings is measured again when the rows have grown by this factor. The
-# first day shows neither a weekend nor a season.
+# Without dates, or with too many rows for the history, what is normal for the readings is measured
+# again when the rows have grown by this factor.
 REVIEW_GROWTH: Final = 2
 # Rows of the history that are judged at a time, to save memory.
 HISTORY_ROWS: Final = 2048
@@ -82,14 +93,29 @@ class Condition:
         and shows how a machine has always differed from them.
     profile: None until rows can be scored.
     news: events that have begun or ended, and have not been reported.
+    faulty: the predictor keeps it up to date.
     """
 
-    def __init__(self, schema: Schema, stored: Any = None, *, is_early: bool = False) -> None:
-        """stored: what `encode` returned in an earlier run.  is_early: see `Setup`."""
+    def __init__(
+        self,
+        schema: Schema,
+        stored: Any = None,
+        *,
+        is_early: bool = False,
+        sensitivity: Sensitivity | None = None,
+    ) -> None:
+        """stored: what `encode` returned in an earlier run.  is_early: see `Setup`.
+
+        sensitivity: None keeps that of the earlier run. Raises ConfigError if it does not fit.
+        """
         self._is_early = is_early
         self._so_far: NormalProfile | None = None  # while there is no `profile`
+        self._plain: NormalProfile | None = None  # `profile` before its calibration
         self._schema, self.columns = schema, scored_names(schema)
         self.normal, self.events = NormalRows(), Events()
+        self.upkeep, self.together = Upkeep(schema, self.normal, self.events), Together()
+        self.faulty, self._false_events = Faulty(), cast("float | None", None)
+        self._shared: int | None = None  # the column in which the newest row is off as on others
         self.learnt = 0.0
         self.others: Sequence[NormalProfile] = ()
         self.profile: NormalProfile | None = None
@@ -103,6 +129,12 @@ class Condition:
         self._counted = [(-math.inf, Repeats(len(schema.target)))] * 2
         self._cuts: list[float] = []  # for which the stays were counted
         self._restore(stored)
+        if sensitivity is not None:
+            named = named_roles(schema, sensitivity)
+            self.upkeep.is_stale = self.normal.readings is not None and named != self.normal.named
+            self._false_events, self.normal.named = sensitivity.false_events, named
+            if self.upkeep.is_stale and not self.upkeep.is_measuring:
+                self.normal.reviewed = 0
 
     @property
     def is_learning(self) -> bool:
@@ -136,6 +168,7 @@ class Condition:
         """Whether `review` is due for a device with this number of rows."""
         is_due = seen >= max(1, REVIEW_GROWTH * self.normal.reviewed)
         is_quiet = self.events.present is None or not self.normal.reviewed
+        is_due &= not self.upkeep.is_measuring
         return scores_readings(self._schema) and not self.is_learning and is_due and is_quiet
 
     def review(self, rows: Examples | None, seen: int) -> None:
@@ -150,23 +183,73 @@ class Condition:
         left, spacing = ~self.find_anomalies(found), max(1.0, seen / len(found.targets))
         found = found.without_windows(self._schema)
         if left.mean() > LEFT_MIN:
-            self.normal.with_labelled = None
             self.normal.review(self._schema, found if left.all() else found.take(left), spacing)
         elif self.normal.readings is None:
             self.normal.review(self._schema, found, spacing)
 
     def begin(self, model: UsableModel) -> bool:
         """Score with this model. Returns whether earlier rows can be scored only now."""
-        before, self.profile = self.profile, self.measure(model)
-        self._scoring = None if self.profile is None else (model, self.profile)
+        before, self._plain = self.profile, self._measure_plain(model)
+        self._calibrate(model)
         rows, self._so_far = self.normal.rows, None
         if self._is_early and self.profile is None and rows and len(rows.targets) >= ROWS_MIN:
             with suppress(ValueError):  # all readings are missing
                 self._so_far = self.normal.measure(model, (), is_new=True)
         return before is None and self.profile is not None
 
-    def measure(self, model: UsableModel) -> NormalProfile | None:
-        """The normal profile of the errors of this model. None as long as rows cannot be scored."""
+    def _calibrate(self, model: UsableModel) -> None:
+        if self._plain is None:
+            self.profile = self._scoring = None
+            return
+        known = (each for each in changes.named(self.events, self.faulty) if each.way)
+        scaled = self._plain.scaled(self._factors())
+        self.profile = self.normal.with_accepted(scaled, model, {x.since_s for x in known})
+        self._scoring = model, self.profile
+
+    def _factors(self) -> Exact:
+        upkeep, theirs = self.upkeep, [x.factors for x in self.others if x.factors is not None]
+        peaks = upkeep.peaks.without(
+            [*changes.faults(self.events, self.faulty), *changes.alarms(self.events)]
+        )
+        found = find_factors(peaks, len(self.columns), self._false_events, upkeep.days, theirs)
+        return found * (YOUNG_FACTOR if self.is_learning else 1)
+
+    def shared(self) -> NormalProfile | None:
+        """What other machines get, after the learning phase."""
+        if self._plain is None or self.is_learning:
+            return None
+        if self._plain.readings is None:
+            return self._plain.shared()
+        factors = own_factors(self.upkeep.peaks, len(self.columns)).astype(np.float32)
+        own = None if self.upkeep.is_young else factors
+        return attrs.evolve(self._plain.shared(), factors=own, restless=self.together.own)
+
+    @property
+    def due_s(self) -> float:
+        """Unix time of the first row before which `renew` has to be called."""
+        return self.upkeep.due_s(self.faulty) if self.reviews_due else math.inf
+
+    def renew(
+        self, model: UsableModel, history: DatedRows, now_s: float, *, is_whole: bool
+    ) -> bool:
+        """Learn from the rows before a Unix time. Returns whether all detectors were measured.
+
+        is_whole: whether the history has enough rows to replace the profile.
+        """
+        assert self._plain is not None
+        rows, upkeep = history.before(now_s), self.upkeep
+        if now_s > upkeep.done_s:
+            self.news += upkeep.close(rows, model, self._plain, self._factors(), self.faulty, now_s)
+        if is_new := is_whole and upkeep.measure(rows, model, self.faulty):
+            self._plain = self._measure_plain(model)
+        elif self._plain.readings is not None and self.normal.readings is not None:
+            related = attrs.evolve(self._plain.readings, relations=self.normal.readings.relations)
+            self._plain = attrs.evolve(self._plain, readings=related)
+        self._calibrate(model)
+        return is_new
+
+    def _measure_plain(self, model: UsableModel) -> NormalProfile | None:
+        """None as long as rows cannot be scored."""
         rows = 0 if self.normal.rows is None else len(self.normal.rows.targets)
         if self.is_learning and (not self.others or rows < ROWS_MIN):
             return None
@@ -193,11 +276,26 @@ class Condition:
         first = max(0, int(new[0]) - context_rows(self.profile) - LASTS)
         part = slice(first, int(new[-1]) + 1)
         values, measured = recent.values[part], recent.observed.take(part)
+        if recent.times is not None:
+            measured = changes.without_frozen(
+                measured, recent.times[part], self.events, self.faulty
+            )
         errors = forecast_errors(model.outputs(values), measured.forecast, recent.rows[part])
         counter = self._count_repeats(self.profile, recent, first)
-        scores = Scorer(self.profile, deepcopy(counter)).scores(
-            errors, measured.lanes, measured.whole
-        )
+        profile, begun, places = self.profile, deepcopy(counter), new - first
+
+        @cache
+        def scored(without: frozenset[int] = frozenset()) -> Scores:
+            """Forecasts from a faulty column are wrong in all others, so they do not count."""
+            lanes = measured.lanes.copy()
+            lanes[:, [*without]] = np.nan
+            own = np.full_like(errors, np.nan) if without else errors
+            found = Scorer(profile, deepcopy(begun)).scores(own, lanes, measured.whole)
+            if recent.times is not None and profile.readings is not None:
+                self._discount_shared(recent.times[part], found, is_all=not without)
+            return found
+
+        scores = scored()
         spikes = self._spikes(self.profile, recent, part, given)
         is_anomaly = scores.is_anomaly
         is_anomaly[[place for place, _, _ in spikes]] = True
@@ -209,7 +307,6 @@ class Condition:
             repeats = repeats[:, :0]
         elif not first and self.events.present is not None:
             is_anomaly[:SPAN] = True  # the first rows of a new file cannot show that it has ended
-        places = new - first
         if math.isinf(self.events.newest_s):  # what was before the first look is no news
             self.events.newest_s = float(times[-1])
         self._score, self._offsets, self._suspects = float(scores.score[-1]), {}, []
@@ -228,19 +325,26 @@ class Condition:
         # Rows before a normal row change nothing if they are normal themselves.
         matters = is_anomaly[places] | np.append(True, is_anomaly[places[:-1]])
         matters[-1] = True
-        rows = [
-            ScoredRow(
+
+        frozen_s = self._schema.step_s * frozen_rows(profile, measured.lanes, repeats)
+
+        def row_at(place: int, time_s: float, without: frozenset[int] = frozenset()) -> ScoredRow:
+            own = scored(without) if without else scores
+            is_own = own.is_anomaly[max(0, place - LASTS) : place + 1].any()
+            return ScoredRow(
                 time_s=time_s,
-                is_anomaly=bool(is_anomaly[place]),
-                score=float(scores.score[place]),
-                column=int(scores.column[place]),
+                is_anomaly=bool(is_own if without else is_anomaly[place]),
+                score=float(own.score[place]),
+                column=int(own.column[place]),
                 rows=_before(values, measured.inputs, repeats, place),
+                frozen_s=float(frozen_s[place, own.column[place]]),
+                reading=float(measured.lanes[place, own.column[place]]),
+                without=partial(row_at, place, time_s) if profile.readings else None,
             )
-            for place, time_s in zip(places[matters].tolist(), times[matters].tolist(), strict=True)
-        ]
+
+        rows = [*map(row_at, places[matters].tolist(), times[matters].tolist())]
         rows += [row for _, row, _ in spikes if row.time_s <= times[-1] + 2 * self._schema.step_s]
-        found, profile = {row.time_s: each for _, row, each in spikes}, self.profile
-        off = cache(lambda: offsets(profile, scores, errors, measured.lanes))
+        found = {row.time_s: each for _, row, each in spikes}
 
         def explain(row: ScoredRow) -> Explained:
             if row.time_s in found:
@@ -248,15 +352,30 @@ class Condition:
             place = int(places[(times == row.time_s).argmax()])
             # Forecasts can be of changes. The owner knows readings.
             readings = readings_of(recent.row(first + place), self._schema, given)
-            return self._explain(row.column, readings, float(off()[place, row.column]))
+            last = slice(max(0, place - PATIENCE - SPAN), place + 1)
+            own = scores.take(last)
+            own = attrs.evolve(own, column=np.full_like(own.column, row.column))
+            off = offsets(profile, own, errors[last], measured.lanes[last])
+            return self._explain(row.column, readings, float(off[-1, row.column]))
 
         def trace(row: ScoredRow) -> Origin | None:
             if row.time_s in found:
                 return None
             return self._trace(recent, int(new[(times == row.time_s).argmax()]), given)
 
-        self.news += self.events.add(sorted(rows, key=lambda row: row.time_s), explain, trace)
+        rows.sort(key=lambda row: row.time_s)
+        due_s = (lambda: math.inf) if recent.times is None else (lambda: self.due_s)
+        self.news += self.events.add(rows, explain, trace, due_s)
         return is_anomaly[places, None].astype(np.float64)
+
+    def _discount_shared(self, times: Exact, scores: Scores, *, is_all: bool) -> None:
+        """Lower the scores of what most machines have at once.  is_all: of all columns."""
+        theirs = [each.restless for each in self.others if each.restless is not None]
+        is_shared = are_shared(times, scores, theirs)
+        if is_all:
+            self.together.add(times, scores)
+            self._shared = int(scores.column[-1]) if is_shared[-1] else None
+        scores.score[is_shared & (scores.score < GROSS)] /= GROSS
 
     @property
     def reviews_due(self) -> int:
@@ -281,6 +400,7 @@ class Condition:
             return np.zeros(0), np.zeros((0, 1))
         past = copy(self)
         past.events, past.news, past._cuts = Events(), [], [math.nan]
+        past.together = Together()
         past.events.newest_s, before = 0.0, self.events.present
         parts = np.array_split(new, -(-len(new) // HISTORY_ROWS))
         codes = np.vstack([past.read(model, history, x, history.times[x], given) for x in parts])
@@ -345,6 +465,10 @@ class Condition:
         first = max(0, place - TRACED_ROWS)
         first += first_after_pause(recent.times[first : place + 1], self._schema.step_s)
         last = recent.observed.lanes[first : place + 1, : len(self.columns)]
+        if (normal := self.normal.readings) is not None:
+            last = np.where(
+                np.isin(range(last.shape[1]), normal.causes + normal.ignored), np.nan, last
+            )
         found = find_departure(self.normal.rows.lanes(self._schema)[:, : last.shape[1]], last)
         if found is None:
             return None
@@ -392,12 +516,13 @@ class Condition:
 
         See `Events.accept` for the arguments.
         """
-        present, events = self.events.present, self.events.accept(from_s, until_s, faults)
+        lasting, events = self.events.lasting, self.events.accept(from_s, until_s, faults)
         # The peak of an event that includes a fault is probably that fault.
         sound = (each for each in events if not each.share_in(faults))
         found = [(rows, each) for each in sound for rows in (each.peak, each.onset)]
-        if present is not None and present in events:  # what the owner sees now
-            found.append((self._latest, present))
+        found += [(self._latest, each) for each in lasting if each in events]  # the owner sees it
+        if self.upkeep.drift is not None and any(each.way for each in events):
+            self.upkeep.drift.accept()
         self.normal.accept(
             [attrs.evolve(rows, cause=of.cause, event_s=of.since_s) for rows, of in found if rows]
         )
@@ -420,15 +545,29 @@ class Condition:
         readings: of this row, by column.
         """
         found = attrs.evolve(found, share=None, learnt=self.learnt, level=self._score)
-        event = self.events.present
+        known = (x for x in self.events.known if self.events.has_changed(x) and not x.is_accepted)
+        newest = {
+            x.cause: LastingChange(
+                column=without_unit(self.columns[x.cause]), way=x.way, since_s=x.stretch[0]
+            )
+            for x in known
+        }
+        is_young = self.upkeep.is_young
+        found = attrs.evolve(found, changes=(*newest.values(),), is_young=is_young)
+        event, shared = self.events.present, ""
+        if self._shared is not None:
+            shared = (
+                f"most other machines deviate in {without_unit(self.columns[self._shared])}, too"
+            )
         if event is None:
-            return found
+            return attrs.evolve(found, note=shared)
         column = self.columns[event.cause]
         expected, measured = self._compare(event, readings)
         others = [without_unit(self.columns[at]) for at in self._suspects if at != event.cause]
         # If columns no longer fit together, the readings cannot tell which one is wrong.
         note = f"also unusual, and perhaps the cause: {', '.join(others[:COLUMNS_MAX])}"
-        found = attrs.evolve(found, since_s=event.since_s, note=note if others else "")
+        note = "; ".join(filter(None, (note * bool(others), shared)))
+        found = attrs.evolve(found, since_s=event.stretch[0], note=note)
         return attrs.evolve(found, column=column, expected=expected, measured=measured)
 
     def _compare(self, event: Event, readings: Mapping[str, float]) -> Explained:
@@ -452,11 +591,16 @@ class Condition:
         others = [
             each.encode() for each in self.others if self.is_learning or each.typical is not None
         ]
-        readings = self.normal.readings
-        more: tuple[Any, ...] = (
-            () if readings is None else (readings.encode(), self.normal.reviewed)
-        )
-        more += () if self.normal.with_labelled is None else (self.normal.with_labelled.encode(),)
+        readings, more = self.normal.readings, tuple[Any, ...]()
+        if readings is not None:
+            settings: dict[str, Any] = {
+                "false_events": self._false_events,
+                "roles": dict(self.normal.named),
+            }
+            end_s = self.events.newest_s + DAY_S  # the next run can lack the limit
+            beyond = [(since_s, min(until_s, end_s)) for since_s, until_s in self.faulty.beyond]
+            settings["faults"] = self.faulty.labelled, beyond
+            more = readings.encode(), self.normal.reviewed, self.upkeep.encode() | settings
         return self.learnt, rows, others, accepted, self.events.encode(), *more
 
     def _restore(self, stored: Any) -> None:
@@ -470,14 +614,20 @@ class Condition:
                 None if rows is None else decode_forecasts(rows, *sizes),
                 tuple(decode_forecasts(each, *sizes) for each in accepted),
             )
+            upkeep = Upkeep(self._schema, normal, self.events)
             if more:
-                readings, reviewed, *labelled = more
-                normal.with_labelled = next(map(decode_normal, labelled), None)
+                readings, reviewed, *later = more
                 normal.readings, normal.reviewed = decode_normal(readings), int(reviewed)
+                # In this place, release 0.4.0 has the readings before a label was applied.
+                for each in (x for x in later if isinstance(x, dict)):
+                    upkeep.restore(each)
+                    self._false_events, normal.named = each["false_events"], dict(each["roles"])
+                    labelled, beyond = ((*map(tuple, x),) for x in each["faults"])
+                    self.faulty = Faulty(labelled, beyond=beyond)
             self.events.restore(events, *sizes)
             self.others = [decode_profile(each, len(self._schema.target)) for each in others]
-            self.learnt, self.normal = float(learnt), normal
-        except (ValueError, TypeError):
+            self.learnt, self.normal, self.upkeep = float(learnt), normal, upkeep
+        except (ValueError, TypeError, KeyError):
             return
 
 

@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.anomaly_detection.detectors.history import (
@@ -29,6 +29,13 @@ LABELLED_SHARE: Final = 0.5
 TELLING_MIN: Final = 10
 # Columns that are named, those that contribute most first.
 COLUMNS_MAX: Final = 3
+# Columns that deviate within this time after the start of an event are part of it. Later, a column
+# begins an event of its own from this score on, without the columns of the events that last.
+FOLLOWING_S: Final = 2700.0
+APART_SCORE: Final = 1.5
+LASTING_MAX: Final = 3
+# A change lasts if it has shown within this time, which is longer than a weekend.
+SHOWN_S: Final = 2.5 * DAY_S
 # What was expected of a column in a row, and its reading.
 Explained = tuple[float | None, float | None]
 # Unix time and column with which an event has begun.
@@ -40,6 +47,8 @@ class ScoredRow:
     """time_s: Unix time of the row.  column: the place of the one that contributes most.
 
     rows: the row and those before it, by which it is scored.
+    frozen_s: seconds for which that column has been frozen at a normal `reading`, or 0.
+    without: gives the same row, as if these columns had no sensors.
     """
 
     time_s: float
@@ -47,6 +56,18 @@ class ScoredRow:
     score: float
     column: int
     rows: Forecasts
+    frozen_s: float = 0.0
+    reading: float = math.nan
+    without: Callable[[frozenset[int]], "ScoredRow"] | None = None
+
+    def beside(self, events: Iterable["Event"]) -> "ScoredRow":
+        """The row without the columns of these events."""
+        columns = frozenset(place for each in events for place in (each.cause, *each.involved))
+        if not (columns and self.is_anomaly):
+            return self
+        if self.without is None:
+            return evolve(self, is_anomaly=False, score=0.0) if self.column in columns else self
+        return self.without(columns)
 
 
 @define(eq=False)
@@ -62,6 +83,14 @@ class Event:
     pause_s, held_s: if it recurs, the seconds that it outlasts an anomalous row, and the time
         until which it therefore lasts.
     onset: the rows with which it began. Only they have the jump that no forecast expects.
+    way: see `LastingChange`, if it has become one. Drift is one from its start.
+    shown_s: Unix time of the last day that has shown this change.
+    told_s: Unix time of the newest row when it was reported. 0 if it ended under the thresholds
+        of release 0.4.0 or earlier, which say little about a real machine.
+    begun_s: Unix time at which a drift or a frozen run began, if that was before the event.
+    stuck: the reading of its cause, if that has been frozen since before the event.
+    latest: the newest anomalous rows. They are not stored.
+    involved: the columns that have deviated together with its cause.
     """
 
     since_s: float
@@ -77,10 +106,22 @@ class Event:
     pause_s: float = 0.0
     held_s: float = 0.0
     onset: Forecasts | None = None
+    way: str = ""
+    shown_s: float = 0.0
+    told_s: float = 0.0
+    begun_s: float | None = None
+    involved: tuple[int, ...] = ()
+    stuck: float | None = None
+    latest: Forecasts | None = None
+
+    @property
+    def stretch(self) -> Stretch:
+        """The time of its rows, with those of the change that it has become."""
+        return self.begun_s or self.since_s, max(self.until_s or math.inf, self.shown_s)
 
     def overlaps(self, from_s: float, until_s: float) -> bool:
         """Whether it lasted at some time between these."""
-        return self.since_s <= until_s and (self.until_s or math.inf) >= from_s
+        return self.stretch[0] <= until_s and self.stretch[1] >= from_s
 
     def share_in(self, stretches: Iterable[Stretch]) -> float:
         """The share of its time so far within these stretches, which do not overlap."""
@@ -93,10 +134,17 @@ class Event:
     def add(self, row: ScoredRow) -> None:
         """Take the next row. Within an event, few rows are not anomalous."""
         if row.score >= 1:
-            self.newest_s = row.time_s
+            self.newest_s, self.latest = max(self.newest_s, row.time_s), row.rows.copy()
+            # A sensor that froze before the event explains what else has deviated.
+            is_frozen = row.frozen_s > 0 and row.time_s - row.frozen_s <= self.since_s
+            self.stuck = row.reading if is_frozen else None
+            if is_frozen and row.column != self.cause:
+                self.cause, self.involved, self.expected, self.measured = row.column, (), None, None
+            if is_frozen and self.begun_s is None:
+                self.begun_s = row.time_s - row.frozen_s
             self.columns[row.column] = self.columns.get(row.column, 0.0) + row.score
             if self.pause_s and self.columns[row.column] >= MAIN_SHARE * sum(self.columns.values()):
-                self.held_s = row.time_s + self.pause_s
+                self.held_s = max(self.held_s, row.time_s + self.pause_s)
         if row.score > self.score:
             self.score, self.peak = row.score, row.rows.copy()
 
@@ -111,7 +159,7 @@ class Event:
 
 
 class Events:
-    """The events of the last month, the last one perhaps still lasting.
+    """The events of the last month, by their start. Those of different columns can overlap.
 
     newest_s: Unix time of the newest row that counts.
     reviews: number of times that `add_history` was due.
@@ -122,63 +170,96 @@ class Events:
         self.newest_s, self.reviews = -math.inf, 0
 
     @property
+    def lasting(self) -> list[Event]:
+        """The events that have not ended."""
+        return [each for each in self.known if each.until_s is None]
+
+    @property
     def present(self) -> Event | None:
-        """The event that lasts."""
-        return self.known[-1] if self.known and self.known[-1].until_s is None else None
+        """The newest event that lasts."""
+        return next(reversed(self.lasting), None)
+
+    def has_changed(self, event: Event) -> bool:
+        """Whether an event has become a change that still lasts."""
+        is_shown = self.newest_s - event.shown_s <= SHOWN_S
+        return bool(event.way) and event.until_s is not None and is_shown
 
     def add(
         self,
         rows: Iterable[ScoredRow],
         explain: Callable[[ScoredRow], Explained],
         trace: Callable[[ScoredRow], Origin | None] = lambda _: None,
+        due_s: Callable[[], float] = lambda: math.inf,
     ) -> list[Event]:
         """Take new rows. Returns the events that have begun or ended with them.
 
         trace: finds what has led to the first row of an event.
+        due_s: gives the Unix time at which the alarm of a frozen sensor ends. Later rows are left.
         """
         changed: dict[int, Event] = {}
         telling: dict[Event, list[ScoredRow]] = {}
-        before_s = self.newest_s  # several new rows can have the same time
+        before_s, lasting = self.newest_s, self.lasting  # several new rows can have the same time
         for row in rows:
             if row.time_s <= before_s:
                 continue
-            self.newest_s, event = row.time_s, self.present
-            if event is not None and event.pause_s and row.time_s > event.held_s:
-                event.until_s, changed[id(event)], event = event.newest_s, event, None
-            if event is None and row.score >= 1:
-                event = self._join_recurring(row)
-                if event is None:
-                    since_s, cause, explained = trace(row) or (row.time_s, row.column, explain(row))
-                    if self.known and since_s <= (self.known[-1].until_s or 0.0):
-                        since_s = row.time_s  # events do not overlap
-                    event = Event(since_s, cause, row.time_s, onset=row.rows.copy())
-                    event.expected, event.measured = explained
-                    self.known = [*self.known, event]
-                changed[id(event)] = event
-            if event is not None and row.is_anomaly:
-                event.add(row)
-                if event.pause_s and row.score >= 1 and row.column == event.worst_column():
-                    telling.setdefault(event, []).append(row)
-            elif event is not None and not event.pause_s:
-                event.until_s = event.newest_s
-                changed[id(event)] = event
+            if any(each.stuck is not None for each in lasting) and row.time_s >= due_s():
+                break
+            self.newest_s = row.time_s
+            for event in [*lasting]:
+                own = row.beside(each for each in lasting if each is not event)
+                if row.time_s > event.held_s if event.pause_s else not own.is_anomaly:
+                    event.until_s, event.latest, changed[id(event)] = event.newest_s, None, event
+                    lasting.remove(event)
+                elif own.is_anomaly:
+                    event.add(own)
+                    if event.pause_s and own.score >= 1 and own.column == event.worst_column():
+                        telling.setdefault(event, []).append(own)
+            if row.score >= 1 and (begun := self._begin(row, lasting, explain, trace)) is not None:
+                changed[id(begun)], lasting = begun, self.lasting
         for event, found in telling.items():
             row = sorted(found, key=lambda each: each.score)[len(found) * 3 // 4]
-            if row.column != event.cause or len(found) >= TELLING_MIN:
+            if not event.way and (row.column != event.cause or len(found) >= TELLING_MIN):
                 event.cause, (event.expected, event.measured) = row.column, explain(row)
         if changed:
             self._forget()
         return [each for each in changed.values() if each in self.known]
+
+    def _begin(
+        self,
+        row: ScoredRow,
+        lasting: Sequence[Event],
+        explain: Callable[[ScoredRow], Explained],
+        trace: Callable[[ScoredRow], Origin | None],
+    ) -> Event | None:
+        """The event that begins with an anomalous row, unless those that last explain the row."""
+        if lasting:
+            row, newest = row.beside(lasting), lasting[-1]
+            if row.score >= 1 and row.time_s - max(newest.since_s, newest.told_s) <= FOLLOWING_S:
+                newest.involved += (row.column,)
+                return None
+            if row.score < APART_SCORE or len(lasting) >= LASTING_MAX:
+                return None
+        event = None if lasting else self._join_recurring(row)
+        if event is None:
+            origin = None if lasting else trace(row)
+            since_s, cause, explained = origin or (row.time_s, row.column, explain(row))
+            if self.known and since_s <= (self.known[-1].until_s or 0.0):
+                since_s = row.time_s  # what has led to it was part of the event before
+            event = Event(since_s, cause, row.time_s, onset=row.rows.copy(), told_s=row.time_s)
+            (event.expected, event.measured), event.involved = explained, (row.column,)
+            self.known = [*self.known, event]
+        event.add(row)
+        return event
 
     def _join_recurring(self, row: ScoredRow) -> Event | None:
         """Make one event of the newest ones, if they recur and this row continues them."""
         chain: list[Event] = []
         pauses, since_s = list[float](), row.time_s
         for each in self.known[::-1]:
-            if since_s - each.newest_s > PAUSE_MAX_S or each.is_accepted:
+            if since_s - each.newest_s > PAUSE_MAX_S or each.is_accepted or each.way:
                 break
             chain.append(each)
-            pauses.append(since_s - each.newest_s)
+            pauses.append(max(0.0, since_s - each.newest_s))
             since_s = each.since_s
         span_s = row.time_s - since_s
         if span_s < RECURRING_S or sum(pauses) > (1 - RECURRING_SHARE) * span_s:
@@ -190,13 +271,16 @@ class Events:
         first.score, first.peak, first.columns = worst.score, worst.peak, dict(columns)
         first.pause_s = min(PAUSE_MAX_S, max(first.pause_s, 2 * max(pauses), PAUSE_MAX_S / 4))
         first.held_s = row.time_s + first.pause_s
+        first.involved = (*{row.column, *(place for each in chain for place in each.involved)},)
         first.until_s, self.known = None, self.known[: len(self.known) - len(chain) + 1]
         return first
 
     def _forget(self) -> None:
         """`known` is replaced and not changed, because other threads read it."""
-        recent = sum(each.newest_s >= self.newest_s - KEPT_S for each in self.known)
-        self.known, size = self.known[-min(max(recent, EVENTS_MIN), EVENTS_MAX) :], 0
+        is_old = (max(x.newest_s, x.shown_s) < self.newest_s - KEPT_S for x in self.known)
+        old = next((place for place, each in enumerate(is_old) if not each), len(self.known))
+        kept = min(max(len(self.known) - old, EVENTS_MIN), EVENTS_MAX)
+        self.known, size = self.known[-kept:], 0
         for each in self.known[-EVENTS_MIN - 1 :: -1]:
             size += sum(rows.features.nbytes for rows in (each.peak, each.onset) if rows)
             if size > PEAKS_BYTES_MAX:
@@ -205,6 +289,8 @@ class Events:
     def add_history(self, found: "Events") -> None:
         """Take the events in earlier rows. Of two that overlap, the longer one counts."""
         joined: list[Event] = []
+        for each in found.lasting:
+            each.told_s = found.newest_s
         for each in sorted([*self.known, *found.known], key=lambda each: each.since_s):
             if not joined or each.since_s > joined[-1].newest_s:
                 joined.append(each)
@@ -216,8 +302,8 @@ class Events:
         self._forget()
 
     def held(self) -> list[tuple[float, float]]:
-        """Start and end of the events that recur. The rows in their pauses are anomalous, too."""
-        found = (each for each in self.known if each.pause_s and not each.is_accepted)
+        """Start and end of the alarms. Their rows stay unusual, also in the pauses of an event."""
+        found = (each for each in self.known if not each.is_accepted)
         return [(each.since_s, each.until_s or math.inf) for each in found]
 
     def note_scored(self, until_s: float) -> None:
@@ -256,7 +342,9 @@ class Events:
                 [*each.columns.items()],
                 None if each.peak is None else each.peak.encode(),
                 *(each.is_accepted, each.measured, each.pause_s, each.held_s),
-                *([] if each.onset is None else [each.onset.encode()]),
+                None if each.onset is None else each.onset.encode(),
+                *(each.way, each.shown_s, each.told_s, each.begun_s, each.involved),
+                each.stuck,
             )
             for each in self.known
         ]
@@ -269,8 +357,11 @@ class Events:
         for since_s, cause, last_s, expected, until_s, score, sums, peak, *more in events:
             rows = None if peak is None else decode_forecasts(peak, inputs, columns)
             plain = since_s, cause, last_s, expected, until_s, score
-            more[4:] = [decode_forecasts(onset, inputs, columns) for onset in more[4:]]
+            more[4:5] = [onset and decode_forecasts(onset, inputs, columns) for onset in more[4:5]]
+            more[9:10] = map(tuple, more[9:10])
             found.append(Event(*plain, rows, dict(sums), *more))
+            if until_s is None and not found[-1].told_s:
+                found[-1].told_s = last_s
         self.newest_s, self.known, self.reviews = float(newest_s), found, int(reviews)
 
 

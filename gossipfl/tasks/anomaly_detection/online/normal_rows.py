@@ -1,7 +1,7 @@
 """The rows that show what is normal on a device, and what follows from them for a model."""
 
 import zlib
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 import attrs
@@ -9,10 +9,11 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Flags, Floats, pack_floats, unpack_floats
+from gossipfl.common.arrays import Flags, Floats, Places, pack_floats, unpack_floats
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
+from gossipfl.tasks.anomaly_detection.dated import DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal import NormalReadings
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.scorer import accept, count_width, observe
@@ -34,8 +35,6 @@ TRAIN_SHARE: Final = 0.8
 STRETCH: Final = 50
 # Two or three for each accepted event. The model has learnt the oldest, which are forgotten.
 ACCEPTED_MAX: Final = 64
-# If labels cover more than this share of the rows, the others show too little of what is normal.
-FAULTY_MAX: Final = 0.75
 
 
 @frozen(eq=False)
@@ -126,32 +125,45 @@ def choose_normal(readings: Readings) -> Forecasts | None:
     )
 
 
+def recent_normal(rows: DatedRows, sound: Flags) -> Forecasts | None:
+    """A sample of those sound rows bool[n] that follow a sound one. None if they are few."""
+    places = np.flatnonzero(sound[1:] & sound[:-1] & rows.measured.has_window[1:]) + 1
+    if len(places) < STRETCH:
+        return None
+    places = places[_stretches(len(places), rows.examples[:1].shape[1], 1.0)]
+    return Forecasts(rows.examples[rows.places[places - 1]], rows.measured.inputs[places])
+
+
 def _sample(rows: Dataset, share: float) -> Dataset:
-    """Stretches of these rows, evenly distributed if there are many.  share: of ROWS_MAX."""
-    most = share * min(ROWS_MAX, BYTES_MAX // (4 * rows.features.shape[1]))
-    if len(rows) <= most:
-        return rows.take(np.arange(len(rows)))
-    stretches = max(1, int(most) // STRETCH)
-    starts = np.linspace(0, len(rows) - STRETCH, stretches).astype(np.int64)
-    places = (starts[:, None] + np.arange(STRETCH)).reshape(-1)
-    return rows.take(places[(places >= 0) & (places < len(rows))])
+    return rows.take(_stretches(len(rows), rows.features.shape[1], share))
+
+
+def _stretches(rows: int, inputs: int, share: float) -> Places:
+    """Stretches of this number of rows, spread evenly if there are many.  share: of ROWS_MAX."""
+    most = share * min(ROWS_MAX, BYTES_MAX // (4 * inputs))
+    if rows <= most:
+        return np.arange(rows)
+    starts = np.linspace(0, rows - STRETCH, max(1, int(most) // STRETCH)).astype(np.int64)
+    places: Places = (starts[:, None] + np.arange(STRETCH)).reshape(-1)
+    return places[(places >= 0) & (places < rows)]
 
 
 @attrs.define(eq=False)
 class NormalRows:
-    """rows: of the learning phase, or of its time so far.
+    """rows: of the last weeks, or of the learning phase.
 
-    accepted: the first and the most anomalous rows of each event that the owner called normal.
+    accepted: the first and the most anomalous rows of each event that the owner called normal,
+        or that has become a lasting change.
     readings: what is normal for the readings themselves, after the learning phase.
     reviewed: number of rows that the device had when `readings` were measured.
-    with_labelled: `readings` before labelled rows were removed from them, or None if none were.
+    named: see `named_roles`.
     """
 
     rows: Forecasts | None = None
     accepted: tuple[Forecasts, ...] = ()
     readings: NormalReadings | None = None
     reviewed: int = 0
-    with_labelled: NormalReadings | None = None
+    named: Mapping[str, str] = attrs.Factory(dict)
 
     def accept(self, events: Sequence[Forecasts]) -> None:
         """Rows like these are normal from now on."""
@@ -162,34 +174,19 @@ class NormalRows:
 
         spacing: number of rows for which each one stands.
         """
-        kept = sound_rows(schema, rows, spacing * schema.step_s)[0]
+        kept = sound_rows(schema, rows, spacing * schema.step_s, self.named)[0]
         if has_faults := not kept.all():
             rows = rows.without_windows(schema).take(kept)
-        self.readings = normal_readings(schema, rows, spacing) or self.readings
+        self.readings = normal_readings(schema, rows, spacing, self.named) or self.readings
         if has_faults and self.readings is not None and self.rows is not None:
             is_anomaly = self.readings.scores(self.rows.lanes(schema)).is_anomaly
             if not (left_out := with_windows(is_anomaly, schema)).all():
                 self.rows = self.rows.take(~left_out)
 
-    def unlearn(self, schema: Schema, rows: Forecasts, is_faulty: Flags, spacing: float) -> None:
-        """Measure `readings` without some rows, in place of those of the last call.
-
-        rows: those of the last review.  is_faulty: bool[n].  spacing: see `review`.
-        """
-        before = self.with_labelled or self.readings
-        self.readings, self.with_labelled = before, None
-        if before is None or not is_faulty.any() or is_faulty.mean() > FAULTY_MAX:
-            return
-        is_known = with_windows(before.scores(rows.lanes(schema)).is_anomaly, schema)[~is_faulty]
-        rows = rows.without_windows(schema).take(~is_faulty)
-        kept = sound_rows(schema, rows, spacing * schema.step_s)[0] & ~is_known
-        if (found := normal_readings(schema, rows.take(kept), spacing)) is not None:
-            self.readings, self.with_labelled = found, before
-
     def measure(
         self, model: UsableModel, others: Sequence[NormalProfile], *, is_new: bool
     ) -> NormalProfile:
-        """The normal profile of the errors of this model.
+        """The normal profile of the errors of this model, before any calibration.
 
         It is measured again for each model, so that a merge with a neighbour does not change how
         anomalous the same rows are.
@@ -199,9 +196,15 @@ class NormalRows:
         """
         if self.rows is None:
             raise ValueError("no normal rows")
-        schema, held = model.manifest.schema, self.rows.held_back()
-        profile = fit_profile(model, self.rows, held, others if is_new else (), self.readings)
-        for each in self.accepted:
+        held = self.rows.held_back()
+        return fit_profile(model, self.rows, held, others if is_new else (), self.readings)
+
+    def with_accepted(
+        self, profile: NormalProfile, model: UsableModel, without: Collection[float] = ()
+    ) -> NormalProfile:
+        """The profile if the accepted rows are normal, too.  without: `event_s` of some."""
+        schema = model.manifest.schema
+        for each in (x for x in self.accepted if x.event_s not in without):
             repeats = np.zeros((len(each.targets), count_width(profile)), np.int64)
             repeats[:, : len(each.repeats)] = each.repeats[: repeats.shape[1]]
             rows = observe(profile, each.errors(model), each.lanes(schema), repeats)

@@ -3,8 +3,7 @@
 import math
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
-from typing import Final
+from typing import Final, cast
 
 import attrs
 import numpy as np
@@ -12,11 +11,14 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.trained import TaskState, TrainedModel
 from gossipfl.common.arrays import Exact
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.streaming.newest import Recent
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.tasks.anomaly_detection.calibration import CALIBRATED_S
+from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
 from gossipfl.tasks.anomaly_detection.online.condition import KEPT, Condition
@@ -24,7 +26,7 @@ from gossipfl.tasks.anomaly_detection.online.events import KEPT_S, Event
 from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts
 from gossipfl.tasks.anomaly_detection.online.phase import learnt_share
 from gossipfl.tasks.anomaly_detection.online.thresholds import Thresholds
-from gossipfl.tasks.anomaly_detection.online.unlearning import unlearn
+from gossipfl.tasks.anomaly_detection.roles import roles_sentence
 from gossipfl.tasks.live.entities import whole
 from gossipfl.tasks.live.predictions import Episode, Prediction, Stretch, reading
 from gossipfl.tasks.live.predictor import Setup
@@ -33,6 +35,8 @@ from gossipfl.tasks.live.targets import Targets
 
 # Rounds after which a new node has the model of its cluster.
 JOINED_ROUNDS: Final = 10
+# A history with a smaller share of the rows is only the end of a fast logger's file.
+WHOLE_SHARE: Final = 0.8
 
 
 class AnomalyPredictor(RowPredictor):
@@ -43,9 +47,17 @@ class AnomalyPredictor(RowPredictor):
     def __init__(self, setup: Setup, targets: Targets, thresholds: Thresholds) -> None:
         super().__init__(setup, targets)
         self._thresholds, self._place, self._note = thresholds, setup.place, ""
-        self.condition = Condition(self._schema, setup.kept.get(KEPT), is_early=setup.is_early)
+        self.condition = Condition(
+            self._schema,
+            setup.kept.get(KEPT),
+            is_early=setup.is_early,
+            sensitivity=setup.sensitivity,
+        )
+        thresholds.shares_hours = setup.shares_predictions
+        self._seen, self._history = 0, cast("Recent | None", None)  # the history of this look
         self._starts: list[float] = []  # of the stretches with which the day was predicted
-        self._unlearnt: tuple[Stretch, ...] | None = None  # the labels that `study` has applied
+        # Labels and limits can arrive after the first look, which must not learn their rows.
+        self.faulty = self._unlearnt = self.condition.faulty
         self.condition.events.note_scored(self._newest_s)
         self.find_excluded = lambda rows: self.condition.find_anomalies(
             Forecasts(rows.features, rows.targets.astype(np.float32))
@@ -56,14 +68,8 @@ class AnomalyPredictor(RowPredictor):
         self.condition.begin(model)
 
     def wants_rows(self, seen: int) -> bool:
-        return self.condition.is_learning or self.condition.needs_review(seen) or self._has_labels
-
-    @property
-    def _has_labels(self) -> bool:
-        """Whether labels have changed that can concern the normal ranges."""
-        normal, labelled = self.condition.normal, self.faulty.labelled
-        matters = normal.readings is not None and bool(labelled or normal.with_labelled)
-        return matters and labelled != self._unlearnt
+        self._seen = seen
+        return self.condition.is_learning or self.condition.needs_review(seen)
 
     def study(self, readings: Readings, span_s: float | None, rounds: int) -> None:
         """Learn what is normal. After the learning phase, compare with the own history."""
@@ -75,48 +81,87 @@ class AnomalyPredictor(RowPredictor):
                 self.effects.emit("anomaly.ready", rows=seen)
                 self._keep(renews_rows=True)
         if condition.needs_review(seen):
+            is_first = not condition.normal.reviewed
             condition.review(readings.train, seen)
-            self._unlearnt = None
+            if is_first and (normal := condition.normal.readings) is not None:
+                self._tell_roles(roles_sentence(self._schema, normal.causes, normal.ignored))
             self._keep(renews_rows=True)
-        if self._has_labels:
-            labelled = self._unlearnt = self.faulty.labelled
-            before = condition.normal.readings
-            with suppress(DataError):  # reported by the folder watcher
-                history = partial(self._rows.history, None, KEPT_S)
-                unlearn(condition, self._schema, readings, history, labelled)
-            if condition.normal.readings is not before:
-                self._keep(renews_rows=True)
+
+    def _tell_roles(self, sentence: str) -> None:
+        if sentence:
+            self.effects.emit("anomaly.roles", roles=sentence)
 
     def look(self, model: TrainedModel, rounds: int, now_s: float) -> None:
-        condition = self.condition
+        condition, before = self.condition, self.condition.normal.readings
+        condition.faulty, done_s = self.faulty, condition.upkeep.done_s
         self._take_others()
         self._note = self._compare()
         is_changed = condition.begin(model)
-        if has_history := condition.events.reviews < condition.reviews_due:
-            condition.events.reviews = condition.reviews_due
-            with suppress(DataError):  # reported by the folder watcher
-                history = self._rows.history(model.row_scale, KEPT_S)
-                times, codes = condition.read_history(model, history, now_s, self._rows.format)
-                if len(times):  # the last day can be in an earlier log, which no other look reads
-                    self._histories = self._begin()
-                    self._add(times, self._with_unusual(times, codes))
-        starts, self._starts = self._starts, [since_s for since_s, _ in self._unusual()]
-        is_changed |= has_history or starts != self._starts
-        # Until rows are scored, more rounds are no reason to read the day again.
-        self._read_new(model, rounds if condition.can_score else 1, now_s, whole_day=is_changed)
+        try:
+            if has_history := condition.events.reviews < condition.reviews_due:
+                condition.events.reviews = condition.reviews_due
+                self._read_history(model, now_s)
+            condition.upkeep.is_stale |= self._has_new_faults()
+            if condition.upkeep.is_stale and condition.reviews_due and math.isfinite(done_s):
+                self._renew(model, done_s, now_s)
+                condition.upkeep.is_stale = False
+            starts, self._starts = self._starts, self._marked()
+            is_changed |= has_history or starts != self._starts
+            # Until rows are scored, more rounds are no reason to read the day again.
+            self._read_new(model, rounds if condition.can_score else 1, now_s, whole_day=is_changed)
+        finally:
+            self._history = None
         news, condition.news = condition.news, []
-        for event in news:
-            self.effects.emit(
-                "anomaly.seen",
-                since_s=round(event.since_s),
-                columns=self._columns(event),
-                until_s=whole(event.until_s),
-                level=round(event.score, 2),
-            )
-        if news or has_history:
+        for event in dict.fromkeys(news):
+            self._report(event)
+        if (
+            news
+            or has_history
+            or done_s != condition.upkeep.done_s
+            or condition.normal.readings is not before
+        ):
             self._keep(renews_rows=False)
-        if condition.profile is not None and not condition.is_learning:
-            self.effects.message = self._thresholds.update(condition.profile.shared(), self._place)
+        if (shared := condition.shared()) is not None:
+            self.effects.message = self._thresholds.update(shared, self._place)
+
+    def _report(self, event: Event) -> None:
+        since_s, columns = round(event.since_s), self._columns(event)
+        until_s, level = whole(event.until_s), round(event.score, 2)
+        self.effects.emit(
+            "anomaly.seen", since_s=since_s, columns=columns, until_s=until_s, level=level
+        )
+        if event.way and event.until_s is not None:
+            column, since_s = self.condition.columns[event.cause], round(event.stretch[0])
+            self.effects.emit("anomaly.changed", since_s=since_s, columns=column, way=event.way)
+
+    def _read_history(self, model: TrainedModel, now_s: float) -> None:
+        """Calibrate on the rows from before the first look, and find their events."""
+        condition = self.condition
+        with suppress(DataError):  # reported by the folder watcher
+            history = self._history = self._rows.history(model.row_scale, KEPT_S)
+            if history.times is not None and len(known := history.times[history.times <= now_s]):
+                self._renew(model, float(known[-1]), now_s)
+            times, codes = condition.read_history(model, history, now_s, self._rows.format)
+            if len(times):  # the last day can be in an earlier log, which no other look reads
+                self._histories = self._begin()
+                self._add(times, self._with_unusual(times, codes))
+
+    def _has_new_faults(self) -> bool:
+        """Whether labels have changed, or a limit was crossed in rows that have been learnt."""
+        before, self._unlearnt = self._unlearnt, self.faulty
+        known, done_s = {since_s for since_s, _ in before.beyond}, self.condition.upkeep.done_s
+        crossed = (x < done_s and x not in known for x, _ in self.faulty.beyond)
+        return before.labelled != self.faulty.labelled or any(crossed)
+
+    def _renew(self, model: TrainedModel, row_s: float, newest_s: float) -> None:
+        """Learn from the rows before one Unix time.  newest_s: of the newest row, or later."""
+        condition = self.condition
+        with suppress(DataError):  # reported by the folder watcher
+            span_s = (MEMORY_DAYS + 1) * DAY_S + max(0.0, min(self._newest_s, newest_s) - row_s)
+            self._history = self._history or self._rows.history(model.row_scale, span_s)
+        rows = (self._history and DatedRows.of(self._history)) or DatedRows.empty()
+        is_whole = rows.span_s >= CALIBRATED_S or len(rows) >= WHOLE_SHARE * self._seen
+        self.effects.renews_rows |= condition.renew(model, rows, row_s, is_whole=is_whole)
 
     def _take_others(self) -> None:
         """Compare with other machines, after the learning phase."""
@@ -131,7 +176,20 @@ class AnomalyPredictor(RowPredictor):
     def _read_codes(
         self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
     ) -> tuple[Exact, Exact]:
-        codes = self.condition.read(model, recent, new, times, self._rows.format)
+        condition, codes, start = self.condition, np.empty((len(new), 1)), 0
+
+        def count_before_due() -> int:
+            judged = np.searchsorted(times, condition.events.newest_s, side="right")
+            due_s = math.inf if recent.times is None else condition.due_s
+            return int(max(judged, np.searchsorted(times, due_s)))
+
+        while start < len(new):
+            part = slice(start, count_before_due())
+            if part.stop <= start:
+                self._renew(model, float(times[start]), float(times[-1]))
+                continue
+            codes[part] = condition.read(model, recent, new[part], times[part], self._rows.format)
+            start = min(part.stop, count_before_due())  # an alarm in these rows can end early
         return self._with_unusual(times, codes), np.ones_like(codes)
 
     def _with_unusual(self, times: Exact, codes: Exact) -> Exact:
@@ -143,6 +201,11 @@ class AnomalyPredictor(RowPredictor):
         """The stretches whose rows are unusual, whatever their score is."""
         faulty = self.faulty
         return [*self.condition.events.held(), *faulty.labelled, (faulty.since_s, math.inf)]
+
+    def _marked(self) -> list[float]:
+        """The starts of those stretches that can have rows with a low score."""
+        held = (x.since_s for x in self._open_events() if x.pause_s)
+        return [*held, *(since_s for since_s, _ in self.faulty.labelled), self.faulty.since_s]
 
     def describe(self, now_s: float) -> tuple[Prediction, ...]:
         assert self.newest is not None
@@ -164,14 +227,16 @@ class AnomalyPredictor(RowPredictor):
     def episodes(self) -> tuple[Episode, ...]:
         return tuple(
             Episode(
-                since_s=each.since_s,
+                since_s=each.stretch[0],
                 until_s=each.until_s,
                 column=without_unit(self.condition.columns[each.cause]),
                 unit=self._unit(self.condition.columns[each.cause]),
                 expected=each.expected,
                 measured=each.measured,
+                way=each.way if each.until_s is not None else "",
+                is_lasting=self.condition.events.has_changed(each),
             )
-            for each in self._open_events()
+            for each in sorted(self._open_events(), key=lambda each: each.stretch[0])
         )
 
     def _open_events(self) -> list[Event]:

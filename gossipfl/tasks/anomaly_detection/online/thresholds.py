@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile, decode_profile
@@ -27,6 +28,8 @@ class Thresholds:
     def __init__(self, columns: int) -> None:
         """columns: their number. 0 sends and accepts nothing, as in private clusters."""
         self._columns = columns
+        # Whether neighbours may know in which hours the machines of this device were restless.
+        self.shares_hours = False
         self._received: dict[tuple[bytes, int], NormalProfile] = {}
         self._own: dict[int, NormalProfile] = {}
 
@@ -59,20 +62,28 @@ class Thresholds:
 
     def update(self, own: NormalProfile, place: int) -> bytes:
         """A message with the profile of a machine, or b"" unless it has changed noticeably."""
-        if place in self._own and not _differ(own, self._own[place]):
+        before = self._own.get(place)
+        if before is not None and not _differ(own, before):
             return b""
         self._own[place] = own
+        # A message for each restless hour would disclose it.
+        if before and not (
+            self.shares_hours or _differ(evolve(own, restless=before.restless), before)
+        ):
+            return b""
         return self._encode(own, place)
 
     def _encode(self, profile: NormalProfile | None, place: int) -> bytes:
         if profile is None or not self._columns or place >= MACHINES_MAX:
             return b""
+        profile = profile if self.shares_hours else evolve(profile, restless=None)
         return (_FURTHER + bytes([place]) if place else b"") + profile.encode()
 
 
 def _differ(one: NormalProfile, other: NormalProfile) -> bool:
     sizes = np.append(one.size, one.threshold) / np.append(other.size, other.threshold)
-    is_moved = not np.array_equal(one.typical, other.typical)  # type: ignore[arg-type]
+    arrays = ((getattr(one, x), getattr(other, x)) for x in ("typical", "factors", "restless"))
+    is_moved = not all(np.array_equal(*each) for each in arrays)
     return is_moved or bool((np.maximum(sizes, 1 / sizes) > CHANGED).any())
 
 

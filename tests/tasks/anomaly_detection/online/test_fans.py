@@ -1,4 +1,4 @@
-"""All columns of a fan follow its command, so an event shows in several of them."""
+"""All columns of a fan follow its duty cycle, so an event shows in several of them."""
 
 import numpy as np
 import pytest
@@ -13,7 +13,7 @@ def fan(first: int, command, filtered: float = 1.0):
     noise = np.random.default_rng(first).normal(size=(5, count))
     return {
         "time": motor(count, 0, first=first)["time"],
-        "command": 100 * speed,
+        "duty": 100 * speed,
         "rpm": 3000 * speed * (1 + 0.01 * noise[0]),
         "pressure": 400 * filtered * speed**2 + 2 * noise[1],
         "flow": 2000 * speed + 15 * noise[2],

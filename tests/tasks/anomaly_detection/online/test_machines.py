@@ -4,6 +4,7 @@ import math
 import tracemalloc
 from pathlib import Path
 
+import attrs
 import numpy as np
 import pytest
 
@@ -38,19 +39,19 @@ class Room:
     since: number of healthy rows after those.
     """
 
-    def __init__(self, log: Path, iced: int = 0, since: int = 0) -> None:
+    def __init__(self, log: Path, iced: int = 0, since: int = 0, rows: int = ROWS) -> None:
         self.log, self._room, self._rows = log, ColdRoom(4, is_standard=True), []
-        self._write(ROWS - iced - since)
+        self._write(rows - iced - since)
         self._write(iced, ICED)
         self._write(since)
         self.model = staying(schema_of(log))
         self.start({})
         found = read(log, schema=self.model.manifest.schema, given=UTC)
-        self.readings = Readings(0.0, ROWS, b"seed")
+        self.readings = Readings(0.0, rows, b"seed")
         self.readings.add(found, log.name)
         examples = Forecasts(found.features, found.targets)
         self.rows.condition.learn(examples, 1.0)
-        self.rows.condition.review(examples, ROWS)
+        self.rows.condition.review(examples, rows)
 
     def start(self, kept: dict) -> None:
         manifest = self.model.manifest
@@ -69,8 +70,8 @@ class Room:
 
 
 def test_ice_from_before_the_start_is_one_event_until_it_is_removed(tmp_path):
-    room = Room(tmp_path / "room.csv", ICED_ROWS)
-    begun_s, found = START_S + 60 * (ROWS - ICED_ROWS), room.run()
+    room = Room(tmp_path / "room.csv", ICED_ROWS, rows=2 * ROWS)
+    begun_s, found = START_S + 60 * (2 * ROWS - ICED_ROWS), room.run()
     assert (found.label, {*found.day[:-1]}) == ("unusual", {"unusual"})
     assert begun_s < found.since_s < begun_s + 3 * 3600
     event = room.rows.episodes()[-1]
@@ -168,12 +169,11 @@ def test_labelled_rows_are_unlearnt_until_their_label_is_withdrawn(tmp_path):
 
     def share_of_anomalies(*labelled: tuple[float, float]) -> float:
         room.rows.faulty = Faulty(labelled)
-        assert room.rows.wants_rows(ROWS)
-        room.rows.study(room.readings, 60.0 * ROWS, 99)
-        assert not room.rows.wants_rows(ROWS)
-        return room.rows.condition.normal.readings.scores(lanes).is_anomaly.mean()
+        room.run()
+        states = attrs.evolve(room.rows.condition.normal.readings, relations=None)
+        return states.scores(lanes).is_anomaly.mean()
 
-    assert not room.rows.wants_rows(ROWS)
+    assert share_of_anomalies() < 0.05
     assert share_of_anomalies((START_S + 26 * 3600, START_S + 36 * 3600)) > 0.5
     room.start({"anomalies": room.rows.condition.encode()})
     assert share_of_anomalies() < 0.05

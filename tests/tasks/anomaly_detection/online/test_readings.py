@@ -112,11 +112,11 @@ def test_a_rest_lasts_across_files_until_it_is_accepted(tmp_path):
 
 
 def test_more_vibration_is_unusual_until_it_is_accepted(tmp_path):
-    device = Motor(tmp_path, {name: fridge(1500, 1)[name] for name in ("time", "hum")})
+    device = Motor(tmp_path, {name: fridge(7 * 1440, 1)[name] for name in ("time", "hum")})
 
     def shake():
         rows = fridge(100, device.count, first=device.count)
-        write(device.log, {"time": rows["time"], "hum": 2.2 * rows["hum"]}, "a")
+        write(device.log, {"time": rows["time"], "hum": 3 * rows["hum"]}, "a")
         device.count += 100
         return device.look()
 
@@ -172,7 +172,11 @@ def test_a_machine_has_a_note_if_the_others_agree_on_one_column(tmp_path, factor
     assert (own.condition.columns[found.column] if found else "") == column
 
 
-def test_what_is_normal_is_measured_again_when_the_rows_have_doubled(device):
+def test_a_fast_logger_is_measured_again_when_its_rows_have_doubled(device):
+    device.run(1)
+    assert not device.condition.needs_review(3000), "its history has all rows"
+    device.rows.wants_rows(10**6)
+    device.condition.upkeep.measured_s = -np.inf
     assert not device.condition.needs_review(2999)
     device.run(30)
     assert device.condition.needs_review(3000)

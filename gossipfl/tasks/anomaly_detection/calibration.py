@@ -1,0 +1,174 @@
+"""Sets the thresholds of a machine by the highest score of each of its last days.
+
+Successive rows are much alike, and no two days of a real machine are. So thresholds that few rows
+exceed are still exceeded on most days. Each day here was scored by a profile that had not seen it.
+"""
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+import attrs
+import numpy as np
+
+from gossipfl.cluster.trained import UsableModel
+from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.data.cells.counts import DAY_S
+from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
+from gossipfl.tasks.anomaly_detection.detectors.detector import (
+    DETECTORS,
+    FORECASTS,
+    FROZEN,
+    RELATIONS,
+    STAYS,
+    vector,
+)
+from gossipfl.tasks.anomaly_detection.detectors.normal import (
+    ROWS_MIN,
+    Layout,
+    NormalReadings,
+    measure_readings,
+)
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
+from gossipfl.tasks.anomaly_detection.detectors.scorer import Scorer
+from gossipfl.tasks.live.predictions import Stretch
+from gossipfl.tasks.sensitivity import FALSE_EVENTS
+
+# Fewer seconds of rows cannot be calibrated.
+CALIBRATED_S: Final = 2.5 * DAY_S
+# The first days are scored in this number of parts, each by the profile of the others.
+FOLDS: Final = 3
+# A detector's threshold in a column is this multiple of a quantile of its daily peaks. Relations
+# take the median, so that frequent faults do not hide each other. The peaks of the other detectors
+# vary too much for that. They take the peak that this share of the days exceeds, and never the
+# highest one.
+MARGIN: Final = 2.0
+HIGHER_SHARE: Final = 0.1
+# The limit of a frozen run is already several times the usual runs.
+FROZEN_MARGIN: Final = 1.25
+# All thresholds then rise together, until no more of the days have an event than is acceptable.
+# They end at this multiple of the median day's peak, because the events can be real faults.
+TOGETHER_MAX: Final = 1.25
+# On real machines, false events fall with this power of the threshold (scripts/bench/healthy).
+STEEPNESS: Final = 2.4
+# A machine is young for this number of days. On its first day, thresholds are this much higher.
+YOUNG_DAYS: Final = 7
+YOUNG_FACTOR: Final = 2.0
+# For this number of days, a machine also allows what other machines need, up to this factor.
+GUIDED_DAYS: Final = 16
+GUIDED_MAX: Final = 8.0
+
+
+@attrs.frozen(eq=False)
+class Peaks:
+    """days: f32[d], their numbers since 1970, ascending.
+
+    scores: f32[d, DETECTORS, k], the highest of each day before any calibration.
+    """
+
+    days: Floats = attrs.field(converter=vector, default=())
+    scores: Floats = attrs.field(converter=vector, default=np.zeros((0, DETECTORS, 0)))
+
+    def __attrs_post_init__(self) -> None:
+        if self.scores.ndim != 3 or self.scores.shape[:2] != (len(self.days), DETECTORS):
+            raise ValueError("the peaks of each day and detector")
+
+    def __len__(self) -> int:
+        return len(self.days)
+
+    def joined(self, later: "Peaks") -> "Peaks":
+        """The last MEMORY_DAYS of both. A day can be in both."""
+        if not (len(self) and len(later)):
+            return later if len(later) else self
+        days, places = np.unique(np.append(self.days, later.days), return_inverse=True)
+        scores = np.zeros((len(days), *later.scores.shape[1:]), np.float32)
+        np.maximum.at(scores, places, np.concatenate([self.scores, later.scores]))
+        return Peaks(days[-MEMORY_DAYS:], scores[-MEMORY_DAYS:])
+
+    def without(self, faults: Iterable[Stretch]) -> "Peaks":
+        """Without the days of these faults, unless too few would be left."""
+        kept, days = np.ones(len(self), np.bool_), self.days.astype(np.float64)
+        for since_s, until_s in faults:
+            kept &= (DAY_S * (days + 1) <= since_s) | (DAY_S * days > until_s)
+        return Peaks(self.days[kept], self.scores[kept]) if kept.sum() >= FOLDS else self
+
+
+def find_peaks(profile: NormalProfile, model: UsableModel, rows: DatedRows, counts: Flags) -> Peaks:
+    """The peaks of successive rows.  counts: bool[n], without faults and earlier rows."""
+    assert profile.readings is not None
+    found, start = Peaks(), 0
+    blocks = Scorer(profile).by_detector(rows.errors(model), rows.lanes, rows.measured.whole)
+    for each in blocks:
+        size = len(each[FORECASTS].score)
+        scores = np.zeros((size, DETECTORS, len(profile.readings.limits)), np.float32)
+        for number, own in each.items():
+            scores[:, number, : own.columns.shape[1]] = own.columns
+        scores[:, FORECASTS] = each[FORECASTS].score[:, None]  # it has one threshold
+        kept = np.flatnonzero(counts[start : start + size])
+        days, firsts = np.unique(rows.times[start + kept] // DAY_S, return_index=True)
+        if len(kept):
+            found = found.joined(Peaks(days, np.maximum.reduceat(scores[kept], firsts)))
+        start += size
+    return found
+
+
+def first_peaks(
+    profile: NormalProfile, model: UsableModel, rows: DatedRows, sound: Flags, layout: Layout
+) -> Peaks:
+    """The peaks of rows from which the profile was measured, by cross-validation.
+
+    sound: bool[n], the rows without faults.
+    """
+    found = Peaks()
+    for part in np.array_split(np.arange(len(rows)), FOLDS):
+        others = rows.lanes[np.setdiff1d(np.flatnonzero(sound), part)]
+        if len(others) >= ROWS_MIN and len(part):
+            readings = with_relations(measure_readings(others, layout), others, layout)
+            own = attrs.evolve(profile, readings=readings)
+            found = found.joined(find_peaks(own, model, rows.take(part), sound[part]))
+    return found
+
+
+def with_relations(readings: NormalReadings, lanes: Floats, layout: Layout) -> NormalReadings:
+    """With the relations in normal rows f32[n, w]."""
+    return readings.related(lanes, [x.rows for x in layout.rare_readings(lanes) if x.is_state])
+
+
+def own_factors(peaks: Peaks, columns: int) -> Exact:
+    """f64[DETECTORS, k]: by which the threshold of each detector and column has to rise."""
+    if len(peaks) < FOLDS:
+        return np.ones((DETECTORS, columns))
+    ordered = np.sort(peaks.scores.astype(np.float64), axis=0)
+    usual = ordered[-1 - max(1, int(HIGHER_SHARE * len(peaks)))].copy()
+    usual[RELATIONS] = np.median(ordered[:, RELATIONS], axis=0)
+    usual *= np.where(np.arange(DETECTORS) == FROZEN, FROZEN_MARGIN, MARGIN)[:, None]
+    found: Exact = np.maximum(1, usual)
+    return found
+
+
+def find_factors(
+    peaks: Peaks,
+    columns: int,
+    false_events: float | None,
+    days: float | None = None,
+    others: Sequence[Floats] = (),
+) -> Exact:
+    """f64[DETECTORS, k]: by which all thresholds rise, for this number of false events a week.
+
+    days: the age of the machine, or None if it is unknown.
+    others: `own_factors` of other machines.
+    """
+    found, acceptable = own_factors(peaks, columns), false_events or FALSE_EVENTS
+    age = np.inf if days is None else max(days, 1.0)
+    if age < GUIDED_DAYS and (theirs := [x for x in others if x.shape == found.shape]):
+        found = np.maximum(found, np.median(theirs, axis=0).clip(1, GUIDED_MAX))
+    # Runs are counted and not estimated, so they are as sure on a young or restless machine.
+    is_estimate = ~np.isin(np.arange(DETECTORS), (FROZEN, STAYS))
+    young = YOUNG_FACTOR ** (1 - np.log(min(age, YOUNG_DAYS)) / np.log(YOUNG_DAYS))
+    found[is_estimate] = np.maximum(found[is_estimate], young)
+    together = scale = (FALSE_EVENTS / acceptable) ** (1 / STEEPNESS)
+    if len(peaks) >= FOLDS:
+        levels = np.sort((peaks.scores / found)[:, is_estimate].max(axis=(1, 2)))[::-1]
+        needed = levels[min(int(acceptable * len(levels) / 7), len(levels) - 1)]
+        together = max(scale, min(needed, TOGETHER_MAX * scale * float(np.median(levels))))
+    found *= np.where(is_estimate, together, max(scale, 1))[:, None]
+    return found

@@ -1,0 +1,149 @@
+"""Turns events that last or keep coming back into changes, which are said once and then learnt."""
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import numpy as np
+from attrs import evolve
+
+from gossipfl.common.arrays import Exact
+from gossipfl.data.cells.counts import DAY_S
+from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
+from gossipfl.tasks.anomaly_detection.online.drift import Drifted
+from gossipfl.tasks.anomaly_detection.online.events import LABELLED_SHARE, SHOWN_S, Event, Events
+from gossipfl.tasks.anomaly_detection.readings import Measured
+from gossipfl.tasks.live.predictions import Faulty, Stretch
+
+# An alarm ends this long after it was reported, unless its event is a known fault.
+ALARM_S: Final = DAY_S
+# A frozen sensor says nothing about its machine, so its alarm ends sooner.
+FROZEN_ALARM_S: Final = 2 * 3600.0
+# An event keeps coming back if its column has had one on this number of days within this time.
+RETURNS: Final = 3
+RETURNS_S: Final = 3.25 * DAY_S
+# A change is normal until it has not shown for this time. By then, the profile has learnt it.
+LEARNT_S: Final = 8 * DAY_S
+# The alarm of a drift lasts for this time, so that rules with a duration report it.
+DRIFT_ALARM_S: Final = 3600.0
+HIGHER, LOWER, FROZEN, DIFFERENT = "higher", "lower", "frozen", "different"
+
+
+def named(events: Events, faulty: Faulty) -> list[Event]:
+    """The events that are known faults. A change that has a name lasts for as long as it shows."""
+    labelled = (*faulty.labelled, (faulty.since_s, math.inf))
+    found, lasting = [], list[Event]()
+    for each in (x for x in events.known if not x.is_accepted):
+        is_named = any(each.overlaps(*one) for one in labelled if math.isfinite(one[0]))
+        is_named |= each.share_in(faulty.beyond) >= LABELLED_SHARE
+        is_named |= any(since_s <= each.newest_s <= until_s for since_s, until_s in faulty.beyond)
+        if is_named or any(
+            x.cause == each.cause and each.since_s <= x.shown_s + SHOWN_S for x in lasting
+        ):
+            found.append(each)
+            lasting += [each] * bool(each.way)
+    return found
+
+
+def faults(events: Events, faulty: Faulty) -> list[Stretch]:
+    """The times that are never learnt as normal."""
+    found = (*faulty.labelled, *(each.stretch for each in named(events, faulty)))
+    # People mark a fault from when it shows, but it grows before.
+    grown = [(since_s - ONSET_S, until_s) for since_s, until_s in found]
+    return [*grown, *faulty.beyond, (faulty.since_s, math.inf)]
+
+
+def learnt(events: Events, faulty: Faulty) -> list[Event]:
+    """The changes that count as normal now, although the owner has not accepted them."""
+    known = named(events, faulty)
+    return [
+        each
+        for each in events.known
+        if each.way and each not in known and events.newest_s - each.shown_s <= LEARNT_S
+    ]
+
+
+def without_frozen(rows: Measured, times: Exact, events: Events, faulty: Faulty) -> Measured:
+    """A frozen sensor that has been reported counts as missing, until its reading moves."""
+    frozen = [each for each in events.known if each.way == FROZEN and not each.is_accepted]
+    if not frozen:
+        return rows
+    lanes, whole, known = rows.lanes.copy(), rows.whole.copy(), named(events, faulty)
+    for each in (x for x in frozen if x not in known):
+        # Each midnight shows whether it is still frozen.
+        is_stuck = (each.stretch[0] <= times) & (times <= each.shown_s + 1.1 * DAY_S)
+        is_stuck &= lanes[:, each.cause] == each.stuck
+        lanes[is_stuck, each.cause], whole[is_stuck] = np.nan, False
+    return evolve(rows, inputs=lanes[:, : rows.inputs.shape[1]], lanes=lanes, whole=whole)
+
+
+def alarms(events: Events) -> list[Stretch]:
+    """The times of the alarms that have been learnt, or that the owner has accepted."""
+    learnt = (each for each in events.known if each.is_accepted or each.way)
+    return [(each.stretch[0], each.until_s) for each in learnt if each.until_s and each.peak]
+
+
+def next_end(events: Events, faulty: Faulty) -> float:
+    """Unix time at which an event will have lasted for too long."""
+    return min((_end_s(each) for each in _unnamed(events, faulty)), default=math.inf)
+
+
+def _end_s(event: Event) -> float:
+    return event.told_s + (ALARM_S if event.stuck is None else FROZEN_ALARM_S)
+
+
+def _unnamed(events: Events, faulty: Faulty) -> list[Event]:
+    known = named(events, faulty) if events.lasting else []
+    return [each for each in events.lasting if each not in known]
+
+
+def too_long(events: Events, faulty: Faulty, now_s: float) -> list[Event]:
+    """The events whose alarm has to end."""
+    return [each for each in _unnamed(events, faulty) if _end_s(each) <= now_s]
+
+
+def returning(events: Events, faulty: Faulty, now_s: float) -> Iterator[list[Event]]:
+    """The short events of each column in which they keep coming back, the oldest first."""
+    known = named(events, faulty)
+    recent = [
+        each
+        for each in events.known
+        if each.until_s is not None
+        and each.told_s
+        and now_s - each.since_s <= RETURNS_S
+        and not (each.way or each.is_accepted or each in known)
+    ]
+    # An event within another one can follow from that.
+    recent = [x for x in recent if not any(y.since_s < x.since_s <= y.newest_s for y in recent)]
+    for column in {each.cause for each in recent}:
+        own = [each for each in recent if each.cause == column]
+        is_whole = own[-1].since_s - own[0].since_s >= (RETURNS - 1.5) * DAY_S
+        if is_whole and len({each.since_s // DAY_S for each in own}) >= RETURNS:
+            yield own
+
+
+def way_of(events: Sequence[Event]) -> str:
+    """The direction in which the column of these events has changed."""
+    pairs = ((each.measured, each.expected) for each in events)
+    signs = {np.sign(x - y) for x, y in pairs if x is not None and y is not None}
+    return HIGHER if signs == {1} else LOWER if signs == {-1} else DIFFERENT
+
+
+def drift_event(found: Drifted, reading: float | None, now_s: float, step_s: float) -> Event:
+    """The short alarm with which a drift is reported.  reading: a usual one of the last day."""
+    length_s = max(DRIFT_ALARM_S, 3 * step_s)
+    return Event(
+        now_s,
+        found.column,
+        now_s + length_s,
+        expected=None if reading is None else reading - found.offset,
+        measured=reading,
+        score=found.score,
+        columns={found.column: found.score},
+        pause_s=step_s or 1.0,
+        held_s=now_s + length_s,
+        way=HIGHER if found.offset > 0 else LOWER,
+        shown_s=now_s,
+        told_s=now_s,
+        begun_s=min(found.since_s, now_s),
+    )

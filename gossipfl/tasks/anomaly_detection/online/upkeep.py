@@ -1,0 +1,287 @@
+"""Keeps what is normal up to date, from the dated rows of the last weeks.
+
+It goes by the times of the rows. So a node that catches up reports what it would have reported
+had it been running.
+"""
+
+import math
+from collections.abc import Sequence
+from typing import Any, Final
+
+import attrs
+import numpy as np
+
+from gossipfl.cluster.trained import UsableModel
+from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.schema import Schema
+from gossipfl.tasks.anomaly_detection.calibration import (
+    CALIBRATED_S,
+    YOUNG_DAYS,
+    Peaks,
+    find_peaks,
+    first_peaks,
+    with_relations,
+)
+from gossipfl.tasks.anomaly_detection.dated import DatedRows
+from gossipfl.tasks.anomaly_detection.detectors.detector import FORECASTS
+from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
+from gossipfl.tasks.anomaly_detection.detectors.normal import (
+    ROWS_MIN,
+    Layout,
+    fields_of,
+    measure_readings,
+    of_fields,
+)
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
+from gossipfl.tasks.anomaly_detection.detectors.scorer import context_rows
+from gossipfl.tasks.anomaly_detection.features import changing
+from gossipfl.tasks.anomaly_detection.fitting import find_faults, layout_of, with_windows
+from gossipfl.tasks.anomaly_detection.online import changes
+from gossipfl.tasks.anomaly_detection.online.drift import Drift, Drifted, decode_drift
+from gossipfl.tasks.anomaly_detection.online.events import Event, Events
+from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts, NormalRows, recent_normal
+from gossipfl.tasks.anomaly_detection.online.together import GROSS
+from gossipfl.tasks.anomaly_detection.readings import scored_names
+from gossipfl.tasks.live.predictions import Faulty
+
+# Relations are measured each day. The other detectors take longer, and are measured when the
+# machine's age has grown by this share, at the latest after this time.
+GROWTH: Final = 0.2
+MEASURED_S: Final = 7 * DAY_S
+# They are also measured after a day on which a cause has left its range by this share.
+NOVELTY: Final = 0.1
+# If fewer rows are sound, the earlier profile stays.
+SOUND_MIN: Final = 0.25
+# A change gets states of its own while it has less than this share of the rows.
+APART_MAX: Final = 0.25
+# A drift within this time after the start of a change is that change.
+SAME_S: Final = 4 * DAY_S
+# A day says nothing about drift if events cover this share of it.
+COVERED: Final = 0.25
+
+
+@attrs.define(eq=False)
+class Upkeep:
+    """first_s: Unix time of the machine's first row.
+
+    done_s: Unix time before which all rows are in `peaks`, or -inf before the first renewal.
+    measured_s: when all detectors were measured last.  is_stale: whether that is due at once.
+    """
+
+    schema: Schema
+    normal: NormalRows
+    events: Events
+    peaks: Peaks = attrs.Factory(Peaks)
+    drift: Drift | None = None
+    first_s: float = math.inf
+    done_s: float = -math.inf
+    measured_s: float = -math.inf
+    is_stale: bool = False
+
+    @property
+    def is_measuring(self) -> bool:
+        """Whether `measure` has had enough rows of late."""
+        return math.isfinite(self.measured_s) and self.done_s - self.measured_s <= 2 * MEASURED_S
+
+    @property
+    def days(self) -> float | None:
+        """The age of the machine, or None as long as it is unknown."""
+        return (self.done_s - self.first_s) / DAY_S if math.isfinite(self.done_s) else None
+
+    @property
+    def is_young(self) -> bool:
+        """Whether it has too few days for its thresholds to be sure. A week can lack some hours."""
+        return self.days is not None and self.days < YOUNG_DAYS - 0.25
+
+    def due_s(self, faulty: Faulty) -> float:
+        """Unix time of the first row that needs a renewal: after midnight or a long alarm."""
+        if math.isinf(self.done_s):
+            return -math.inf
+        return min(DAY_S * (self.done_s // DAY_S + 1), changes.next_end(self.events, faulty))
+
+    def close(
+        self,
+        rows: DatedRows,
+        model: UsableModel,
+        plain: NormalProfile,
+        factors: Exact,
+        faulty: Faulty,
+        now_s: float,
+    ) -> list[Event]:
+        """Take the rows since the last call. Returns the events that begin, end or change now.
+
+        rows: those before `now_s`.  plain, factors: the profile and its calibration so far.
+        """
+        before_s, self.done_s = self.done_s, now_s
+        self.first_s = min([self.first_s, *rows.times[:1].tolist(), now_s])
+        start = int(np.searchsorted(rows.times, before_s))
+        if math.isinf(before_s) or start == len(rows) or plain.readings is None:
+            return [self._end(each) for each in changes.too_long(self.events, faulty, now_s)]
+        lanes, rows = rows.lanes[start:], self._without_frozen(rows, faulty)
+        # Runs can be longer than a day.
+        own = rows.take(slice(max(0, 2 * start - len(rows) - context_rows(plain)), None))
+        is_new, is_fault = own.times >= before_s, own.within(changes.faults(self.events, faulty))
+        peaks = find_peaks(plain, model, own, is_new)
+        levels = peaks.scores.max(axis=0) / factors
+        if (is_new & is_fault).any():
+            peaks = find_peaks(plain, model, own, is_new & ~is_fault)
+        self.peaks = self.peaks.joined(peaks)
+        is_novel = bool(plain.readings.novelty(own.lanes)[is_new].max() > NOVELTY)
+        self.is_stale |= is_novel
+        news = self._settle(levels, faulty, now_s)
+        if now_s // DAY_S > before_s // DAY_S:
+            day = rows.take(np.flatnonzero(rows.times >= now_s - DAY_S))
+            news += self._follow_drift(day, now_s, is_explained=is_novel)
+        self._note_shown(lanes, levels, faulty, now_s)
+        return news
+
+    def _without_frozen(self, rows: DatedRows, faulty: Faulty) -> DatedRows:
+        found = changes.without_frozen(rows.measured, rows.times, self.events, faulty)
+        return attrs.evolve(rows, measured=found)
+
+    def _note_shown(self, lanes: Floats, levels: Exact, faulty: Faulty, now_s: float) -> None:
+        """Find the changes that these rows still show, and forget those that have been learnt."""
+        open_ = [*changes.learnt(self.events, faulty), *changes.named(self.events, faulty)]
+        gone = {x.since_s for x in self.events.known if x.way and not (x.is_accepted or x in open_)}
+        self.normal.accepted = tuple(x for x in self.normal.accepted if x.event_s not in gone)
+        for each in (x for x in open_ if x.way and now_s - x.shown_s <= changes.LEARNT_S):
+            if each.way == changes.FROZEN:
+                own = lanes[~np.isnan(lanes[:, each.cause]), each.cause]
+                is_off = (own[-1:] == each.stuck).all() and now_s - each.shown_s <= 1.1 * DAY_S
+            else:
+                is_off = self.drift is not None and self.drift.is_off(each.cause, now_s)
+                is_off |= levels[:FORECASTS, each.cause].max() >= 1
+            if is_off:
+                each.shown_s = now_s
+
+    def _settle(self, levels: Exact, faulty: Faulty, now_s: float) -> list[Event]:
+        """Make changes of events.  levels: f64[DETECTORS, k], the peaks of the last rows."""
+        news = [self._end(each) for each in changes.too_long(self.events, faulty, now_s)]
+        for own in changes.returning(self.events, faulty, now_s):
+            if any(_is_part(own[0], each) for each in self.events.known if each.way):
+                continue
+            own[-1].way, own[-1].begun_s = changes.way_of(own), own[0].since_s
+            # The worst one can be a fault that has only shown in the same column.
+            self._learn(own[-1], [x.peak for x in sorted(own, key=lambda x: x.score)[:-1]])
+            news.append(own[-1])
+        return news
+
+    def _end(self, event: Event) -> Event:
+        event.until_s = min(event.newest_s, self.done_s)
+        event.way = changes.way_of([event]) if event.stuck is None else changes.FROZEN
+        self._learn(event, [event.peak, event.latest] if event.stuck is None else [])
+        return event
+
+    def _learn(self, event: Event, rows: Sequence[Forecasts | None]) -> None:
+        event.shown_s, self.is_stale = self.done_s, True
+        own = (each for each in rows if each is not None)
+        self.normal.accept([attrs.evolve(x, cause=event.cause, event_s=event.since_s) for x in own])
+
+    def _follow_drift(self, day: DatedRows, now_s: float, *, is_explained: bool) -> list[Event]:
+        """is_explained: the day had new causes, so a drift is learnt without an event."""
+        if self.drift is None or day.span_s < DAY_S / 2:
+            return []
+        known = self.events.known
+        # An event of many hours moves the median of its day, too.
+        if day.within((each.since_s, each.until_s or math.inf) for each in known).mean() >= COVERED:
+            return []
+        found = self.drift.add(day.lanes, now_s)
+        if found is None or is_explained or any(_is_same(found, each, now_s) for each in known):
+            return []
+        reading = None
+        if not changing(self.schema)[found.column]:
+            reading = float(np.nanmedian(day.measured.readings[:, found.column]))
+        event = changes.drift_event(found, reading, now_s, self.schema.step_s)
+        self.events.known = [*known, event]
+        return [event]
+
+    def measure(self, rows: DatedRows, model: UsableModel, faulty: Faulty) -> bool:
+        """Measure what is normal in the rows before `done_s`. It can block.
+
+        Returns whether all detectors were measured, and not only the relations.
+        """
+        normal, before = self.normal, self.normal.readings
+        if before is None or len(rows) < ROWS_MIN:
+            return False
+        rows = self._without_frozen(rows, faulty)
+        layout = layout_of(self.schema, rows.lanes, normal.named)
+        # A counter can rest for weeks, and the wind can stay on one side of north.
+        kept = (x for x in before.ignored if scored_names(self.schema)[x] not in normal.named)
+        layout = attrs.evolve(layout, ignored=(*sorted({*layout.ignored, *kept}),))
+        sound, related, apart = self._sound(rows, layout, faulty)
+        if sound.sum() < max(ROWS_MIN, SOUND_MIN * len(rows)):
+            return False
+        lanes, has_days = rows.lanes[sound], rows.span_s >= CALIBRATED_S
+        has_roles = (layout.causes, layout.ignored) == (before.causes, before.ignored)
+        is_first = has_days and (before.relations is None or self.drift is None or not has_roles)
+        due_s = self.measured_s + min(GROWTH * (self.done_s - self.first_s), MEASURED_S)
+        if is_whole := is_first or self.is_stale or not has_roles or self.done_s >= due_s:
+            before = measure_readings(lanes, layout, changes=apart)
+            normal.rows = recent_normal(rows, sound) or normal.rows
+            self.measured_s, self.is_stale = self.done_s, False
+        normal.readings = found = (
+            with_relations(before, rows.lanes[related], layout) if has_days else before
+        )
+        if is_first:
+            plain = normal.measure(model, (), is_new=False)
+            self.peaks = first_peaks(plain, model, rows, sound, layout)
+        if is_first and found.relations is not None and not self.is_young:
+            self.drift = Drift.measure(found.relations, rows.take(np.flatnonzero(sound)))
+        return is_whole
+
+    def _sound(
+        self, rows: DatedRows, layout: Layout, faulty: Faulty
+    ) -> tuple[Flags, Flags, list[Places]]:
+        """bool[n]: the rows to learn from, and those for the relations. And the places among the
+        former of each new way of working.
+
+        Relations are robust, and their limits are quantiles. So they also get the small events
+        that have ended, and learn those that are frequent.
+        """
+        known, named = self.events.known, changes.named(self.events, faulty)
+        changed = [x for x in known if x.is_accepted or x.way]
+        changed = [each for each in changed if each not in named]
+        events = [x for x in known if x.told_s and not any(_is_part(x, one) for one in changed)]
+        stretches = {x: (x.stretch[0] - ONSET_S * bool(x.pause_s), x.stretch[1]) for x in events}
+        lasting = (
+            stretches[each] for each in events if each.until_s is None or each.score >= GROSS
+        )
+        related = ~rows.within([*lasting, *changes.faults(self.events, faulty)])
+        related &= ~np.isnan(rows.measured.inputs).all(axis=1)
+        is_fault = np.zeros(len(rows), np.bool_)
+        if math.isinf(self.measured_s):  # no event tells of the faults in these rows yet
+            kept, is_fault, _ = find_faults(self.schema, rows.lanes, layout, self.schema.step_s)
+            related &= kept
+        sound = related & ~with_windows(is_fault | rows.within(stretches.values()), self.schema)
+        long = (each.stretch for each in changed if each.way and each.begun_s is None)
+        apart = (np.flatnonzero(rows.within([each])[sound]) for each in long)
+        return (
+            sound,
+            related,
+            [x for x in apart if ROWS_MIN / 2 <= len(x) < APART_MAX * sound.sum()],
+        )
+
+    def encode(self) -> dict[str, Any]:
+        """Plain values for `restore`."""
+        times = self.first_s, self.done_s, self.measured_s
+        return {"peaks": fields_of(self.peaks), "times": times} | (
+            {} if self.drift is None else {"drift": self.drift.encode()}
+        )
+
+    def restore(self, stored: Any) -> None:
+        """Continue with what `encode` returned. Raises ValueError, TypeError or KeyError."""
+        self.peaks = of_fields(Peaks, stored["peaks"])
+        self.drift = decode_drift(stored["drift"]) if "drift" in stored else None
+        self.first_s, self.done_s, self.measured_s = map(float, stored["times"])
+
+
+def _is_part(event: Event, change: Event) -> bool:
+    """Whether an event is a change, or one of the returns that have made it."""
+    return event.cause == change.cause and change.stretch[0] <= event.since_s <= change.since_s
+
+
+def _is_same(drifted: Drifted, event: Event, now_s: float) -> bool:
+    """Whether a drift has just been reported as another change."""
+    is_alike = drifted.column == event.cause or abs(drifted.since_s - event.since_s) <= 1.5 * DAY_S
+    return bool(event.way) and now_s - event.since_s <= SAME_S and is_alike

@@ -1,0 +1,74 @@
+"""Measures and calibrates the normal profile of a file, as a node does with its history."""
+
+from pathlib import Path
+
+import numpy as np
+
+from gossipfl.cluster.trained import TrainedModel
+from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.dataset import Dataset
+from gossipfl.data.format import FileFormat
+from gossipfl.data.streaming.newest import EXAMPLES_BYTES_MAX, read_recent
+from gossipfl.tasks.anomaly_detection.builder import NextRowBuilder
+from gossipfl.tasks.anomaly_detection.calibration import (
+    CALIBRATED_S,
+    Peaks,
+    find_factors,
+    first_peaks,
+    with_relations,
+)
+from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
+from gossipfl.tasks.anomaly_detection.fitting import (
+    find_faults,
+    fit_profile,
+    layout_of,
+    normal_readings,
+    with_windows,
+)
+from gossipfl.tasks.anomaly_detection.readings import example_lanes, scored_names
+from gossipfl.tasks.anomaly_detection.roles import named_roles
+from gossipfl.tasks.sensitivity import Sensitivity
+
+
+def calibrated_profile(
+    model: TrainedModel,
+    readings: Dataset,
+    held: Dataset | None,
+    path: Path | None,
+    given: FileFormat,
+    sensitivity: Sensitivity,
+) -> NormalProfile:
+    """readings: the sound examples of the file.  held: those that were not used in training.
+
+    Raises ConfigError for the role of an unknown column.
+    """
+    schema = model.manifest.schema
+    named = named_roles(schema, sensitivity)
+    normal = normal_readings(schema, readings, named=named)
+    rows = None if path is None or normal is None else _last_days(model, path, given)
+    peaks, days = Peaks(), None
+    if normal is None or rows is None or rows.span_s < CALIBRATED_S:
+        profile = fit_profile(model, readings, held, readings=normal)
+    else:
+        lanes = example_lanes(readings.features, readings.targets.astype(np.float32), schema)
+        layout = layout_of(schema, lanes, named)
+        profile = fit_profile(model, readings, held, readings=with_relations(normal, lanes, layout))
+        kept, is_rare, _ = find_faults(schema, rows.lanes, layout, 0)
+        sound = kept & ~with_windows(is_rare, schema)
+        peaks, days = first_peaks(profile, model, rows, sound, layout), rows.span_s / DAY_S
+    columns = len(scored_names(schema))
+    return profile.scaled(find_factors(peaks, columns, sensitivity.false_events, days))
+
+
+def _last_days(model: TrainedModel, path: Path, given: FileFormat) -> DatedRows | None:
+    recent = read_recent(
+        path,
+        NextRowBuilder(model.manifest.schema),
+        given,
+        model.row_scale,
+        is_enough=lambda times: bool(np.ptp(times) >= MEMORY_DAYS * DAY_S),
+        most=EXAMPLES_BYTES_MAX,
+    )
+    rows = DatedRows.of(recent)
+    return rows and rows.before(np.inf)
