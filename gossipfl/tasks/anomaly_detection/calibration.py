@@ -50,8 +50,9 @@ FROZEN_MARGIN: Final = 1.25
 TOGETHER_MAX: Final = 1.25
 # On real machines, false events fall with this power of the threshold (scripts/bench/healthy).
 STEEPNESS: Final = 2.4
-# A machine is young for this number of days. On its first day, thresholds are this much higher.
+# A machine is young for this number of days.
 YOUNG_DAYS: Final = 7
+# Thresholds are at least this much higher on its first day. That falls to 1 after MEMORY_DAYS.
 YOUNG_FACTOR: Final = 2.0
 # For this number of days, a machine also allows what other machines need, up to this factor.
 GUIDED_DAYS: Final = 16
@@ -128,9 +129,15 @@ def first_peaks(
     return found
 
 
-def with_relations(readings: NormalReadings, lanes: Floats, layout: Layout) -> NormalReadings:
-    """With the relations in normal rows f32[n, w]."""
-    return readings.related(lanes, [x.rows for x in layout.rare_readings(lanes) if x.is_state])
+def with_relations(
+    readings: NormalReadings, sound: Floats, layout: Layout, more: Floats | None = None
+) -> NormalReadings:
+    """With the relations in sound rows f32[n, w], or in these and `more`.
+
+    Only sound rows can be a rare state.
+    """
+    rare = [sound[each.rows] for each in layout.rare_readings(sound) if each.is_state]
+    return readings.related(sound if more is None else np.concatenate([sound, more]), rare)
 
 
 def own_factors(peaks: Peaks, columns: int) -> Exact:
@@ -163,7 +170,7 @@ def find_factors(
         found = np.maximum(found, np.median(theirs, axis=0).clip(1, GUIDED_MAX))
     # Runs are counted and not estimated, so they are as sure on a young or restless machine.
     is_estimate = ~np.isin(np.arange(DETECTORS), (FROZEN, STAYS))
-    young = YOUNG_FACTOR ** (1 - np.log(min(age, YOUNG_DAYS)) / np.log(YOUNG_DAYS))
+    young = YOUNG_FACTOR ** (1 - np.log(min(age, MEMORY_DAYS)) / np.log(MEMORY_DAYS))
     found[is_estimate] = np.maximum(found[is_estimate], young)
     together = scale = (FALSE_EVENTS / acceptable) ** (1 / STEEPNESS)
     if len(peaks) >= FOLDS:

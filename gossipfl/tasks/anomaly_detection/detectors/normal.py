@@ -189,13 +189,12 @@ class NormalReadings:
             relations=self.relations and self.relations.scaled(factors[RELATIONS]),
         )
 
-    def related(self, readings: Floats, rare: Sequence[Places] = ()) -> "NormalReadings":
+    def related(self, readings: Floats, rare: Sequence[Floats] = ()) -> "NormalReadings":
         """With the relations in normal rows f32[n, w].  rare: the rows of each rare state."""
         places = np.arange(self.states.columns)
         own = np.where(np.isin(places, self.ignored), np.nan, readings[:, : len(places)])
-        is_rare = np.isin(np.arange(len(own)), np.concatenate([places[:0], *rare]))
         is_cause = np.isin(places, self.causes)
-        found = measure_relations(own, is_cause, is_rare)
+        found = measure_relations(own, is_cause, rare)
         limits = np.where(is_cause, UNLIMITED, found.limits)
         return attrs.evolve(self, relations=attrs.evolve(found, limits=limits))
 

@@ -5,7 +5,7 @@ holds on the next day of a real machine. The regression on the causes finds colu
 together and so explain each other, such as the DC and the AC power of an inverter.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import Final
 
@@ -25,11 +25,13 @@ from gossipfl.tasks.anomaly_detection.detectors.states import standardised
 
 # A residual lasts if it has the same sign in this number of rows. The smallest one then counts.
 LASTING: Final = 12
+# Given the others, a single row needs this multiple of what two successive rows need.
+SINGLE: Final = 1.6
 # Each column has a test for each pair of a regression (on the others, on the causes) and a length
 # (one row, LASTING rows). The limit is a multiple of a quantile of the normal residuals.
 TESTS: Final = 4
 QUANTILES: Final = (0.99, 0.9, 0.9, 0.9)
-MARGINS: Final = np.array([[2.4], [4.0], [5.6], [2.8]])
+MARGINS: Final = np.array([[2.1], [4.0], [5.6], [2.8]])
 # The quantiles are at least this share of a column's usual range.
 QUANTILES_MIN: Final = np.array([[0.02], [0.01], [0.01], [0.01]])
 # The causes explain a column if they leave less than this share of its deviations.
@@ -136,25 +138,26 @@ class Relations:
         return np.repeat(sizes, 2, axis=0) / ACCEPTED_SCORE
 
     def _sizes(self, readings: Floats) -> list[Exact]:
-        residuals = self.residuals(readings).swapaxes(0, 1)
-        return [size for each in residuals for size in (np.abs(each), _lasting(each))]
+        among, given = self.residuals(readings).swapaxes(0, 1)
+        short = np.maximum(np.abs(among) / SINGLE, _lasting(among, 2))
+        return [short, _lasting(among, LASTING), np.abs(given), _lasting(given, LASTING)]
 
 
-def _lasting(residuals: Exact) -> Exact:
-    """f64[n, c]: the size that the last LASTING residuals all have, with the same sign."""
-    padded = np.pad(residuals, ((LASTING - 1, 0), (0, 0)))
+def _lasting(residuals: Exact, rows: int) -> Exact:
+    """f64[n, c]: the size that the residuals of this number of rows have, with the same sign."""
+    padded = np.pad(residuals, ((rows - 1, 0), (0, 0)))
     low, high = residuals.copy(), residuals.copy()
-    for start in range(LASTING - 1):
+    for start in range(rows - 1):
         np.minimum(low, padded[start : start + len(low)], out=low)
         np.maximum(high, padded[start : start + len(low)], out=high)
     found: Exact = np.maximum(low, -high).clip(0)
     return found
 
 
-def measure_relations(readings: Floats, causes: Flags, rare: Flags) -> Relations:
+def measure_relations(readings: Floats, causes: Flags, rare: Sequence[Floats] = ()) -> Relations:
     """The relations in normal readings f32[n, c].
 
-    causes: bool[c].  rare: bool[n], the rows of states that are too rare for a quantile.
+    causes: bool[c].  rare: the readings of each state that is too rare for a quantile of all rows.
     """
     values = readings[:: -(-len(readings) // FITTED_ROWS)].astype(np.float64)
     low, middle, high = (quantiles(values, share) for share in (0.01, 0.5, 0.99))
@@ -194,8 +197,10 @@ def measure_relations(readings: Floats, causes: Flags, rare: Flags) -> Relations
     is_explained = usual[2] < EXPLAINED * np.quantile(np.abs(rows - centre), QUANTILES[2], axis=0)
     limits[2:, ~is_explained] = UNLIMITED**0.5 * unit[~is_explained]
     limits /= np.repeat(found.units, 2, axis=0)
-    reached = np.abs(found.residuals(readings[rare])).max(axis=0, initial=0)
-    return attrs.evolve(found, limits=np.maximum(limits, np.repeat(reached, 2, 0) / ACCEPTED_SCORE))
+    for each in rare:
+        reached = np.quantile(np.abs(found.residuals(each)), QUANTILES[1], axis=0)
+        limits = np.maximum(limits, MARGINS.min() * np.repeat(reached, 2, axis=0))
+    return attrs.evolve(found, limits=limits)
 
 
 def _fit(rows: Exact, regress: Callable[[Exact], Exact]) -> tuple[Exact, Exact, Exact]:

@@ -4,7 +4,7 @@ import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from copy import copy, deepcopy
-from functools import cache, partial
+from functools import partial
 from typing import Any, Final, cast
 
 import attrs
@@ -12,18 +12,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Floats, Places
+from gossipfl.common.arrays import Exact
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.features import readings_of
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.data.streaming.newest import Recent
-from gossipfl.tasks.anomaly_detection.between import find_spikes
 from gossipfl.tasks.anomaly_detection.calibration import YOUNG_FACTOR, find_factors, own_factors
 from gossipfl.tasks.anomaly_detection.dated import DatedRows
-from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.forecasts import forecast_errors
 from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
 from gossipfl.tasks.anomaly_detection.detectors.normal import decode_normal
@@ -34,23 +31,15 @@ from gossipfl.tasks.anomaly_detection.detectors.scorer import (
     context_rows,
     count_width,
     counted,
-    expected_of,
-    frozen_rows,
-    offsets,
 )
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
-from gossipfl.tasks.anomaly_detection.detectors.states import PATIENCE
-from gossipfl.tasks.anomaly_detection.features import CIRCLE
 from gossipfl.tasks.anomaly_detection.fitting import Examples, with_windows
 from gossipfl.tasks.anomaly_detection.online import changes
-from gossipfl.tasks.anomaly_detection.online.departures import find_departure, first_after_pause
 from gossipfl.tasks.anomaly_detection.online.events import (
     COLUMNS_MAX,
     Event,
     Events,
     Explained,
-    Origin,
-    ScoredRow,
 )
 from gossipfl.tasks.anomaly_detection.online.normal_rows import (
     Forecasts,
@@ -58,7 +47,8 @@ from gossipfl.tasks.anomaly_detection.online.normal_rows import (
     choose_normal,
     decode_forecasts,
 )
-from gossipfl.tasks.anomaly_detection.online.together import GROSS, Together, are_shared
+from gossipfl.tasks.anomaly_detection.online.stretch import LASTS, NewRows, ScoredStretch, explained
+from gossipfl.tasks.anomaly_detection.online.together import Together, discounted
 from gossipfl.tasks.anomaly_detection.online.upkeep import Upkeep
 from gossipfl.tasks.anomaly_detection.readings import Measured, lasts, scored_names, scores_readings
 from gossipfl.tasks.anomaly_detection.roles import named_roles
@@ -67,8 +57,6 @@ from gossipfl.tasks.sensitivity import Sensitivity
 
 # Name under which the store keeps what is normal, and the newest events.
 KEPT: Final = "anomalies"
-# A row also counts as anomalous if one of this number of rows before it was.
-LASTS: Final = SPAN
 # With fewer rows, a device does not score, also if it knows the profiles of others.
 ROWS_MIN: Final = 30
 # If fewer rows are left without anomalous ones, the earlier rows remain those that are normal.
@@ -78,8 +66,6 @@ LEFT_MIN: Final = 0.5
 REVIEW_GROWTH: Final = 2
 # Rows of the history that are judged at a time, to save memory.
 HISTORY_ROWS: Final = 2048
-# Rows before an event in which its cause can have begun.
-TRACED_ROWS: Final = 60
 # The newest row shows an event if it is off by this share of what the first row was.
 SHOWS: Final = 0.25
 
@@ -115,7 +101,6 @@ class Condition:
         self.normal, self.events = NormalRows(), Events()
         self.upkeep, self.together = Upkeep(schema, self.normal, self.events), Together()
         self.faulty, self._false_events = Faulty(), cast("float | None", None)
-        self._shared: int | None = None  # the column in which the newest row is off as on others
         self.learnt = 0.0
         self.others: Sequence[NormalProfile] = ()
         self.profile: NormalProfile | None = None
@@ -274,108 +259,37 @@ class Condition:
         if self.profile is None or not isinstance(recent.observed, Measured):
             return self._read_early(model, recent, new)
         first = max(0, int(new[0]) - context_rows(self.profile) - LASTS)
-        part = slice(first, int(new[-1]) + 1)
-        values, measured = recent.values[part], recent.observed.take(part)
+        part, has_readings = slice(first, int(new[-1]) + 1), self.profile.readings is not None
+        measured, dates = recent.observed.take(part), None
+        if recent.times is not None and has_readings:
+            dates = recent.times[part]
+            measured = changes.without_frozen(measured, dates, self.events, self.faulty)
+        theirs = [each.restless for each in self.others if each.restless is not None]
+        found = ScoredStretch(
+            model,
+            self.profile,
+            NewRows(recent, part, measured, new - first, times, given),
+            self._count_repeats(self.profile, recent, first),
+            lambda scores: scores if dates is None else discounted(dates, scores, theirs),
+        )
         if recent.times is not None:
-            measured = changes.without_frozen(
-                measured, recent.times[part], self.events, self.faulty
-            )
-        errors = forecast_errors(model.outputs(values), measured.forecast, recent.rows[part])
-        counter = self._count_repeats(self.profile, recent, first)
-        profile, begun, places = self.profile, deepcopy(counter), new - first
-
-        @cache
-        def scored(without: frozenset[int] = frozenset()) -> Scores:
-            """Forecasts from a faulty column are wrong in all others, so they do not count."""
-            lanes = measured.lanes.copy()
-            lanes[:, [*without]] = np.nan
-            own = np.full_like(errors, np.nan) if without else errors
-            found = Scorer(profile, deepcopy(begun)).scores(own, lanes, measured.whole)
-            if recent.times is not None and profile.readings is not None:
-                self._discount_shared(recent.times[part], found, is_all=not without)
-            return found
-
-        scores = scored()
-        spikes = self._spikes(self.profile, recent, part, given)
-        is_anomaly = scores.is_anomaly
-        is_anomaly[[place for place, _, _ in spikes]] = True
-        is_anomaly = lasts(is_anomaly, LASTS)
-        repeats = counter.count(counted(self.profile, measured.lanes))
-        if recent.times is not None:
-            self._counted[1] = float(recent.times[new[-1]]), counter
-        if self.profile.readings is None:
-            repeats = repeats[:, :0]
-        elif not first and self.events.present is not None:
-            is_anomaly[:SPAN] = True  # the first rows of a new file cannot show that it has ended
+            self._counted[1] = float(recent.times[new[-1]]), found.counter
+        if dates is not None:
+            self.together.add(dates, found.scores, theirs)
+        if has_readings and not first and self.events.present is not None:
+            found.is_anomaly[:SPAN] = True  # the first rows of a new file cannot show its end
         if math.isinf(self.events.newest_s):  # what was before the first look is no news
             self.events.newest_s = float(times[-1])
-        self._score, self._offsets, self._suspects = float(scores.score[-1]), {}, []
-        if self.profile.readings is not None and self._score >= 1:
-            last = self.profile.readings.offsets(measured.lanes[-SPAN:])[-1]
-            order = np.argsort(-scores.columns[-1]).tolist()
-            self._offsets = {at: float(last[at]) for at in order if scores.columns[-1, at] >= 1}
-            # A faulty reading also raises the scores of the healthy columns that it predicts.
-            beyond = self.profile.readings.limits.beyond(measured.lanes[-1:])[0]
-            self._suspects = [
-                at
-                for at in self._offsets
-                if scores.suspects[-1, at] or at == scores.column[-1] or abs(beyond[at]) > 0
-            ]
-        self._latest = _before(values, measured.inputs, repeats, int(places[-1])).copy()
-        # Rows before a normal row change nothing if they are normal themselves.
-        matters = is_anomaly[places] | np.append(True, is_anomaly[places[:-1]])
-        matters[-1] = True
-
-        frozen_s = self._schema.step_s * frozen_rows(profile, measured.lanes, repeats)
-
-        def row_at(place: int, time_s: float, without: frozenset[int] = frozenset()) -> ScoredRow:
-            own = scored(without) if without else scores
-            is_own = own.is_anomaly[max(0, place - LASTS) : place + 1].any()
-            return ScoredRow(
-                time_s=time_s,
-                is_anomaly=bool(is_own if without else is_anomaly[place]),
-                score=float(own.score[place]),
-                column=int(own.column[place]),
-                rows=_before(values, measured.inputs, repeats, place),
-                frozen_s=float(frozen_s[place, own.column[place]]),
-                reading=float(measured.lanes[place, own.column[place]]),
-                without=partial(row_at, place, time_s) if profile.readings else None,
-            )
-
-        rows = [*map(row_at, places[matters].tolist(), times[matters].tolist())]
-        rows += [row for _, row, _ in spikes if row.time_s <= times[-1] + 2 * self._schema.step_s]
-        found = {row.time_s: each for _, row, each in spikes}
-
-        def explain(row: ScoredRow) -> Explained:
-            if row.time_s in found:
-                return found[row.time_s]
-            place = int(places[(times == row.time_s).argmax()])
-            # Forecasts can be of changes. The owner knows readings.
-            readings = readings_of(recent.row(first + place), self._schema, given)
-            last = slice(max(0, place - PATIENCE - SPAN), place + 1)
-            own = scores.take(last)
-            own = attrs.evolve(own, column=np.full_like(own.column, row.column))
-            off = offsets(profile, own, errors[last], measured.lanes[last])
-            return self._explain(row.column, readings, float(off[-1, row.column]))
-
-        def trace(row: ScoredRow) -> Origin | None:
-            if row.time_s in found:
-                return None
-            return self._trace(recent, int(new[(times == row.time_s).argmax()]), given)
-
-        rows.sort(key=lambda row: row.time_s)
-        due_s = (lambda: math.inf) if recent.times is None else (lambda: self.due_s)
-        self.news += self.events.add(rows, explain, trace, due_s)
-        return is_anomaly[places, None].astype(np.float64)
-
-    def _discount_shared(self, times: Exact, scores: Scores, *, is_all: bool) -> None:
-        """Lower the scores of what most machines have at once.  is_all: of all columns."""
-        theirs = [each.restless for each in self.others if each.restless is not None]
-        is_shared = are_shared(times, scores, theirs)
-        if is_all:
-            self.together.add(times, scores)
-            self._shared = int(scores.column[-1]) if is_shared[-1] else None
-        scores.score[is_shared & (scores.score < GROSS)] /= GROSS
+        self._offsets, self._suspects = found.newest_offsets()
+        self._score = float(found.scores.score[-1])
+        self._latest = found.before(int(new[-1]) - first).copy()
+        self.news += self.events.add(
+            found.telling(),
+            found.explain,
+            partial(found.trace, self.normal.rows),
+            lambda: math.inf if dates is None else self.due_s,
+        )
+        return found.is_anomaly[new - first, None].astype(np.float64)
 
     @property
     def reviews_due(self) -> int:
@@ -424,64 +338,6 @@ class Condition:
         scores = Scorer(self._so_far).scores(errors, measured.lanes, measured.whole)
         is_unknown = lasts(scores.is_anomaly, LASTS) | np.isnan(errors).all(axis=1)
         return np.where(is_unknown, np.nan, 0.0)[new - first, None]
-
-    def _spikes(
-        self, profile: NormalProfile, recent: Recent, part: slice, given: FileFormat
-    ) -> list[tuple[int, ScoredRow, Explained]]:
-        """The anomalous rows between these examples and after them.
-
-        Each comes with the place of the example before it, and its readings.
-        """
-        assert isinstance(recent.observed, Measured)
-        spikes = find_spikes(recent.observed.between, self._schema, profile)
-        times = None if spikes is None else spikes.timeline.unix_times(given.zone)
-        if spikes is None or times is None:
-            return []
-        steps, own = recent.rows[part], spikes.measured
-        found: list[tuple[int, ScoredRow, Explained]] = []
-        off = offsets(profile, spikes.scores, np.full_like(own.inputs, np.nan), own.lanes)
-        for spike in np.flatnonzero(np.isin(spikes.steps, steps)).tolist():
-            place, column = int(spikes.steps[spike] - steps[0]), int(spikes.scores.column[spike])
-            row = ScoredRow(
-                time_s=float(times[spikes.places[spike]]),
-                is_anomaly=True,
-                score=float(spikes.scores.score[spike]),
-                column=column,
-                rows=Forecasts(recent.values[part.start + np.array([place])], own.inputs[[spike]]),
-            )
-            expected: Explained = None, None
-            if row.time_s > self.events.newest_s and (not found or found[-1][0] < place):
-                table = spikes.timeline.table.take(spikes.places[[spike]])
-                readings = readings_of(table, self._schema, given)
-                expected = self._explain(column, readings, float(off[spike, column]))
-            found.append((place, row, expected))
-        return found
-
-    def _trace(self, recent: Recent, place: int, given: FileFormat) -> Origin | None:
-        """The departure that has led to the example in this place, if there is one."""
-        assert isinstance(recent.observed, Measured)
-        if self.normal.rows is None or recent.times is None or not scores_readings(self._schema):
-            return None
-        first = max(0, place - TRACED_ROWS)
-        first += first_after_pause(recent.times[first : place + 1], self._schema.step_s)
-        last = recent.observed.lanes[first : place + 1, : len(self.columns)]
-        if (normal := self.normal.readings) is not None:
-            last = np.where(
-                np.isin(range(last.shape[1]), normal.causes + normal.ignored), np.nan, last
-            )
-        found = find_departure(self.normal.rows.lanes(self._schema)[:, : last.shape[1]], last)
-        if found is None:
-            return None
-        readings = readings_of(recent.row(place), self._schema, given)
-        explained = self._explain(found.column, readings, last[-1, found.column] - found.rest)
-        return float(recent.times[place + 1 - found.rows]), found.column, explained
-
-    def _explain(self, place: int, readings: Mapping[str, float], off: float) -> Explained:
-        name = self.columns[place]
-        found = float(expected_of(np.array(readings.get(name, math.nan)), np.array(off)))
-        if self._schema.kind_of(name) == "angle":
-            found %= float(CIRCLE)
-        return None if math.isnan(found) else found, readings.get(name)
 
     def _count_repeats(self, profile: NormalProfile, recent: Recent, first: int) -> Repeats:
         """The repeats before this example. A reading can be frozen for longer than a file lasts."""
@@ -555,10 +411,8 @@ class Condition:
         is_young = self.upkeep.is_young
         found = attrs.evolve(found, changes=(*newest.values(),), is_young=is_young)
         event, shared = self.events.present, ""
-        if self._shared is not None:
-            shared = (
-                f"most other machines deviate in {without_unit(self.columns[self._shared])}, too"
-            )
+        if (place := self.together.shared) is not None:
+            shared = f"most other machines deviate in {without_unit(self.columns[place])}, too"
         if event is None:
             return attrs.evolve(found, note=shared)
         column = self.columns[event.cause]
@@ -581,7 +435,7 @@ class Condition:
             return event.expected, readings.get(self.columns[event.cause])
         off = self._offsets.get(event.cause, 0.0)
         if abs(off) > SHOWS * abs(event.measured - event.expected):
-            return self._explain(event.cause, readings, off)
+            return explained(self._schema, event.cause, readings, off)
         return event.expected, event.measured
 
     def encode(self) -> tuple[Any, ...]:
@@ -629,10 +483,3 @@ class Condition:
             self.learnt, self.normal, self.upkeep = float(learnt), normal, upkeep
         except (ValueError, TypeError, KeyError):
             return
-
-
-def _before(values: Floats, measured: Floats, repeats: Places, place: int) -> Forecasts:
-    """The rows whose errors make the score of this one."""
-    start = max(1, place - SPAN + 1)
-    last = tuple(repeats[place].tolist())
-    return Forecasts(values[start - 1 : place], measured[start : place + 1], repeats=last)

@@ -5,8 +5,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Exact, Flags, Floats, Places
 from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
 
@@ -21,30 +22,36 @@ GROSS: Final = 3.0
 
 class Together:
     """own: f32[m, 2], the newest hours since 1970 in which a column of this machine was restless,
-    each with that column.
+        each with that column.
+    shared: the column in which the newest row deviates as most other machines do, or None.
     """
 
     def __init__(self) -> None:
         self.own: Floats = np.zeros((0, 2), np.float32)
+        self.shared: int | None = None
 
-    def add(self, times: Exact, scores: Scores) -> None:
-        """Take the scores of rows with these Unix times."""
+    def add(self, times: Exact, scores: Scores, others: Sequence[Floats]) -> None:
+        """Take the scores of rows with these Unix times.  others: `own` of each other machine."""
         rows, columns = np.nonzero(scores.columns >= RESTLESS)
         found = np.stack([times[rows] // HOUR_S, columns], axis=1).astype(np.float32)
         self.own = np.unique(np.concatenate([self.own, found]), axis=0)[-RESTLESS_MAX:]
+        column = int(scores.column[-1])
+        is_off = scores.columns[-1, column] >= 1
+        is_shared = is_off and _are_shared(times[-1:], scores.column[-1:], others)[0]
+        self.shared = column if is_shared else None
 
 
-def are_shared(times: Exact, scores: Scores, others: Sequence[Floats]) -> Flags:
-    """bool[n]: the anomalous rows whose column is restless on most other machines, too.
+def discounted(times: Exact, scores: Scores, others: Sequence[Floats]) -> Scores:
+    """The scores, without the anomalies that most other machines have too. Gross ones stay."""
+    rows, score = np.flatnonzero(scores.is_anomaly & (scores.score < GROSS)), scores.score.copy()
+    score[rows[_are_shared(times[rows], scores.column[rows], others)]] /= GROSS
+    return evolve(scores, score=score)
 
-    others: `Together.own` of each.
-    """
-    found, rows = np.zeros(len(times), np.bool_), np.flatnonzero(scores.is_anomaly)
-    if len(others) < OTHERS_MIN or not len(rows):
-        return found
+
+def _are_shared(times: Exact, columns: Places, others: Sequence[Floats]) -> Flags:
+    """bool[n]: whether each column is restless on most others, in this hour or the one before."""
     counts = Counter[tuple[float, float]]()
-    for each in others:
+    for each in others if len(times) else ():
         counts.update({(hour + late, column) for hour, column in each.tolist() for late in (0, 1)})
-    own = zip((times[rows] // HOUR_S).tolist(), scores.column[rows].tolist(), strict=True)
-    found[rows] = [counts[each] >= max(OTHERS_MIN, (len(others) + 1) / 2) for each in own]
-    return found
+    own = zip((times // HOUR_S).tolist(), columns.tolist(), strict=True)
+    return np.array([counts[x] >= max(OTHERS_MIN, (len(others) + 1) / 2) for x in own], np.bool_)

@@ -98,7 +98,8 @@ class Upkeep:
         """Unix time of the first row that needs a renewal: after midnight or a long alarm."""
         if math.isinf(self.done_s):
             return -math.inf
-        return min(DAY_S * (self.done_s // DAY_S + 1), changes.next_end(self.events, faulty))
+        found = min(DAY_S * (self.done_s // DAY_S + 1), changes.next_end(self.events, faulty))
+        return max(found, math.nextafter(self.done_s, math.inf))
 
     def close(
         self,
@@ -221,7 +222,9 @@ class Upkeep:
             normal.rows = recent_normal(rows, sound) or normal.rows
             self.measured_s, self.is_stale = self.done_s, False
         normal.readings = found = (
-            with_relations(before, rows.lanes[related], layout) if has_days else before
+            with_relations(before, lanes, layout, rows.lanes[related & ~sound])
+            if has_days
+            else before
         )
         if is_first:
             plain = normal.measure(model, (), is_new=False)

@@ -1,0 +1,210 @@
+"""Scores some successive rows of a node, and explains those that are anomalous."""
+
+import math
+from collections.abc import Callable, Mapping
+from copy import deepcopy
+from functools import partial
+from typing import Final
+
+import attrs
+import numpy as np
+
+from gossipfl.cluster.trained import UsableModel
+from gossipfl.common.arrays import Exact, Flags, Places
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.features import readings_of
+from gossipfl.data.schema import Schema
+from gossipfl.data.streaming.newest import Recent
+from gossipfl.tasks.anomaly_detection.between import find_spikes
+from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
+from gossipfl.tasks.anomaly_detection.detectors.forecasts import forecast_errors
+from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
+from gossipfl.tasks.anomaly_detection.detectors.scorer import (
+    Scorer,
+    counted,
+    expected_of,
+    frozen_rows,
+    offsets,
+)
+from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
+from gossipfl.tasks.anomaly_detection.detectors.states import PATIENCE
+from gossipfl.tasks.anomaly_detection.features import CIRCLE
+from gossipfl.tasks.anomaly_detection.online.departures import find_departure, first_after_pause
+from gossipfl.tasks.anomaly_detection.online.events import Explained, Origin, ScoredRow
+from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts
+from gossipfl.tasks.anomaly_detection.readings import Measured, lasts, scored_names
+
+# A row also counts as anomalous if one of this number of rows before it was.
+LASTS: Final = SPAN
+# Rows before an event in which its cause can have begun.
+TRACED_ROWS: Final = 60
+
+
+@attrs.frozen(eq=False)
+class NewRows:
+    """part: the examples to score, with earlier ones on which their scores depend.
+
+    measured: of these.  places, times: of the new ones in the part, and their Unix times.
+    given: the format of the file.
+    """
+
+    recent: Recent
+    part: slice
+    measured: Measured
+    places: Places
+    times: Exact
+    given: FileFormat
+
+
+class ScoredStretch:
+    """scores, is_anomaly: of all rows of the part.  counter: has counted their repeats."""
+
+    def __init__(
+        self,
+        model: UsableModel,
+        profile: NormalProfile,
+        rows: NewRows,
+        counter: Repeats,
+        discounted: Callable[[Scores], Scores],
+    ) -> None:
+        """counter: has counted the rows before the part.  discounted: can lower the scores."""
+        self._schema, self._profile, self._rows = model.manifest.schema, profile, rows
+        self._before, self._discounted = counter, discounted
+        self._values, lines = rows.recent.values[rows.part], rows.recent.rows[rows.part]
+        self._errors = forecast_errors(model.outputs(self._values), rows.measured.forecast, lines)
+        self._without: dict[frozenset[int], Scores] = {}
+        self.counter, self.scores = deepcopy(counter), self._scored(frozenset())
+        repeats = self.counter.count(counted(profile, rows.measured.lanes))
+        self._repeats = repeats[:, :0] if profile.readings is None else repeats
+        self._frozen_s = self._schema.step_s * frozen_rows(profile, rows.measured.lanes, repeats)
+        self._spikes: list[tuple[ScoredRow, Callable[[], Explained]]] = []
+        self.is_anomaly: Flags = lasts(self.scores.is_anomaly | self._find_spikes(), LASTS)
+
+    def _scored(self, without: frozenset[int]) -> Scores:
+        """Forecasts from a faulty column are wrong in all others, so they do not count."""
+        if without not in self._without:
+            lanes = self._rows.measured.lanes.copy()
+            lanes[:, [*without]] = np.nan
+            errors = np.full_like(self._errors, np.nan) if without else self._errors
+            scorer = Scorer(self._profile, deepcopy(self._before))
+            found = scorer.scores(errors, lanes, self._rows.measured.whole)
+            self._without[without] = self._discounted(found)
+        return self._without[without]
+
+    def telling(self) -> list[ScoredRow]:
+        """The new rows that can change an event, in the order of time."""
+        places, times = self._rows.places, self._rows.times
+        # Rows before a normal row change nothing if they are normal themselves.
+        matters = self.is_anomaly[places] | np.append(True, self.is_anomaly[places[:-1]])
+        matters[-1] = True
+        found = [*map(self._row, places[matters].tolist(), times[matters].tolist())]
+        found += [x for x, _ in self._spikes if x.time_s <= times[-1] + 2 * self._schema.step_s]
+        return sorted(found, key=lambda row: row.time_s)
+
+    def _row(self, place: int, time_s: float, without: frozenset[int] = frozenset()) -> ScoredRow:
+        scores = self._scored(without)
+        column, is_anomaly = int(scores.column[place]), self.is_anomaly[place]
+        if without:
+            is_anomaly = (scores.score[max(0, place - LASTS) : place + 1] >= 1).any()
+        return ScoredRow(
+            time_s=time_s,
+            is_anomaly=bool(is_anomaly),
+            score=float(scores.score[place]),
+            column=column,
+            rows=self.before(place),
+            frozen_s=float(self._frozen_s[place, column]),
+            reading=float(self._rows.measured.lanes[place, column]),
+            without=self._profile.readings and partial(self._row, place, time_s),
+        )
+
+    def before(self, place: int) -> Forecasts:
+        """The rows whose errors make the score of this one."""
+        start, last = max(1, place - SPAN + 1), tuple(self._repeats[place].tolist())
+        targets = self._rows.measured.inputs[start : place + 1]
+        return Forecasts(self._values[start - 1 : place], targets, repeats=last)
+
+    def _find_spikes(self) -> Flags:
+        """Keep the anomalous rows between the examples. Returns the examples before them."""
+        rows, found = self._rows, np.zeros(len(self._values), np.bool_)
+        spikes = find_spikes(rows.measured.between, self._schema, self._profile)
+        times = None if spikes is None else spikes.timeline.unix_times(rows.given.zone)
+        if spikes is None or times is None:
+            return found
+        steps, own = rows.recent.rows[rows.part], spikes.measured
+        off = offsets(self._profile, spikes.scores, np.full_like(own.inputs, np.nan), own.lanes)
+
+        def explain(spike: int, column: int) -> Explained:
+            table = spikes.timeline.table.take(spikes.places[[spike]])
+            readings = readings_of(table, self._schema, rows.given)
+            return explained(self._schema, column, readings, float(off[spike, column]))
+
+        for spike in np.flatnonzero(np.isin(spikes.steps, steps)).tolist():
+            place, column = int(spikes.steps[spike] - steps[0]), int(spikes.scores.column[spike])
+            row = ScoredRow(
+                time_s=float(times[spikes.places[spike]]),
+                is_anomaly=True,
+                score=float(spikes.scores.score[spike]),
+                column=column,
+                rows=Forecasts(self._values[[place]], own.inputs[[spike]]),
+            )
+            found[place] = True
+            self._spikes.append((row, partial(explain, spike, column)))
+        return found
+
+    def explain(self, row: ScoredRow) -> Explained:
+        """What was expected of the column of one of the `telling` rows, and its reading."""
+        if (place := self._place(row)) is None:
+            return next(explain() for spike, explain in self._spikes if spike is row)
+        last = slice(max(0, place - PATIENCE - SPAN), place + 1)
+        scores = self.scores.take(last)
+        scores = attrs.evolve(scores, column=np.full_like(scores.column, row.column))
+        off = offsets(self._profile, scores, self._errors[last], self._rows.measured.lanes[last])
+        return self._explained(place, row.column, float(off[-1, row.column]))
+
+    def trace(self, normal: Forecasts | None, row: ScoredRow) -> Origin | None:
+        """The departure from these normal rows that has led to a row, if there is one."""
+        times, place, known = self._rows.recent.times, self._place(row), self._profile.readings
+        if normal is None or times is None or place is None or known is None:
+            return None
+        times, first = times[self._rows.part][: place + 1], max(0, place - TRACED_ROWS)
+        first += first_after_pause(times[first:], self._schema.step_s)
+        last = self._rows.measured.lanes[first : place + 1, : len(known.limits)].copy()
+        last[:, [*known.causes, *known.ignored]] = np.nan
+        found = find_departure(normal.lanes(self._schema)[:, : last.shape[1]], last)
+        if found is None:
+            return None
+        told = self._explained(place, found.column, last[-1, found.column] - found.rest)
+        return float(times[-found.rows]), found.column, told
+
+    def _place(self, row: ScoredRow) -> int | None:
+        """None for a row between two examples."""
+        if any(spike is row for spike, _ in self._spikes):
+            return None
+        return int(self._rows.places[(self._rows.times == row.time_s).argmax()])
+
+    def _explained(self, place: int, column: int, off: float) -> Explained:
+        # Forecasts can be of changes. The owner knows readings.
+        table = self._rows.recent.row(self._rows.part.start + place)
+        readings = readings_of(table, self._schema, self._rows.given)
+        return explained(self._schema, column, readings, off)
+
+    def newest_offsets(self) -> tuple[dict[int, float], list[int]]:
+        """Those of the newest row's anomalous columns, worst first, and the possible causes."""
+        known, scores, lanes = self._profile.readings, self.scores, self._rows.measured.lanes
+        if known is None or scores.score[-1] < 1:
+            return {}, []
+        last, order = known.offsets(lanes[-SPAN:])[-1], np.argsort(-scores.columns[-1]).tolist()
+        found = {at: float(last[at]) for at in order if scores.columns[-1, at] >= 1}
+        # A faulty reading also raises the scores of the healthy columns that it predicts.
+        is_suspect = scores.suspects[-1] | (np.abs(known.limits.beyond(lanes[-1:])[0]) > 0)
+        return found, [at for at in found if is_suspect[at] or at == scores.column[-1]]
+
+
+def explained(schema: Schema, place: int, readings: Mapping[str, float], off: float) -> Explained:
+    """The expected and the measured reading of a column.  off: their difference."""
+    name = scored_names(schema)[place]
+    found = float(expected_of(np.array(readings.get(name, math.nan)), np.array(off)))
+    if schema.kind_of(name) == "angle":
+        found %= float(CIRCLE)
+    return None if math.isnan(found) else found, readings.get(name)
