@@ -63,6 +63,9 @@ class ExampleBuilder:
     DataError, which names file, line, column and remedy.
     """
 
+    # Whether the row in which a meter restarts has no increase, see `with_increases`.
+    exact_increases = False
+
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
 
@@ -109,7 +112,7 @@ class ExampleBuilder:
         """
         schema = self.schema
         check_columns(timeline.table, schema, given, needs_target=needs_target)
-        changed = with_increases(timeline, given.own(schema.increases, schema))
+        changed = self.with_increases(timeline, given)
         targets, known, notes = self.targets(changed.table, given)
         if not known.any():
             if needs_target:
@@ -276,7 +279,7 @@ class ExampleBuilder:
         places = np.append(np.where(kept, np.cumsum(kept) - 1, -1), -1)[places]
         told = table if schema.is_signal else ordered.table
         notes += [*timeline.table.notes[len(told.notes) :], *other_steps(timeline, schema)]
-        changed = with_increases(timeline, given.own(schema.increases, schema))
+        changed = self.with_increases(timeline, given)
         lasts, features, observed = self.cut(changed, given, scale)
         notes += features.notes
         examples = np.full(len(timeline.table) + 1, -1)  # the last one is for rows without a place
@@ -291,6 +294,11 @@ class ExampleBuilder:
     def _ordered(self, table: Table, given: FileFormat) -> tuple[Timeline, Indices]:
         schema = self.schema
         return signal_timeline(table, schema, given) if schema.is_signal else order_all(table)
+
+    def with_increases(self, timeline: Timeline, given: FileFormat) -> Timeline:
+        """The rows with the increases of the schema's totals. Raises DataError."""
+        names = given.own(self.schema.increases, self.schema)
+        return with_increases(timeline, names, exact=self.exact_increases)
 
     def _by_kinds(self, given: FileFormat, labels: Sequence[str] = ()) -> Resampling:
         schema = self.schema

@@ -6,7 +6,8 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.data.cleaning.meters import follow, only_rises
+from gossipfl.common.arrays import Exact, Flags
+from gossipfl.data.cleaning.meters import RESTART_SHARE, follow, only_rises
 from gossipfl.data.cleaning.timeline import Timeline, in_given_order
 from gossipfl.data.table import Column, Table, joined
 from gossipfl.errors import DataError
@@ -28,20 +29,22 @@ def is_total(column: Column) -> bool:
     return only_rises(values.astype(np.float64))
 
 
-def with_increases(timeline: Timeline, names: Collection[str]) -> Timeline:
+def with_increases(timeline: Timeline, names: Collection[str], *, exact: bool = False) -> Timeline:
     """The timeline with the increase since the last sound reading in these columns.
 
     names: as in the file. There is no increase after a pause. Raises DataError.
+    exact: there is none in the row of a restart either. What the meter has added before it is
+        unknown, so that increase is only a lower bound, which would look like an anomaly.
     """
     if not names:
         return timeline
     table = timeline.table
     found = {id(table.find(name)) for name in names}
-    columns = [_increase(c, timeline) if id(c) in found else c for c in table.columns]
+    columns = [_increase(c, timeline, exact) if id(c) in found else c for c in table.columns]
     return attrs.evolve(timeline, table=table.replaced(columns))
 
 
-def _increase(column: Column, timeline: Timeline) -> Column:
+def _increase(column: Column, timeline: Timeline, exact: bool) -> Column:
     if column.kind != "numbers":
         raise DataError(
             f"{timeline.table.source}, column {column.name!r}: no numbers, so it has no increase"
@@ -53,15 +56,26 @@ def _increase(column: Column, timeline: Timeline) -> Column:
         stretches = np.searchsorted(timeline.starts, meter.rows, side="right")
         added = np.full(len(column), np.nan)
         added[meter.rows] = np.where(np.diff(stretches, prepend=-1) == 0, meter.added, np.nan)
+    if exact:
+        added = np.where(_around_restarts(column.numbers()), np.nan, added)
     return attrs.evolve(column, values=added.astype(np.float32), offset=0.0, added=None)
+
+
+def _around_restarts(readings: Exact) -> Flags:
+    """The rows after the last reading before a restart, up to the first one after it."""
+    rows = np.flatnonzero(~np.isnan(readings))
+    before, after = readings[rows[:-1]], readings[rows[1:]]
+    restarted = np.zeros(len(rows) + 1, np.bool_)
+    restarted[1:-1] = (after >= 0) & (after < RESTART_SHARE * before)
+    return restarted[np.searchsorted(rows, np.arange(len(readings)))]
 
 
 class RecentTotals:
     """Converts the totals in the rows of a stream, by comparison with the rows before."""
 
-    def __init__(self, names: Collection[str]) -> None:
-        """names: as in the stream."""
-        self._names = names
+    def __init__(self, names: Collection[str], *, exact: bool = False) -> None:
+        """names: as in the stream.  exact: see `with_increases`."""
+        self._names, self._exact = names, exact
         self._recent: Table | None = None
 
     def convert(self, row: Table) -> Table:
@@ -74,6 +88,6 @@ class RecentTotals:
         if self._recent is not None and self._recent.names == rows.names:
             rows = joined(row.source, [self._recent, rows])
         self._recent = rows.take(slice(-RECENT_ROWS, None))
-        found = with_increases(in_given_order(self._recent), self._names).table
+        found = with_increases(in_given_order(self._recent), self._names, exact=self._exact).table
         new = dict(zip(map(id, needed), found.take(slice(-1, None)).columns, strict=True))
         return row.replaced(new[id(c)] if c in totals else c for c in row.columns)

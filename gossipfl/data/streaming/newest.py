@@ -11,7 +11,6 @@ from attrs import define
 from numpy.typing import NDArray
 
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import is_reversed
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import Observed, Values
@@ -257,7 +256,7 @@ def _by_time(
 ) -> Recent:
     most = max(1, min(most, EXAMPLES_BYTES_MAX // (4 * builder.schema.inputs)))
     timeline = builder.arranged(table, given)
-    changed = with_increases(timeline, given.own(builder.schema.increases, builder.schema))
+    changed = builder.with_increases(timeline, given)
     rows, values, observed = builder.cut_lazily(changed, given, scale, most)
     times = timeline.unix_times(given.zone)
     times = None if times is None else times[rows]

@@ -49,6 +49,8 @@ def stream_rows(
     scale: Scale | None,
     ready: int = 0,
     report: Callable[[str], None] = lambda _: None,
+    *,
+    exact_increases: bool = False,
 ) -> Iterator[tuple[Table, Floats]]:
     """Each row as soon as it arrives: a table that has only this row, and f32[width].
 
@@ -56,11 +58,12 @@ def stream_rows(
     scale: of each input of a row, as the model knows it.
     ready: number of lines that are already available; the layout is derived from them.
     report: is called with notes on guesses, and on rows that differ from earlier files.
+    exact_increases: see `ExampleBuilder`.
     Raises DataError if the header lacks columns.
     """
     names = tuple(filter(None, given.own(schema.row_columns, schema)))
     header, lines = find_header(lines, ready, name, names, given, schema.target[0])
-    rows = _Rows(name, names, schema, given, scale, header, _once(report))
+    rows = _Rows(name, names, schema, given, scale, header, _once(report), exact_increases)
     for number, line in enumerate(itertools.chain(header.waiting, lines), header.number + 1):
         cells = rows.find_cells(number, line)
         row = None if cells is None else rows.read([number], [cells])
@@ -120,6 +123,7 @@ class _Rows:
         scale: Scale | None,
         header: Header,
         report: Report,
+        exact_increases: bool = False,
     ) -> None:
         """names: those of the inputs in the stream.  For the others, see `stream_rows`."""
         # Rows are read one by one. The caller forms windows.
@@ -130,7 +134,7 @@ class _Rows:
         report(doubts(header.layout.notes))
         self._wanted: Sequence[Wanted] | None = None
         self._recent = RecentReadings(given.known.codes)
-        self._totals = RecentTotals(given.own(schema.increases, schema))
+        self._totals = RecentTotals(given.own(schema.increases, schema), exact=exact_increases)
         self._has_numbers = not schema.recipe or any(r.kind == "number" for r in schema.recipe)
         self._has_mark = header.records is not None or (
             header.sure and header.layout.is_sure and given.known.decimal is None

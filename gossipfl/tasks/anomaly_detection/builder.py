@@ -10,7 +10,6 @@ import numpy as np
 
 from gossipfl.common.arrays import Flags, Floats
 from gossipfl.data.builder import ExampleBuilder, Rows
-from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import Timeline, order_all
 from gossipfl.data.dataset import pieces
 from gossipfl.data.format import FileFormat
@@ -78,6 +77,8 @@ class Windows:
 class NextRowBuilder(ExampleBuilder):
     """The target of a window is the row after it. Rows are taken at the model's pace."""
 
+    exact_increases = True
+
     def resampling(self, given: FileFormat) -> Resampling | None:
         return self._by_kinds(given) if self.schema.kinds else None
 
@@ -114,7 +115,7 @@ class NextRowBuilder(ExampleBuilder):
     ) -> Examples:
         schema, table = self.schema, timeline.table
         check_columns(table, schema, given, needs_target=False)
-        changed = with_increases(timeline, given.own(schema.increases, schema))
+        changed = self.with_increases(timeline, given)
         features = forecast_inputs(make_features(changed, schema, given), changed.starts, schema)
         wanted = forecast_targets(features, schema).astype(np.float64)
         known = np.ones(len(table), np.bool_)

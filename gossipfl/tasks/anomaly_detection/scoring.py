@@ -190,7 +190,9 @@ def score_stream(
         """A wrong unit shows in the first row. Later ones that are far off are anomalies."""
         note(text.removesuffix(CHECK_UNIT) if recent else text)
 
-    rows = stream_rows(stream.lines, stream.name, whole, given, far, stream.ready, report)
+    rows = stream_rows(
+        stream.lines, stream.name, whole, given, far, stream.ready, report, exact_increases=True
+    )
     for number, (arrived, _) in enumerate(rows):
         if not number and scores_readings(schema):
             note(f"not each row gets a line: {_why(model)}")

@@ -187,7 +187,12 @@ class ScoredStretch:
         # Forecasts can be of changes. The owner knows readings.
         table = self._rows.recent.row(self._rows.part.start + place)
         readings = readings_of(table, self._schema, self._rows.given)
-        return explained(self._schema, column, readings, off)
+        own, name = self._rows.measured, scored_names(self._schema)[column]
+        if name in self._schema.target:
+            added = float(own.readings[place, column])
+        else:
+            added = float(own.lanes[place, column]) + self._schema.named_rules[name].offset
+        return explained(self._schema, column, readings, off, added)
 
     def newest_offsets(self) -> tuple[dict[int, float], list[int]]:
         """Those of the newest row's anomalous columns, worst first, and the possible causes."""
@@ -201,9 +206,16 @@ class ScoredStretch:
         return found, [at for at in found if is_suspect[at] or at == scores.column[-1]]
 
 
-def explained(schema: Schema, place: int, readings: Mapping[str, float], off: float) -> Explained:
-    """The expected and the measured reading of a column.  off: their difference."""
+def explained(
+    schema: Schema, place: int, readings: Mapping[str, float], off: float, added: float = math.nan
+) -> Explained:
+    """The expected and the measured reading of a column.  off: their difference.
+
+    added: the column's increase in this row, which stands for the reading of a total.
+    """
     name = scored_names(schema)[place]
+    if name in schema.increases:
+        readings = {} if math.isnan(added) else {name: added}
     found = float(expected_of(np.array(readings.get(name, math.nan)), np.array(off)))
     if schema.kind_of(name) == "angle":
         found %= float(CIRCLE)
