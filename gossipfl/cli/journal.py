@@ -26,6 +26,8 @@ POLL_S: Final = 2.0
 _TRENDS: Final = ("round", "central.round")
 # Notes whose text says since when.
 _TIMED: Final = (*_TRENDS, "anomaly.seen")
+# Problems whose end has a note of its own.
+_ENDS_APART: Final = ("alarm.began", "fault.seen")
 _INDENT: Final = " " * 10
 
 
@@ -121,7 +123,7 @@ def _describe(note: Note) -> str:
     more = []
     if note.times > 1 and note.event not in _TIMED:
         more.append(f"{note.times:,} times since {describe_moment(note.first_s, '%H:%M')}")
-    if note.is_solved:
+    if note.is_solved and note.event not in _ENDS_APART:
         more.append("has ended")
     text = note.text + (f" ({'; '.join(more)})" if more else "")
     lines = [_wrap(f"  {describe_moment(note.last_s, '%H:%M')} {mark} ", text)]

@@ -160,7 +160,10 @@ class Task:
         made, pauses = f"{len(timeline.table):,} rows", timeline.starts.size - 1
         if windowing.length > 1 or windowing.horizon:
             made += f" make {len(examples.dataset):,} examples of {windowing.length} rows"
-            made += f" and the value {windowing.horizon} rows ahead" if windowing.horizon else ""
+            if windowing.horizon == 1:
+                made += ", each to forecast the next row"
+            elif windowing.horizon:
+                made += f", each to forecast {windowing.horizon} rows ahead"
             if self.schema.is_signal:
                 return made + f", from {pauses + 1:,} stretches" * bool(pauses)
             made += f"; {pauses} pauses divide them" if pauses else ""

@@ -77,3 +77,10 @@ def test_repetitions_and_the_end_of_a_problem_are_shown(tmp_path):
 def test_a_folder_without_a_log_is_named(tmp_path):
     with pytest.raises(StateError, match="Name the directory"):
         run("--state", str(tmp_path))
+
+
+def test_the_end_of_an_alarm_is_said_once(tmp_path):
+    alarm = {"time_s": NOON_S, "peer": "m", "rule": "unusual"}
+    lines = (json.dumps({**alarm, "event": name}) + "\n" for name in ("alarm.began", "alarm.ended"))
+    (tmp_path / "events.jsonl").write_text("".join(lines))
+    assert run("--state", str(tmp_path)).count("has ended") == 1

@@ -228,7 +228,7 @@ def _missing(finding: Finding, rules: Rules) -> str:
         return ""
     if rule is None or rule == ColumnRule() or rule.kind != "number":
         return f"{gaps:,}"
-    return f"{gaps:,}: {rule.fill + rule.offset:g}"
+    return f"{gaps:,}, read as {rule.fill + rule.offset:g}"
 
 
 def _cell(column: Column, row: int) -> str:

@@ -47,6 +47,8 @@ class Change:
         REMOVED, or "".
     column, unit, measured, expected: the column that has begun it, its reading, and for an unusual
         one what the model expected. Only the machine's own device knows the numbers.
+    is_increase: these numbers are what a meter adds in one row.
+    is_stuck: the sensor of this column is frozen.
     fault: the word that fits the machine.
     is_further: another event has begun while the alarm is on. The other fields are of this event.
     lasting: at the end of an alarm, those of its events that have become lasting changes.
@@ -62,6 +64,8 @@ class Change:
     unit: str = ""
     measured: float | None = None
     expected: float | None = None
+    is_increase: bool = False
+    is_stuck: bool = False
     fault: Fault | None = None
     is_further: bool = False
     lasting: tuple[LastingChange, ...] = ()

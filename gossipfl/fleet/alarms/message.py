@@ -12,8 +12,13 @@ from attrs import evolve, frozen
 from gossipfl.fleet.alarms.board import REMOVED, UNRULED, Change, Step
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors, since
-from gossipfl.tasks.live.deviations import compared, describe_change
-from gossipfl.tasks.live.predictions import LastingChange, is_finding
+from gossipfl.tasks.live.deviations import (
+    compared,
+    describe_change,
+    describe_sequel,
+    describe_stuck,
+)
+from gossipfl.tasks.live.predictions import FROZEN, LastingChange, is_finding
 
 # What messages about silence have in place of a rule.
 SILENT: Final = "silent"
@@ -29,8 +34,8 @@ _CHECKS: Final = {
     Silent.SENSOR: "Check the sensor's power, and its cable or network.",
 }
 _LASTING: Final = (
-    "The node now takes this as the new level, and sends no more alarms for it. Accept it or name "
-    "its fault on the device's page, or with `gossipfl normal` or `gossipfl label`."
+    "Accept it or name its fault on the device's page, or with `gossipfl normal` or "
+    "`gossipfl label`."
 )
 # Where chat services would see a mention, a tag or a link: @all, <!here>, <b>, [a](b), http://.
 _MARKUP: Final = re.compile(r"(?<=@)(?=\w)|(?<=<)(?=[!@#/A-Za-z])|(?<=\])(?=\()|(?<=:)(?=//)")
@@ -160,11 +165,16 @@ def _word_alarm(change: Change, now_s: float) -> tuple[str, str]:
 
 
 def _word_lasting(changes: Sequence[LastingChange], now_s: float) -> tuple[str, str]:
-    title, *others = (
-        f"{describe_change(each.column, each.way)} since {since(each.since_s, now_s)}"
-        for each in changes
-    )
-    return title, " ".join([*(f"Also, {each}." for each in others), _LASTING])
+    """Changes that the node treats alike are followed by one sentence about that."""
+    title, sentences = "", []
+    for is_frozen in dict.fromkeys(each.way == FROZEN for each in changes):
+        alike = [each for each in changes if (each.way == FROZEN) == is_frozen]
+        for each in alike:
+            text = f"{describe_change(each.column, each.way)} since {since(each.since_s, now_s)}"
+            sentences += [f"Also, {text}."] if title else []
+            title = title or text
+        sentences.append(describe_sequel(alike[0].way))
+    return title, " ".join([*sentences, _LASTING])
 
 
 def _word_reading(change: Change) -> str:
@@ -174,10 +184,14 @@ def _word_reading(change: Change) -> str:
         return ""
     if is_finding(change.column):
         return f"{change.column[0].upper()}{change.column[1:]}."
+    unit = f" {change.unit}".rstrip()
+    if change.is_stuck:
+        stuck = describe_stuck(measured and measured + unit, is_increase=change.is_increase)
+        return f"{change.column} {stuck}."
     if not measured:
         return "" if change.column in change.rule else f"Mostly in {change.column}."
-    unit = f" {change.unit}".rstrip()
-    return f"{change.column} is {measured}{unit}{expected and f', expected {expected}{unit}'}."
+    found = f"added {measured}{unit} in one row" if change.is_increase else f"is {measured}{unit}"
+    return f"{change.column} {found}{expected and f', expected {expected}{unit}'}."
 
 
 def _facts(change: Change) -> dict[str, Any]:

@@ -8,8 +8,8 @@ from attrs import define, field, frozen
 
 from gossipfl.common.listing import escaped, shortened
 from gossipfl.fleet.notes.sentences import ANOMALY, INTERRUPTED, ROUND, SENTENCES, Sentence
-from gossipfl.fleet.words import since, stretch
-from gossipfl.tasks.live.deviations import describe_change
+from gossipfl.fleet.words import day_and_hour, since, stretch
+from gossipfl.tasks.live.deviations import describe_change, describe_sequel
 
 # Longest text of a field, such as an error message.
 FIELD_MAX: Final = 400
@@ -82,6 +82,7 @@ class _Group:
             fields["period"] = _period(self.last)
         if "{change}" in self.sentence.text:
             fields["change"] = describe_change(fields["columns"].partition(", ")[0], fields["way"])
+            fields["sequel"] = describe_sequel(fields["way"])
         machine = str(self.last.get("machine") or "")
         fields["machine_option"] = machine and f" --machine {shlex.quote(fields['machine'])}"
         advice = self.sentence.advice.format_map(fields)
@@ -220,15 +221,20 @@ def _finish(text: str) -> str:
 
 
 def _period(event: Mapping[str, Any]) -> str:
-    """Such as "from 14:32 to 15:10"."""
+    """Such as "from 14:32 to 15:10". Times of other days than that of the note have their day."""
     since_s, until_s = event.get("since_s"), event.get("until_s")
     if since_s is not None and "number" in event:  # a label can be about any day
         return stretch(since_s, until_s, event["time_s"])
-    start = since(since_s, until_s or event["time_s"])
+    now_s = event["time_s"]
+    start = "" if since_s is None else day_and_hour(since_s, now_s)
     if until_s is None:
         return f"since {start}"
-    end = since(until_s, until_s)
-    return f"at {end}" if start == end else f"from {start} to {end}"
+    end, hour = day_and_hour(until_s, now_s), since(until_s, until_s)
+    if start == end:
+        return f"at {hour}" if end == hour else end.replace(hour, f"at {hour}")
+    if start.rpartition(" ")[0] == end.rpartition(" ")[0]:
+        return f"from {start} to {hour}"
+    return f"from {start} to {'today ' * (end == hour)}{end}"
 
 
 def _quality(first: Mapping[str, Any], last: Mapping[str, Any]) -> str:

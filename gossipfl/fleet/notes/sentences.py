@@ -190,10 +190,10 @@ SENTENCES: Final[dict[str, Sentence]] = {
         about=("since_s",),
         solved_by=(ANOMALY, "anomaly.accepted"),
     ),
-    # `change` is no field either.
+    # `change` and `sequel` are no fields either.
     "anomaly.changed": Sentence(
-        "{change} {period}. The node now takes this as the new level, and sends no more alarms for "
-        "it. Accept it or name its fault on the page, or with `gossipfl label`.",
+        "{change} {period}. {sequel} Accept it or name its fault on the page, or with "
+        "`gossipfl label`.",
         about=("since_s", "columns"),
     ),
     "anomaly.accepted": Sentence("You accepted an event as normal: {columns}."),

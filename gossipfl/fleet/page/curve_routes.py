@@ -127,7 +127,7 @@ def describe_curves(
 
 def _describe_episode(episode: Episode) -> dict[str, Any]:
     found = attrs.asdict(episode) | {"numbers": compared(episode.measured, episode.expected)}
-    if episode.way:
+    if episode.is_change:
         found["text"] = describe_change(episode.column, episode.way, is_lasting=episode.is_lasting)
     return found | {"is_finding": True} if is_finding(episode.column) else found
 

@@ -13,7 +13,7 @@ from attrs import evolve
 from gossipfl.fleet.alarms.board import Board, Change, Step
 from gossipfl.fleet.alarms.language import Rule
 from gossipfl.fleet.alarms.state import Reported
-from gossipfl.tasks.live.predictions import Episode, LastingChange
+from gossipfl.tasks.live.predictions import FROZEN, Episode, LastingChange
 
 # Reported events that stay known though they are gone, as a review of the rows can restore them.
 FORGOTTEN_MAX: Final = 32
@@ -140,6 +140,8 @@ def _with_event(change: Change, event: Episode) -> Change:
         unit=event.unit,
         measured=event.measured,
         expected=event.expected,
+        is_increase=event.is_increase,
+        is_stuck=event.way == FROZEN,
     )
 
 

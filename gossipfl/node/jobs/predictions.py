@@ -12,6 +12,7 @@ from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
+from gossipfl.data.cells.words import without_unit
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.node.context import Context
 from gossipfl.node.links.mesh import Mesh, Neighbour
@@ -23,7 +24,7 @@ from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import USUAL_ERRORS_MAX, UsualErrors
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.backlog import Backlog
-from gossipfl.tasks.live.deviations import NoiseFilter
+from gossipfl.tasks.live.deviations import NoiseFilter, with_event
 from gossipfl.tasks.live.history import DAY_S
 from gossipfl.tasks.live.predictions import Episode, NewestRow, Prediction, Stretch
 from gossipfl.tasks.live.predictor import KEPT, Effects, Predictor, Setup
@@ -205,11 +206,16 @@ class Predictions:
         """While an event lasts, one row within the thresholds does not make a machine normal."""
         if prediction.column and prediction.label and (targets := self.task.targets):
             prediction = evolve(prediction, label=targets.notable or prediction.label)
+        if prediction.column:
+            prediction = with_event(prediction, self.episodes())
         return prediction if self._noise is None else self._noise.apply(prediction)
 
     def episodes(self) -> tuple[Episode, ...]:
         """See `Predictor.episodes`."""
-        found = () if self._predictor is None else self._predictor.episodes()
+        if self._predictor is None:
+            return ()
+        totals = {*map(without_unit, self._predictor.manifest.schema.increases)}
+        found = tuple(evolve(x, is_increase=x.column in totals) for x in self._predictor.episodes())
         return found if self._noise is None else tuple(map(self._noise.apply, found))
 
     async def accept(self, from_s: float | None = None, until_s: float | None = None) -> str:

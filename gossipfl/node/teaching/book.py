@@ -246,7 +246,7 @@ def event_ends(label: Label, episodes: Iterable[Episode]) -> list[float | None]:
     if any(abs(each.since_s - label.since_s) < SAME_START_S for each in met):
         met = [each for each in met if each.since_s > first_s]
     is_long = label.until_s - label.since_s >= NAMED_MAX_S - GROWTH_S
-    changes = [each for each in met if each.way and (is_long or each.since_s > first_s)]
+    changes = [each for each in met if each.is_change and (is_long or each.since_s > first_s)]
     # `until_s` of a change is the end of its alarm, so the label keeps its own.
     ends = [None if each.is_lasting else label.until_s for each in changes]
     return ends + [each.until_s for each in met]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve, frozen
 
-from gossipfl.tasks.live.deviations import compared
+from gossipfl.tasks.live.deviations import compared, describe_stuck
 from gossipfl.tasks.live.entities import (
     DIAGNOSTIC,
     PERCENT,
@@ -155,6 +155,10 @@ class Live(LiveTask):
         since = "" if since_s is None else f" since {write_time(since_s)}"
         text = f"{label}{since}: {prediction.column}"
         found, expected = compared(prediction.measured, prediction.expected)
+        if prediction.is_stuck:
+            return f"{text} {describe_stuck(found, is_increase=prediction.is_increase)}"
+        if prediction.is_increase and expected:
+            return f"{text} added {found} in one row, expected {expected}"
         return f"{text}, expected {expected}, is {found}" if expected else text
 
     @staticmethod

@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Final, get_args
 
 import attrs
+import numpy as np
 
 from gossipfl.cluster.trained import TaskState, TrainedModel, UsableModel
 from gossipfl.data.cells.words import name_key
@@ -100,9 +101,16 @@ class AnomalyDetection(Task):
         return f"scores {' and '.join(self.schema.target)}"
 
     def describe(self) -> str:
-        schema = self.schema
+        from gossipfl.tasks.anomaly_detection.roles import find_roles
+
+        schema, names = self.schema, scored_names(self.schema)
+        # Without rows, only names tell roles. Counters are found later, by their readings.
+        causes, _ = find_roles(schema, np.empty((0, len(names)), np.float32), {})
+        symptoms = ", ".join(name for place, name in enumerate(names) if place not in causes)
         what = "Scores changes of" if schema.anomalies == "changes" else "Scores"
-        return f"{what} {', '.join(schema.target)} by forecasts from {schema.inputs} inputs"
+        text = f"{what} {symptoms} by forecasts from {schema.inputs} inputs"
+        named = ", ".join(names[place] for place in causes)
+        return f"{text}; not blamed, as causes: {named}" if named else text
 
     def differences(self, cluster: Schema) -> Iterator[str]:
         own, theirs = (

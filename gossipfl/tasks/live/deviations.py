@@ -1,6 +1,7 @@
 """How status, page and messages word a reading beside its expected value, and a lasting change."""
 
 import math
+from collections.abc import Iterable
 from typing import Final, TypeVar
 
 from attrs import evolve
@@ -8,7 +9,7 @@ from attrs import evolve
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.tasks.live.predictions import Episode, Prediction
+from gossipfl.tasks.live.predictions import FROZEN, Episode, Prediction
 
 # Significant digits of a reading. Those of float32 beyond them are noise.
 DIGITS_MAX: Final = 7
@@ -18,7 +19,7 @@ NOISE: Final = 0.02
 _WAYS: Final = {
     "higher": ("has been higher", "was higher"),
     "lower": ("has been lower", "was lower"),
-    "frozen": ("has been stuck at one value", "was stuck at one value"),
+    FROZEN: ("has been stuck at one value", "was stuck at one value"),
 }
 _OTHER_WAY: Final = "has behaved differently", "behaved differently"
 T = TypeVar("T", Episode, Prediction)
@@ -54,6 +55,37 @@ def _write(number: float, places: int) -> str:
 def describe_change(column: str, way: str, *, is_lasting: bool = True) -> str:
     """Such as "flow has been higher", which "since ..." can follow, or "flow was higher"."""
     return f"{column} {_WAYS.get(way, _OTHER_WAY)[not is_lasting]}"
+
+
+def describe_sequel(way: str) -> str:
+    """What a node does about a lasting change, in one sentence."""
+    if way == FROZEN:
+        return (
+            "The node counts this sensor as missing until its reading moves, and sends no more "
+            "alarms for it."
+        )
+    return "The node now takes this as the new level, and sends no more alarms for it."
+
+
+def describe_stuck(measured: str, *, is_increase: bool) -> str:
+    """Such as "is stuck at 38.81", which follows a column.  measured: "" if it is not known."""
+    amount = f"an increase of {measured}" if is_increase else measured
+    return f"is stuck at {amount if measured else 'one value'}"
+
+
+def with_event(prediction: Prediction, episodes: Iterable[Episode]) -> Prediction:
+    """The prediction with what the lasting event of its column knows.
+
+    The newest row has only the total of a meter, so its increase is that of the event's row.
+    """
+    column = without_unit(prediction.column)
+    event = next((x for x in episodes if x.until_s is None and x.column == column), None)
+    if event is None:
+        return prediction
+    found = evolve(prediction, is_stuck=event.way == FROZEN)
+    if event.is_increase:
+        return evolve(found, is_increase=True, expected=event.expected, measured=event.measured)
+    return found
 
 
 class NoiseFilter:

@@ -14,6 +14,8 @@ STEP_S: Final = 900.0
 AHEAD_S: Final = 120.0
 # Unix times of a first and a last row.
 Stretch = tuple[float, float]
+# The way of an event whose sensor is stuck.
+FROZEN: Final = "frozen"
 # How the findings of `window_anomalies` begin.
 _FINDING: Final = re.compile(
     r"(more|less) energy (near|between|at a period of) \d|knocks about |(louder|quieter) overall|"
@@ -108,6 +110,8 @@ class Prediction:
         finding such as "more energy near 3.2 kHz": see `is_finding`.
     bands: the spectrum of a fast signal. It stays on the device.
     expected, measured: the forecast of this column, and its reading. They stay on the device.
+        With `is_increase`, they are what it was to add and has added in one row.
+    is_stuck: whether the sensor of this column is frozen. It stays on the device.
     note: how the machine has always differed from the others, or "". It stays on the device.
     changes: those that still last, and that the owner has not accepted. They stay on the device.
 
@@ -130,6 +134,7 @@ class Prediction:
     column: str = ""
     expected: float | None = None
     measured: float | None = None
+    is_stuck: bool = False
     note: str = ""
     changes: tuple[LastingChange, ...] = ()
     bands: Bands | None = None
@@ -184,7 +189,9 @@ class Episode:
     column: the one that made the first row unusual, without its unit.
     expected, measured: what was expected of this column, and its reading. They stay on the device.
     way: see `LastingChange`, if the event has become one. `until_s` is then the end of its alarm.
+        An event that lasts has a way only if its sensor is stuck, see `is_change`.
     is_lasting: whether that change still lasts.
+    is_increase: `expected` and `measured` are what a meter adds in one row.
 
     The events of a machine can overlap, if they are about different columns.
     """
@@ -197,6 +204,12 @@ class Episode:
     measured: float | None = None
     way: str = ""
     is_lasting: bool = False
+    is_increase: bool = False
+
+    @property
+    def is_change(self) -> bool:
+        """Whether its alarm has ended because it has become a lasting change."""
+        return bool(self.way) and self.until_s is not None
 
 
 @frozen

@@ -153,6 +153,6 @@ def test_an_alarm_that_ends_in_a_lasting_change_says_so_and_what_to_do():
     )
     found = describe(evolve(WARM, step=Step.ENDED, lasting=changes), PLAIN, NOW_S)
     assert found["title"] == "room5: flow has been higher since Friday"
-    assert found["body"].startswith("Also, air has been stuck at one value since yesterday. The")
+    assert "Also, air has been stuck at one value since yesterday. The node counts" in found["body"]
     assert found["body"].endswith("`gossipfl normal` or `gossipfl label`.")
     assert (found["event"], found["column"], found["way"]) == ("alarm.ended", "flow", "higher")

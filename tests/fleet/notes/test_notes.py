@@ -21,7 +21,7 @@ DAY_S = 86_400
 # What notes add to events.
 DATED = (ANOMALY, "label.given", "label.corrected", "fault.suspected", "fault.seen")
 MADE = {ROUND: {"quality"}} | {name: {"period"} for name in DATED}
-MADE["anomaly.changed"] = {"change", "period"}
+MADE["anomaly.changed"] = {"change", "sequel", "period"}
 FIELD = re.compile(r"\{(?:first_)?(\w+)\}")
 # The names that the source composes.
 COMPOSED = {
@@ -136,7 +136,30 @@ def test_an_unusual_event_is_one_note_with_start_end_and_columns(monkeypatch):
         (3600, "anomaly.seen", begun), (DAY_S + 60, "anomaly.seen", {**over, "until_s": DAY_S})
     )
     assert not first.is_problem
-    assert second.text == "Unusual from yesterday to 00:00: pressure, flow."
+    assert second.text == "Unusual from yesterday 01:00 to today 00:00: pressure, flow."
+
+
+@pytest.mark.parametrize(
+    ("until_s", "period"),
+    [
+        (None, "since 1 January 01:00"),
+        (3600, "1 January at 01:00"),
+        (7200, "from 1 January 01:00 to 02:00"),
+        (DAY_S + 7200, "from 1 January 01:00 to 2 January 02:00"),
+    ],
+)
+def test_an_event_of_earlier_days_has_its_dates(monkeypatch, until_s, period):
+    monkeypatch.setenv("TZ", "UTC")
+    time.tzset()
+    event = {"since_s": 3600, "until_s": until_s, "columns": "power"}
+    (note,) = notes_of((12 * DAY_S, "anomaly.seen", event))
+    assert note.text == f"Unusual {period}: power."
+
+
+@pytest.mark.parametrize(("way", "words"), [("frozen", "as missing"), ("lower", "new level")])
+def test_only_a_sensor_that_moves_has_a_new_level(way, words):
+    (note,) = notes_of((7200, "anomaly.changed", {"since_s": 0, "columns": "air", "way": way}))
+    assert [each for each in ("as missing", "new level") if each in note.text] == [words]
 
 
 def test_a_problem_lasts_until_the_same_peer_is_back():
@@ -199,4 +222,4 @@ def test_a_lasting_change_is_told_with_its_day_and_no_event_lasts_from_a_time_to
         (tuesday_s + 2 * DAY_S, "anomaly.changed", fields | {"way": "higher"}),
     )
     assert brief.text == "Unusual at 14:05: flow, power."
-    assert change.text.startswith("flow has been higher since Tuesday. The node now takes this as")
+    assert change.text.startswith("flow has been higher since Tuesday 14:05. The node now takes")

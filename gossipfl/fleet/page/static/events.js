@@ -3,7 +3,7 @@
 import { linkTo } from "./address.js";
 import { arrange, button, html, prose, setText } from "./elements.js";
 import { NORMAL } from "./labels.js";
-import { isUnusual } from "./prediction.js";
+import { isUnusual, stuckAt } from "./prediction.js";
 import { get, offers } from "./server.js";
 import { duration, instant, now, period, since } from "./words.js";
 
@@ -102,11 +102,18 @@ export class Events {
   }
 
   describe(entry, fault) {
-    const { since_s, until_s, column, unit, numbers: [measured, expected] = [], way, is_lasting, word, unused } = entry;
+    const { since_s, until_s, column, unit, numbers: [measured, expected] = [], is_increase, is_lasting, word, unused } = entry;
+    // An event that lasts has a way only if its sensor is stuck. It is no change yet.
+    const way = until_s === null ? "" : entry.way;
+    const isStuck = entry.way === "frozen";
+    const sequel = isStuck ? "counts as missing until its reading moves" : "taken as the new level";
+    const amount = measured && `${measured}${unit && `\u00a0${unit}`}`;
+    const detail = isStuck ? stuckAt(amount, is_increase)
+      : expected && `${way ? "at first" : column}: ${is_increase ? `added ${amount} in one row, expected ${expected}` : `expected ${expected}, was ${amount}`}`;
     const isLabel = "number" in entry;
     const title = isLabel ? word : column === undefined ? nameFault(entry) : fault && !way ? nameFault(fault) : nameEvent(entry);
     // The end of a change is not known, only that of its alarm.
-    const times = way ? `${is_lasting ? "began" : "for a day or more, from"} ${instant(since_s)}${is_lasting ? " · taken as the new level, no more alarms" : ""}`
+    const times = way ? `${is_lasting ? "began" : "for a day or more, from"} ${instant(since_s)}${is_lasting ? ` · ${sequel}, no more alarms` : ""}`
       : until_s === null ? `since ${instant(since_s)}`
       : period(since_s, until_s) + (until_s - since_s >= 1 ? ` · ${duration(until_s - since_s)}` : "");
     const link = this.curves ? null : linkTo(this.device, entry);
@@ -127,7 +134,7 @@ export class Events {
       this.curves ? html("button", { type: "button", class: "title", title: "Show its curves", onclick: show }, title)
         : html(link ? "a" : "span", { class: "title", href: link }, title),
       html("p", { class: "more" }, isLabel ? "label · " : "", times),
-      expected ? html("p", { class: "more" }, `${way ? "at first" : column}: expected ${expected}, was ${measured}${unit && `\u00a0${unit}`}`) : null,
+      detail ? html("p", { class: "more" }, detail) : null,
       unused ? html("p", { class: "unused" }, prose(unused)) : null,
       offers("labels") ? html("p", { class: "answers" }, actions) : null,
     );

@@ -23,7 +23,7 @@ export function showPrediction(device, prediction) {
   const isOutranked = isCalm && (device.alarms.length > 0 || Boolean(device.fault));
   const isChanged = isCalm && prediction.changes.length > 0;
   const more = [
-    prediction.is_increase && "increase per row",
+    prediction.is_increase && learnt === null && "increase per row",
     prediction.is_young && (learnt === null ? "still learning" : isCalm && "still unsure, reports only gross deviations"),
     isPast(reading_s) ? since(reading_s).replace(/^(?!yesterday)/, "on ") : isTimed && since_s && `since ${since(since_s)}`,
     share !== null && percent(share),
@@ -61,8 +61,15 @@ export function isUnusual({ column, label, learnt }) {
   return Boolean(column) || (learnt !== null && label === "unusual");
 }
 
+/** Such as "stuck at 38.81". */
+export function stuckAt(measured, isIncrease) {
+  return `stuck at ${measured ? `${isIncrease ? "an increase of " : ""}${measured}` : "one value"}`;
+}
+
 /** The column that makes a row unusual. Only the page of the device itself knows its readings. */
-function describeCause({ column, numbers: [measured, expected] }) {
+function describeCause({ column, is_increase, is_stuck, numbers: [measured, expected] }) {
+  if (column && is_stuck) return `${withoutUnit(column)} is ${stuckAt(measured, is_increase)}`;
+  if (column && expected && is_increase) return `${withoutUnit(column)} added ${measured} in one row, expected ${expected}`;
   return column && expected ? `${withoutUnit(column)}, expected ${expected}, is ${measured}` : withoutUnit(column ?? "");
 }
 
