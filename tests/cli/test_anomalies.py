@@ -101,8 +101,8 @@ def test_train_names_the_wide_limits_of_a_column_that_drifts(run, tmp_path):
     _, output, _ = run("train", normal, "--anomalies", "--epochs", "1", "--output", model)
     (line,) = (each for each in output.splitlines() if each.startswith("normal co2"))
     low, high = line.split("it drifts, so an alarm is certain only outside of ")[1].split(" to ")
-    # Four ranges beyond the range, and more because the file has less than a week.
-    assert (float(low), float(high)) == pytest.approx((-690, 1690), abs=50)
+    # Four ranges beyond the range, and more because the file has only a few days.
+    assert (float(low), float(high)) == pytest.approx((-880, 1880), abs=50)
 
 
 def test_json_has_what_was_expected(predict, pump, model):

@@ -38,7 +38,7 @@ from scripts.bench.real.runs import Events, Run, Runner
 from scripts.bench.real.scoring import Counts, score, total
 from scripts.bench.real.sources import SOURCES, made_up_set, public_set
 
-# The detectors' settings were chosen on the first half only.
+# The detectors' settings were first chosen on the first half. Later mends used both.
 HALVES: Final = {
     "half for settings": ("boiler", "chiller", "heating", "servers", "solar"),
     "other half": ("office", "temperature", "turbines", "water", "wells"),

@@ -21,6 +21,7 @@ from gossipfl.tasks.anomaly_detection.calibration import CALIBRATED_S
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
+from gossipfl.tasks.anomaly_detection.online.changes import FROZEN
 from gossipfl.tasks.anomaly_detection.online.condition import KEPT, Condition
 from gossipfl.tasks.anomaly_detection.online.events import KEPT_S, Event
 from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts
@@ -233,7 +234,7 @@ class AnomalyPredictor(RowPredictor):
                 unit=self._unit(self.condition.columns[each.cause]),
                 expected=each.expected,
                 measured=each.measured,
-                way=each.way if each.until_s is not None else "",
+                way=_way(each),
                 is_lasting=self.condition.events.has_changed(each),
             )
             for each in sorted(self._open_events(), key=lambda each: each.stretch[0])
@@ -277,6 +278,13 @@ class AnomalyPredictor(RowPredictor):
     def _keep(self, *, renews_rows: bool) -> None:
         self.effects.kept[KEPT] = self.condition.encode()
         self.effects.renews_rows |= renews_rows
+
+
+def _way(event: Event) -> str:
+    """That of a change, and of a frozen sensor from the start of its event."""
+    if event.until_s is None:
+        return "" if event.stuck is None else FROZEN
+    return event.way
 
 
 def _count_typical(others: Sequence[NormalProfile]) -> int:
