@@ -115,7 +115,7 @@ class ScoredStretch:
             rows=self.before(place),
             frozen_s=float(self._frozen_s[place, column]),
             reading=float(self._rows.measured.lanes[place, column]),
-            without=self._profile.readings and partial(self._row, place, time_s),
+            without=partial(self._row, place, time_s) if self._profile.readings else None,
         )
 
     def before(self, place: int) -> Forecasts:
