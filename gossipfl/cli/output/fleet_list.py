@@ -20,7 +20,7 @@ from gossipfl.fleet.view import (
     Silent,
 )
 from gossipfl.learning.quality import ROWS_MIN
-from gossipfl.tasks.live.predictions import Prediction
+from gossipfl.tasks.live.predictions import decode_prediction
 from gossipfl.tasks.teaching.labels import Fault
 
 # Columns of a list that is not printed on a terminal, so that no cell is cut.
@@ -130,7 +130,7 @@ def read_view(answer: dict[str, Any]) -> FleetView:
                 "condition": Condition(device["condition"]),
                 **{name: tuple(device.get(name, ())) for name in _TUPLES},
                 "predictions": tuple(
-                    Prediction(**{**each, "day": tuple(each["day"])})
+                    decode_prediction({**each, "day": tuple(each["day"])})
                     for each in device.get("predictions", ())
                 ),
                 "waits_for": tuple(map(tuple, device.get("waits_for", ()))),

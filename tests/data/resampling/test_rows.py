@@ -133,8 +133,9 @@ def test_a_faster_logger_gives_the_rows_that_a_model_for_anomalies_has_learnt(tm
 def test_lost_rows_and_midnight_do_not_change_the_increase_of_a_step(tmp_path, schema):
     seconds = [at for at in range(80_040, 90_000, 60) if at % 3000]
     added = measured(tmp_path / "lost.csv", schema, seconds).observed.readings[:, 1]
-    assert np.isnan(added[0])
-    assert added[1:] == pytest.approx(0.01, rel=0.02)
+    # What a meter adds in the step of its restart is unknown.
+    assert np.flatnonzero(np.isnan(added)).tolist() == [0, seconds.index(86_400)]
+    assert added[~np.isnan(added)] == pytest.approx(0.01, rel=0.02)
 
 
 def test_a_growing_file_of_a_faster_logger_gives_the_same_examples(tmp_path, schema):

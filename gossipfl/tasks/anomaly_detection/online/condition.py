@@ -447,13 +447,13 @@ class Condition:
         ]
         readings, more = self.normal.readings, tuple[Any, ...]()
         if readings is not None:
-            settings: dict[str, Any] = {
-                "false_events": self._false_events,
-                "roles": dict(self.normal.named),
-            }
             end_s = self.events.newest_s + DAY_S  # the next run can lack the limit
             beyond = [(since_s, min(until_s, end_s)) for since_s, until_s in self.faulty.beyond]
-            settings["faults"] = self.faulty.labelled, beyond
+            settings = {
+                "false_events": self._false_events,
+                "roles": dict(self.normal.named),
+                "faults": (self.faulty.labelled, beyond),
+            }
             more = readings.encode(), self.normal.reviewed, self.upkeep.encode() | settings
         return self.learnt, rows, others, accepted, self.events.encode(), *more
 
