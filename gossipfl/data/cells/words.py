@@ -115,6 +115,11 @@ def name_words(name: str) -> str:
     return " ".join(re.findall(r"[^\W_]+", name_key(_CAMEL.sub(" ", without_unit(name)))))
 
 
+def any_word(pattern: str) -> re.Pattern[str]:
+    """Finds one of these words, or beginnings of words, in the result of `name_words`."""
+    return re.compile(rf"\b(?:{pattern})\b")
+
+
 @lru_cache(4096)
 def split_bare_unit(name: str) -> tuple[str, str]:
     """The words of a name without a unit that is one of them, and that unit in lower case or ""."""

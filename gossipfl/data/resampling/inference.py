@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Exact
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.units import quantity_of
-from gossipfl.data.cells.words import name_words
+from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cleaning.meters import climbs, is_net, only_rises, restart_rows
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.table import Column, Table
@@ -31,16 +31,11 @@ FALLS_APART: Final = 4
 CELL_MAX_V: Final = 4.5
 
 
-def _words(pattern: str) -> re.Pattern[str]:
-    """Finds one of these words, or beginnings of words, in the result of `name_words`."""
-    return re.compile(rf"\b(?:{pattern})\b")
-
-
-_MEASURES: Final = _words(
+_MEASURES: Final = any_word(
     r"temp|temperature?|setpoint|humidity|pressure|power|energy|voltage|ppm|lux|price"
     r"|consumption|verbrauch|leistung|solltemperatur"
 )
-_DIAGNOSTIC: Final = _words(
+_DIAGNOSTIC: Final = any_word(
     r"up ?time|rssi|lqi|link ?quality|snr|dbm|signal (?:strength|level|quality)|wi ?fi"
     r"|heap|free (?:mem|memory|ram)|(?:boot|restart|reboot|mqtt) count|millis|f ?cnt|last seen"
     r"|(?:switch|cover|light) \d temperature t ?[cf]"  # inside a Shelly relay
@@ -49,29 +44,29 @@ _BATTERY: Final = re.compile(
     r"\b(?:v ?bat+|bat|batt|battery|batterie|akku)"
     r"(?: (?:level|percent|percentage|pct|voltage|volts?|m ?v|v|ok|low|state|status))*$"
 )
-_ANGLE: Final = _words(
+_ANGLE: Final = any_word(
     r"\w*direction|dir|wind ?dir|wdir|wd|heading|bearing|azimuth|yaw|course|compass|angle|deg"
     r"|\w*richtung|\w*winkel"
 )
-_TOTAL: Final = _words(
+_TOTAL: Final = any_word(
     r"totals?|meter|counter|cumulative|accumulated|lifetime|odometer|today|daily|session|sum"
     r"|\w*zähler\w*|gesamt\w*|heute"
 )
-_AMOUNT: Final = _words(
+_AMOUNT: Final = any_word(
     r"energy|energie|consumption|consumed|usage|\w*verbrauch|\w*verbruik|consommation|consumo"
     r"|yield|ertrag|rain|rainfall|regen"
     r"|precip|precipitation|niederschlag|pulses|impulse|visitors|steps|cost|costs"
 )
-_RATE: Final = _words(
+_RATE: Final = any_word(
     r"rate|intensity|probability|chance|price|power|leistung|voltage|current|factor|frequency"
     r"|temp|temperature|cpu|memory|disk"
 )
 # What is in a battery or a tank, unless the name also says that it flows in or out.
-_STORED: Final = _words(
+_STORED: Final = any_word(
     r"soc|stored|remaining|available|level|capacity|content|state of (?:charge|energy)|tank"
     r"|reservoir|cistern|\w*stand|\w*inhalt|\w*kapazität|battery|batt?|batterie|akku|speicher"
 )
-_FLOWS: Final = _words(
+_FLOWS: Final = any_word(
     r"(?:dis)?charg(?:ed|ing)|discharge|input|output|out|import\w*|export\w*|throughput|added"
     r"|consumption|consumed|used|usage|\w*ladung|\w*verbrauch|to|from"
 )

@@ -219,7 +219,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     ),
     "fault.ended": Sentence("“{word}” has ended.", about=_FAULT),
     "fault.renamed": Sentence("The word is now “{new}”, no longer “{word}”.", about=_FAULT),
-    "anomaly.roles": Sentence("Columns that are {roles}."),
+    "anomaly.roles": Sentence("Some columns are {roles}."),
     "anomaly.ready": Sentence(
         "This device has learnt what is normal so far, from {rows} rows, and begins to report."
     ),

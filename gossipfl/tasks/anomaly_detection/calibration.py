@@ -48,7 +48,7 @@ FROZEN_MARGIN: Final = 1.25
 # All thresholds then rise together, until no more of the days have an event than is acceptable.
 # They end at this multiple of the median day's peak, because the events can be real faults.
 TOGETHER_MAX: Final = 1.25
-# On real machines, false events fall with this power of the threshold (scripts/bench/healthy).
+# False events are taken to fall with this power of the threshold. It is a rough estimate.
 STEEPNESS: Final = 2.4
 # A machine is young for this number of days.
 YOUNG_DAYS: Final = 7

@@ -1,7 +1,7 @@
 """Tells the columns that explain a machine's readings from those that show its condition."""
 
-import re
 from collections.abc import Mapping
+from itertools import compress
 from typing import Final
 
 import numpy as np
@@ -9,9 +9,10 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.units import quantity_of
-from gossipfl.data.cells.words import Names, name_words, without_unit
+from gossipfl.data.cells.words import Names, any_word, name_words, without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
+from gossipfl.tasks.anomaly_detection.features import changing
 from gossipfl.tasks.anomaly_detection.readings import scored_names
 from gossipfl.tasks.sensitivity import CAUSE, Sensitivity
 
@@ -23,29 +24,26 @@ WEATHER_MAX: Final = 2 / 3
 # A counter without such a name has this number of rises, and this number more for each restart.
 RISES_MIN: Final = 3
 RISES_BETWEEN: Final = 5
+# A direction without such a name has passed north this number of times.
 WRAPS_MIN: Final = 2
 
 
-def _words(pattern: str) -> re.Pattern[str]:
-    return re.compile(rf"\b(?:{pattern})\b")
-
-
-_WEATHER: Final = _words(
+_WEATHER: Final = any_word(
     r"amb|ambient|outdoors?|outside|exterior|weather|oat|oa temp\w*|irradia\w+|insolation|ghi|poa"
     r"|(?:solar|global) radiation|wind|windspeed|ws|gusts?|rain|rainfall|precip|precipitation"
     r"|au(?:ss|ß)en\w*|umgebung\w*|wetter|\w*einstrahlung|windgeschwindigkeit|regen|buiten\w*"
 )
-_WANTED: Final = _words(
+_WANTED: Final = any_word(
     r"set ?points?|set ?temp\w*|setpt|stpt|sp|target|desired|commanded|command|cmd|demand"
     r"|occupancy|occupied|soll\w*|\w+soll|\w*sollwert"
 )
-_COUNTER: Final = _words(
+_COUNTER: Final = any_word(
     r"hours?|hrs|run ?time|starts|cycles|counts?|counter|odometer|\w*stunden|\w*laufzeit"
     r"|\w*zähler|minute|weekday|day of (?:week|year)"
 )
 # A rise of these is news, also if they never fall.
-_MISHAPS: Final = _words(r"(?:error|fault|alarm|failure|trip|leak|drop|fehler|störung)\w*")
-_MEASURES: Final = _words(
+_MISHAPS: Final = any_word(r"(?:error|fault|alarm|failure|trip|leak|drop|fehler|störung)\w*")
+_MEASURES: Final = any_word(
     r"temp\w*|pressure|level|tank|humidity|vibration|current|voltage|power|flow|speed|weight|wear"
     r"|thickness|\w*druck|\w*stand"
 )
@@ -93,11 +91,11 @@ def roles_sentence(schema: Schema, causes: Columns, ignored: Columns) -> str:
     names = [*map(without_unit, scored_names(schema))]
     groups = (causes, "causes"), (ignored, "counters, clocks or directions")
     parts = [
-        f"{first_names([names[place] for place in places], NAMED_MAX)} (as {what})"
+        f"{what}: {first_names([names[place] for place in places], NAMED_MAX)}"
         for places, what in groups
         if places
     ]
-    return f"not blamed: {'; '.join(parts)}; --role COLUMN=symptom changes that" if parts else ""
+    return f"not blamed ({'; '.join(parts)}); --role COLUMN=symptom changes that" if parts else ""
 
 
 def _is_ignored(schema: Schema, name: str, column: Floats) -> bool:
@@ -108,7 +106,7 @@ def _is_ignored(schema: Schema, name: str, column: Floats) -> bool:
         return False
     is_named = bool(_COUNTER.search(words))
     known = column[~np.isnan(column)].astype(np.float64)
-    if name in schema.increases or _holds_changes(schema, name):
+    if name in schema.increases or name in compress(schema.target, changing(schema)):
         # A meter that steps in most rows shows a rate, such as a power.
         return is_named and bool((known >= 0).all() and 2 * np.count_nonzero(known) < len(known))
     steps = np.diff(known)
@@ -135,7 +133,3 @@ def _goes_round(readings: Exact, steps: Exact) -> bool:
     # A load between 0 and 360 W also jumps, but spends little time at the levels between.
     is_spread = (np.histogram(readings, 6)[0] > 0.03 * len(readings)).sum() >= 4
     return bool(wraps >= max(WRAPS_MIN, leaps / 2) and is_spread)
-
-
-def _holds_changes(schema: Schema, name: str) -> bool:
-    return schema.anomalies == "changes" and name in schema.target and name not in schema.steady

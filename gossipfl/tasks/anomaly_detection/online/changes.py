@@ -79,8 +79,8 @@ def without_frozen(rows: Measured, times: Exact, events: Events, faulty: Faulty)
 
 def alarms(events: Events) -> list[Stretch]:
     """The times of the alarms that have been learnt, or that the owner has accepted."""
-    learnt = (each for each in events.known if each.is_accepted or each.way)
-    return [(each.stretch[0], each.until_s) for each in learnt if each.until_s and each.peak]
+    ended = (each for each in events.known if each.is_accepted or each.way)
+    return [(each.stretch[0], each.until_s) for each in ended if each.until_s and each.peak]
 
 
 def next_end(events: Events, faulty: Faulty) -> float:
