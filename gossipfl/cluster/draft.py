@@ -14,7 +14,9 @@ import numpy as np
 from attrs import field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.agreement import Agreement, id_of_body
+from gossipfl.cluster.agreement import Agreement, id_of_body, one_of
+from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
+from gossipfl.cluster.protection import MEASURES, PRIVACY, Protection
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.fields import check_whole, sized
@@ -36,9 +38,12 @@ class Draft(Agreement):
     need no second form.
 
     draft: the encoded `options`. Earlier releases name this field when they ask for an update.
+    protected: whether they have a measure of `Protection`. Release 0.4 would ignore these options
+        and offer its ranges. This field makes it ask for an update.
     """
 
     draft: bytes = field(validator=sized(1, OPTIONS_MAX))
+    protected: bool = field(default=False, validator=one_of(False, True))
 
     @classmethod
     def of(cls, cluster: str, options: Mapping[str, Any]) -> Self:
@@ -48,17 +53,22 @@ class Draft(Agreement):
             raise ConfigError(
                 f"the options take {len(packed)} bytes, at most {OPTIONS_MAX} fit: shorten them"
             )
-        return cls(cluster=cluster, draft=packed)
+        return cls(cluster=cluster, draft=packed, protected=bool(_protection(options).measures))
 
     def __attrs_post_init__(self) -> None:
         if not isinstance(self.options, dict):
             raise ConfigError("the options of a draft are a table")
+        _ = self.protection
 
     @cached_property
     def options(self) -> dict[str, Any]:
         """What the operator has chosen so far, such as task and target. Lists are tuples."""
         found: dict[str, Any] = msgpack.unpackb(self.draft, use_list=False)
         return found
+
+    @property
+    def protection(self) -> Protection:
+        return _protection(self.options)
 
     @property
     def parameters(self) -> int:
@@ -73,6 +83,25 @@ class Draft(Agreement):
 
     def summary(self) -> str:
         return "no model yet"
+
+
+def _protection(options: Mapping[str, Any]) -> Protection:
+    text = options.get("privacy")
+    privacy = parse_privacy(str(text)) if text else Privacy()
+    return Protection(privacy, bool(options.get("secure_aggregation")))
+
+
+def check_kept(joined: Agreement, defined: Agreement) -> None:
+    """Raises Untrusted unless a task of a definition has the protection of the join file."""
+    promised, found = joined.protection, defined.protection
+    lost = promised.measures - found.measures
+    if promised.privacy and found.privacy != promised.privacy:
+        lost |= {PRIVACY}
+    if lost:
+        raise Untrusted(
+            f"it lacks the {MEASURES[min(lost)]} that the join file promises: ask the operator for "
+            "another definition"
+        )
 
 
 @frozen

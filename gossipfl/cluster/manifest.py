@@ -384,7 +384,7 @@ _omit_defaults(
     "secure_aggregation",
 )
 _omit_defaults(ForeignManifest, "start")
-_omit_defaults(Draft, "start")
+_omit_defaults(Draft, "start", "protected")
 
 
 def open_agreement(admission: Admission) -> Agreement:

@@ -29,6 +29,8 @@ NAME_MAX: Final = 200
 NUMBER_MAX: Final = 1e12
 # Room for the name of a machine, and for the figures of its device.
 MACHINE_BYTES: Final = 200
+# The first fields of a `ColumnOutline` that an offer has, and that a bare one has.
+FIELDS, BARE_FIELDS = 10, 4
 
 
 def encode_offer(outline: Outline, most: int = BYTES_MAX) -> bytes:
@@ -40,11 +42,11 @@ def encode_offer(outline: Outline, most: int = BYTES_MAX) -> bytes:
     # The receiver refuses a whole offer for one name that is invalid or repeated.
     columns = [*{e.name: e for e in outline.columns if is_word(e.name, NAME_MAX)}.values()]
     columns = sorted(columns, key=lambda each: each.form == "empty")[:COLUMNS_MAX]
+    length = BARE_FIELDS if outline.is_bare else FIELDS
     while True:
-        rows = [attrs.astuple(each) for each in columns]
-        packed = bytes(
-            msgpack.packb((outline.rows, outline.step_s, outline.span_s, rows, machines))
-        )
+        rows = [attrs.astuple(each)[:length] for each in columns]
+        fields = outline.rows, outline.step_s, outline.span_s, rows, machines, outline.is_bare
+        packed = bytes(msgpack.packb(fields))
         if len(packed) <= most:
             return packed
         columns.pop()
@@ -59,7 +61,8 @@ def decode_offer(packed: bytes, *, is_machine: bool = False) -> Outline:
         machines = more[0] if more and isinstance(more[0], dict) and not is_machine else {}
         if len(machines) > MACHINES_MAX or not all(is_word(name, NAME_MAX) for name in machines):
             raise ValueError
-        found = tuple(map(_column, columns))
+        is_bare = more[1:2] == [True]
+        found = tuple(map(_bare_column if is_bare else _column, columns))
         if len(found) > COLUMNS_MAX or len({each.name for each in found}) < len(found):
             raise ValueError
         return Outline(
@@ -68,6 +71,7 @@ def decode_offer(packed: bytes, *, is_machine: bool = False) -> Outline:
             step_s=_number(step_s),
             span_s=_number(span_s),
             machines={name: decode_offer(own, is_machine=True) for name, own in machines.items()},
+            is_bare=is_bare,
         )
     except (ValueError, TypeError, msgpack.UnpackException):
         raise RemoteProtocolError("sent a malformed list of columns") from None
@@ -85,25 +89,33 @@ def by_machine(offers: Mapping[str, Outline]) -> dict[str, Outline]:
     return found
 
 
-def _column(fields: Any) -> ColumnOutline:
-    name, unit, kind, form, words, share, known_s, silent_s, bounds, rises, *_ = fields
+def _bare_column(fields: Any) -> ColumnOutline:
+    name, unit, kind, form, *_ = fields
     is_valid = (
         is_word(name, NAME_MAX)
         and isinstance(unit, str)
         and unit == find_unit(unit)
         and (kind in KINDS and form in get_args(Form))
-        and isinstance(words, tuple)
-        and all(is_word(each, WORD_MAX) for each in words)
-        and len(set(words)) == len(words) <= CATEGORIES_MAX
-        and (words or form != "words")
     )
     if not is_valid:
         raise ValueError
-    return ColumnOutline(
-        name=name,
-        unit=unit,
-        kind=kind,
-        form=form,
+    return ColumnOutline(name=name, unit=unit, kind=kind, form=form, has_range=False)
+
+
+def _column(fields: Any) -> ColumnOutline:
+    column = _bare_column(fields)
+    words, share, known_s, silent_s, bounds, rises = fields[BARE_FIELDS:FIELDS]
+    is_valid = (
+        isinstance(words, tuple)
+        and all(is_word(each, WORD_MAX) for each in words)
+        and len(set(words)) == len(words) <= CATEGORIES_MAX
+        and (words or column.form != "words")
+    )
+    if not is_valid:
+        raise ValueError
+    return attrs.evolve(
+        column,
+        has_range=True,
         words=words,
         share=_number(share, 1.0),
         known_s=_number(known_s),

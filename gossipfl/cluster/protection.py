@@ -19,7 +19,8 @@ Item = Literal[
     "updates",  # what training changes in the model
     "row count",  # the weight of the device in merges
     "statistics",  # mean and variance of each input
-    "outlines",  # names, units and ranges of the columns
+    "sensors",  # names, units and kinds of the columns, and the seconds between two rows
+    "outlines",  # their ranges, states and gaps, and the length of the recording
     "profiles",  # normal readings and thresholds of anomaly detection
     "signatures",  # of labels, with their words
     "predictions",  # with alarms and faults
@@ -34,6 +35,7 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "updates": ("noised", "each step clips the gradient of every row, and adds noise"),
         "row count": ("plain", "the promise covers what rows say, and not their number"),
         "statistics": ("never", "one row would change the scale of all others"),
+        "sensors": ("never", "the cluster has its columns from a file"),
         "outlines": ("never", "the privacy budget does not cover the ranges of columns"),
         "profiles": ("never", "the privacy budget does not cover normal readings"),
         "signatures": ("never", "the privacy budget does not cover labels"),
@@ -45,7 +47,8 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "updates": ("summed", "the masks cancel only in the sum of a whole group"),
         "row count": ("summed", "a group claims only the rows of all its devices"),
         "statistics": ("summed", "a group adds its statistics under masks"),
-        "outlines": ("never", "each device would describe its own readings to the operator"),
+        "sensors": ("plain", "the operator chooses the columns from them"),
+        "outlines": ("summed", "a group adds the ranges of its columns under masks"),
         "profiles": ("never", "a profile describes the readings of one device"),
         "signatures": ("never", "secure aggregation cannot sum labels"),
         "predictions": ("never", "predictions reveal what one device's rows say"),

@@ -7,7 +7,7 @@ import trio
 from attrs import define
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Definition
+from gossipfl.cluster.draft import Definition, check_kept
 from gossipfl.cluster.manifest import decode_manifest
 from gossipfl.errors import DataError, GossipFLError
 from gossipfl.jobs.definitions import Definitions
@@ -55,7 +55,7 @@ class DefinedJobs:
         if tried is None:
             return self._without_model
         try:
-            job = (open_job or self._open_job)(decode_manifest(tried.body), observer)
+            job = (open_job or self._open_job)(self._agreement(), observer)
         except GossipFLError as error:
             if self._without_model.is_viewer:  # it has nothing to record
                 raise
@@ -74,13 +74,18 @@ class DefinedJobs:
 
     def has_healed(self) -> bool:
         """Whether `open` would now give a job with a model. It can block."""
-        assert self._tried is not None
         try:
-            self._open_job(decode_manifest(self._tried.body), Observer())
+            self._open_job(self._agreement(), Observer())
         except GossipFLError as error:
             self._definitions.obstacle = str(error)
             return False
         return True
+
+    def _agreement(self) -> Agreement:
+        assert self._tried is not None
+        found = decode_manifest(self._tried.body)
+        check_kept(self._definitions.joined, found)
+        return found
 
 
 async def wait_for_change(

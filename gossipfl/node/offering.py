@@ -10,6 +10,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.cluster.offer import encode_offer
+from gossipfl.cluster.protection import Protection
 from gossipfl.common.machine_names import ONLY
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.counts import DAY_S
@@ -24,7 +25,7 @@ from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.text.reader import Selection
 from gossipfl.data.schema_inference.opening import open_file
-from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, outline_of
+from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, bare, outline_of
 from gossipfl.data.sources import load_files
 from gossipfl.data.table import Table, joined
 from gossipfl.errors import DataError
@@ -39,17 +40,26 @@ FILES_MAX, BYTES_MAX = 14, 2_000_000
 LOGS_BYTES_MAX = 8_000_000
 # An outline is made again when the rows have grown by this factor, or after this time.
 GROWTH, FRESH_S = 1.02, 1800.0
+UNPROTECTED = Protection()
 
 
 class Offering:
-    """Outlines all machines of a device."""
+    """Outlines all machines of a device.  protection: that of its cluster."""
 
-    def __init__(self, config: NodeConfig, recorders: Mapping[str, "Recorder"]) -> None:
+    def __init__(
+        self,
+        config: NodeConfig,
+        recorders: Mapping[str, "Recorder"],
+        protection: Protection = UNPROTECTED,
+    ) -> None:
+        self._is_plain = protection.is_plain("outlines")
         machines = config.machines.items()
         self._machines = {name: _Machine(own, recorders.get(name)) for name, own in machines}
 
     async def encoded(self, run_blocking: RunBlocking) -> bytes:
-        return encode_offer(await self.outline(run_blocking))
+        """What may leave the device."""
+        found = await self.outline(run_blocking)
+        return encode_offer(found if self._is_plain else bare(found))
 
     async def outline(self, run_blocking: RunBlocking) -> Outline:
         """With several machines, its figures are those of the one with the most rows."""

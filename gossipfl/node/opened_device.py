@@ -148,11 +148,12 @@ class OpenedDevice:
     @cached_property
     def offering(self) -> "Offering | None":
         """Describes the device's columns. None without readings, and if they are protected."""
-        if self.config.data is None or not self.definitions.joined.protection.is_plain("outlines"):
+        protection = self.definitions.joined.protection
+        if self.config.data is None or not protection.is_plain("sensors"):
             return None
         from gossipfl.node.offering import Offering  # only the operator's requests need memory
 
-        return Offering(self.config, self.recorders)
+        return Offering(self.config, self.recorders, protection)
 
     def _open_draft(self) -> None:
         # A ledger may only begin before the database, and any definition can be private.

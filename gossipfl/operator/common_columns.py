@@ -27,6 +27,7 @@ NEAR: Final = 0.7
 NEAR_MAX: Final = 60
 # One device can see that a meter only rises, while that of another has not moved yet.
 _KINDS: Final = ("total", "angle", "amount", "level", "state", "diagnostic")
+NO_RANGE, NO_STATES = "no range yet", "--states does not name its states"
 
 
 @frozen
@@ -56,10 +57,11 @@ def compare(offers: Offers, choices: Choices, needed: Iterable[str] = ()) -> lis
     for name, own in sorted(groups.items()):
         column = _merged(name, list(own.values()), choices)
         reason = "--without" if name in without else _unusable(column, own)
-        if reason or name in wanted:
-            found.append(Compared(column, own, reason))
-        else:
-            found.append(_unless_unwanted(column, own, offers))
+        is_settled = reason or name in wanted
+        each = (
+            Compared(column, own, reason) if is_settled else _unless_unwanted(column, own, offers)
+        )
+        found.append(evolve(each, reason=each.reason or _undisclosed(column)))
     return found
 
 
@@ -97,6 +99,7 @@ def _merged(name: str, own: list[ColumnOutline], choices: Choices) -> ColumnOutl
     words = {name_key(word): word for each in reversed(read) for word in each.words}
     has_words = form != "number" or (kind == "state" and all(each.words for each in read))
     unit = find_unit(unit) or (units[0][0] if units else "")
+    ranged = [each for each in read if each.has_range]
     return evolve(
         read[0],
         name=name,
@@ -105,15 +108,16 @@ def _merged(name: str, own: list[ColumnOutline], choices: Choices) -> ColumnOutl
         form=form,
         words=tuple(sorted(words.values())) if has_words else (),
         share=min(each.share for each in own),
-        known_s=min(each.known_s for each in read),
-        bounds=_union(converted(each.bounds, each.unit, unit) for each in read),
-        rises=_union(converted(each.rises, each.unit, unit, is_difference=True) for each in read),
+        known_s=min(each.known_s for each in ranged or read),
+        bounds=_union(converted(each.bounds, each.unit, unit) for each in ranged),
+        rises=_union(converted(each.rises, each.unit, unit, is_difference=True) for each in ranged),
+        has_range=bool(ranged),
     )
 
 
 def _union(ranges: Iterable[Range]) -> Range:
     ends = [end for each in ranges for end in each]
-    return min(ends), max(ends)
+    return min(ends, default=0.0), max(ends, default=0.0)
 
 
 def _unusable(column: ColumnOutline, own: Mapping[str, ColumnOutline]) -> str:
@@ -131,6 +135,13 @@ def _unusable(column: ColumnOutline, own: Mapping[str, ColumnOutline]) -> str:
         if conversion(each.unit, column.unit) is None:
             return f"{each.unit} on {device} cannot become {column.unit}"
     return ""
+
+
+def _undisclosed(column: ColumnOutline) -> str:
+    """What a model needs of a column, and bare offers lack, or ""."""
+    if column.form == "words" and not column.words:
+        return NO_STATES
+    return NO_RANGE if column.form == "number" and not column.has_range else ""
 
 
 def _unless_unwanted(

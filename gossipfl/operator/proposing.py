@@ -75,7 +75,7 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
             offers = {key: each for key, each in offers.items() if key != machine}
         else:
             waits += own
-    offers = {device: offer for device, offer in offers.items() if offer.rows}
+    offers = {device: offer for device, offer in offers.items() if _has_rows(offer)}
     if not offers:
         return Proposal(waits=waits)
     columns: list[Compared] = []
@@ -134,10 +134,16 @@ def _spelt_fills(given: Mapping[str, float], columns: Sequence[Compared]) -> dic
     return found
 
 
+def _has_rows(offer: Outline) -> bool:
+    return bool(offer.rows or (offer.is_bare and offer.columns))
+
+
 def _waits(device: str, offer: Outline, task: type[OutlineProposer]) -> Iterator[Wait]:
     step_s, missing = offer.step_s, task.rows_min - offer.rows
-    if not offer.rows:
+    if not _has_rows(offer):
         yield Wait(f"{device} has no readings yet")
+    elif not offer.rows:  # their number is not disclosed
+        return
     elif step_s and offer.span_s < task.span_min_s:
         days = f"{offer.span_s / 86_400:.1f} of {task.span_min_s / 86_400:g} days"
         yield Wait(f"{device} has recorded {days}", task.span_min_s - offer.span_s)

@@ -12,10 +12,12 @@ from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.cluster.offer import BYTES_MAX, decode_offer, encode_offer
+from gossipfl.cluster.protection import Protection
 from gossipfl.config import build_config
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
 from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.node.offering import Offering
+from gossipfl.operator.common_columns import NO_RANGE, NO_STATES
 from gossipfl.operator.proposing import Proposal, changes, propose
 from gossipfl.runtime.environment import run_inline
 from gossipfl.tasks.draft_options import corrected, specs_of
@@ -62,6 +64,27 @@ def manifest_of(*offers: Outline, **options: Any) -> Manifest:
 def test_an_offer_has_two_digits_of_robust_bounds(tmp_path: Path, values: Any, bounds: Any) -> None:
     (column,) = offer_of(write_rows(tmp_path / "room.csv", {"air [°C]": values})).columns
     assert column.bounds == bounds
+
+
+def test_a_protected_offer_has_the_same_bytes_for_sensors_of_the_same_kinds(tmp_path: Path) -> None:
+    def sent(name: str, rows: dict[str, Any], protection: Protection) -> bytes:
+        config = build_config({"data": str(write_rows(tmp_path / name, rows))}, "test")
+        return trio.run(Offering(config, {}, protection).encoded, run_inline)
+
+    one = cold_room(100) | {"mode": ["eco", "boost"] * 50, "door": [0, 1] * 50}
+    other = cold_room(300) | {"mode": ["holiday", "party", "night"] * 100, "door": [0, 0, 1] * 100}
+    other["air [°C]"] += 17.3
+    other["power [W]"][20:90] = np.nan
+    summed = Protection(secure_aggregation=True)
+    assert sent("a.csv", one, Protection()) != sent("b.csv", other, Protection())
+    found = sent("a.csv", one, summed)
+    assert found == sent("b.csv", other, summed)
+    rows, step_s, span_s, columns, *_ = msgpack.unpackb(found)
+    assert (rows, step_s, span_s) == (0, 60, 0)
+    assert columns[0] == ["air", "°C", "level", "number"]
+    assert {len(each) for each in columns} == {4}
+    reasons = {each.column.name: each.reason for each in proposal(decode_offer(found)).columns}
+    assert (reasons["air"], reasons["mode"]) == (NO_RANGE, NO_STATES)
 
 
 def test_scales_cover_all_devices_in_the_clusters_unit() -> None:

@@ -32,15 +32,16 @@ def print_columns(found: Proposal, offers: Offers) -> None:
     headings = "column", "unit", "kind", "range", *(shown or ["devices"]), ""
     table = make_table(headings, overflow="fold")
     for each in sorted(found.columns, key=lambda each: bool(each.reason)):
-        cells = [_cell(each, device) for device in shown] or [f"{len(each.offers)}"]
+        cells = [_cell(each, device, offers) for device in shown] or [f"{len(each.offers)}"]
         column, use = each.column, f"left out: {each.reason}" if each.reason else "used"
         kind = "" if column.form in ("empty", "text") else column.kind
         low, high = column.used_range
-        ends = f"{_short(low)} to {_short(high)}" if column.form == "number" else ""
+        has_range = column.form == "number" and column.has_range
+        ends = f"{_short(low)} to {_short(high)}" if has_range else ""
         style = "dim" * bool(each.reason)
         table.add_row(column.name, column.unit, kind, ends, *cells, use, style=style)
     if found.columns:
-        if any(offers[device].span_s for device in shown):
+        if any(offers[each].span_s and not offers[each].is_bare for each in shown):
             table.add_row(
                 "(recorded)", "", "", "", *(describe_duration(offers[d].span_s) for d in shown)
             )
@@ -61,14 +62,14 @@ def _short(value: float) -> str:
     return f"{float(f'{value:.3g}'):g}"
 
 
-def _cell(compared: Compared, device: str) -> str:
+def _cell(compared: Compared, device: str, offers: Offers) -> str:
     own = compared.offers.get(device)
     if own is None:
         return "-"
     if own.form == "empty":
         return "not yet"
     unit = f", in {own.unit}" if own.unit not in ("", compared.column.unit) else ""
-    return f"{100 * own.share:.0f} %{unit}"
+    return ("yes" if offers[device].is_bare else f"{100 * own.share:.0f} %") + unit
 
 
 def print_plan(former: Sequence[Task], plan: Plan) -> None:

@@ -5,7 +5,7 @@ from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from typing import Final, Literal
 
 import numpy as np
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.data.cells.units import conversion, find_unit
@@ -40,6 +40,7 @@ class ColumnOutline:
     known_s: seconds since the first reading, or since a sensor without any was announced.
     silent_s: seconds from the last reading to the newest row.
     bounds: the coarse range of its numbers.  rises: that of their increases from row to row.
+    has_range: false if these two are not known.
     """
 
     name: str
@@ -52,6 +53,7 @@ class ColumnOutline:
     silent_s: float = 0.0
     bounds: Range = (0.0, 0.0)
     rises: Range = (0.0, 0.0)
+    has_range: bool = True
 
     @property
     def used_range(self) -> Range:
@@ -67,6 +69,7 @@ class Outline:
     machines: of a device with several, the outline of each. Then it has no columns of its own.
     is_behind: another machine of its device has more than twice its rows.
     machine: its name, if its device has several.
+    is_bare: see `bare`. Any other figures are then from the operator, or from sums.
     """
 
     columns: tuple[ColumnOutline, ...] = ()
@@ -76,6 +79,27 @@ class Outline:
     machines: Mapping[str, "Outline"] = field(factory=dict)
     is_behind: bool = False
     machine: str = ""
+    is_bare: bool = False
+
+
+def bare(outline: Outline) -> Outline:
+    """Only the names, units and kinds of the columns, and the seconds between two rows."""
+    columns = (
+        ColumnOutline(name=x.name, unit=x.unit, kind=x.kind, form=x.form, has_range=False)
+        for x in sorted(outline.columns, key=lambda each: each.name)
+    )
+    machines = {name: bare(each) for name, each in outline.machines.items()}
+    return Outline(columns=tuple(columns), step_s=outline.step_s, machines=machines, is_bare=True)
+
+
+def with_range(column: ColumnOutline, unit: str, bounds: Range, rises: Range) -> ColumnOutline:
+    """A bare column with ranges that are given in this unit, or in its own for ""."""
+    return evolve(
+        column,
+        bounds=converted(bounds, unit, column.unit),
+        rises=converted(rises, unit, column.unit, is_difference=True),
+        has_range=True,
+    )
 
 
 def outline_of(timeline: Timeline, kinds: Mapping[str, ColumnKind]) -> Outline:
