@@ -3,6 +3,8 @@
 The weights are a Bayesian linear regression on the device's own forecasts of the last four weeks.
 They begin at values that suit most homes or roofs. The less the readings vary from day to day, the
 sooner they leave them, so a sharp and regular peak is not smoothed.
+
+A level with a trend is continued instead; see trend.py.
 """
 
 from collections.abc import Iterator
@@ -15,6 +17,7 @@ from gossipfl.common.arrays import Exact, Places
 from gossipfl.tasks.forecasting.components import DAYS, FILLED, MONTH_DAYS, NAMES, Month
 from gossipfl.tasks.forecasting.response import RESPONSE_DAYS, fit_response
 from gossipfl.tasks.forecasting.series import Series
+from gossipfl.tasks.forecasting.trend import Trend
 
 # The weights before anything is known, in the order of NAMES. They are near those that
 # scripts/bench/forecasting --fit prints, without the ones that have no physical reason.
@@ -37,11 +40,13 @@ class Baseline:
     values: f64[n], the forecast.
     varied: f64[origins, slots], see `Month.varied`, without the effect of known features.
     novelty: f64[n], see `Response.novelty`.
+    trend_spread: f64[n], see `Trend.spread`. 0 where the values are no trend.
     """
 
     values: Exact
     varied: Exact
     novelty: Exact
+    trend_spread: Exact
 
 
 @frozen(eq=False)
@@ -65,7 +70,7 @@ def history_days(known: int) -> int:
 
 def find_baseline(series: Series, origins: Places, places: Places, leads: Places) -> Baseline:
     """origins: i64[o], ascending.  places, leads: i64[n], the origin of each pair, and its lead."""
-    values, novelty = np.zeros((2, len(places)))
+    values, novelty, trend_spread = np.zeros((3, len(places)))
     varied = np.zeros((len(origins), series.per_day))
     trials = _Trials(series)
     for day, own, pairs in _by_day(series, origins, places):
@@ -73,7 +78,20 @@ def find_baseline(series: Series, origins: Places, places: Places, leads: Places
         weights = trials.weights(day, is_solar=bool(parts.month.is_solar[0]))
         values[pairs] = parts.seasonal + parts.components @ weights
         novelty[pairs], varied[own] = parts.novelty, parts.month.varied
-    return Baseline(values, varied, novelty)
+        window = _window(series, origins[own])
+        trend = Trend(np.where(window >= 0, series.values[np.maximum(window, 0)], np.nan))
+        # Clear days of spring also rise steadily, but each begins at 0.
+        pairs = pairs[(trend.is_there & ~parts.month.is_solar)[places[pairs] - own.start]]
+        if len(pairs):
+            at = places[pairs] - own.start, leads[pairs]
+            values[pairs], trend_spread[pairs] = trend.values(*at), trend.spread(*at)
+    return Baseline(values, varied, novelty, trend_spread)
+
+
+def _window(series: Series, origins: Places) -> Places:
+    """i64[n, MONTH_DAYS, slots]: the slots up to each origin, negative before the first one."""
+    window = origins[:, None] + np.arange(1 - MONTH_DAYS * series.per_day, 1)
+    return window.reshape(len(origins), MONTH_DAYS, series.per_day)
 
 
 def _by_day(series: Series, origins: Places, places: Places) -> Iterator[tuple[int, slice, Places]]:
@@ -88,9 +106,7 @@ def _by_day(series: Series, origins: Places, places: Places) -> Iterator[tuple[i
 
 def find_parts(series: Series, day: int, origins: Places, places: Places, leads: Places) -> Parts:
     """For forecasts that begin on this day. Arguments as in `find_baseline`."""
-    slots = series.per_day
-    window = origins[:, None] + np.arange(1 - MONTH_DAYS * slots, 1)
-    window = window.reshape(len(origins), MONTH_DAYS, slots)
+    slots, window = series.per_day, _window(series, origins)
     inside = np.maximum(window, 0)
     trust = np.where(np.isfinite(series.values[inside]), 1.0, FILLED) * (window >= 0)
     starts, at = series.first + origins + 1, (places, leads % slots)

@@ -9,7 +9,7 @@ from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Exact
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.exports import Wrapper
-from gossipfl.tasks.forecasting import baseline, components, limits, outlook, response
+from gossipfl.tasks.forecasting import baseline, components, limits, outlook, response, trend
 from gossipfl.tasks.forecasting.forecasts import DOUBT, intervals_of, widened
 from gossipfl.tasks.forecasting.intervals import LEVEL
 from gossipfl.tasks.forecasting.limits import possible_values
@@ -74,7 +74,7 @@ def forecast_wrapper(model: UsableModel) -> Wrapper:
         "SHARE": float(intervals.share),
         "ERRORS": intervals.limits(LEVEL),
     }
-    shared = (vars(module) for module in (baseline, components, limits, outlook, response))
+    shared = map(vars, (baseline, components, limits, outlook, response, trend))
     constants = {name: value for each in shared for name, value in each.items() if name.isupper()}
     constants |= settings | {
         "KNOWN": len(known),
@@ -91,9 +91,9 @@ def forecast_wrapper(model: UsableModel) -> Wrapper:
     }
     return Wrapper(
         summary=f"forecast() returns {schema.ahead} values and their intervals, from the history",
-        templates=("series", "response", "baseline", "forecast"),
+        templates=("series", "response", "baseline", "trend", "forecast"),
         constants={name: _in_double(value) for name, value in constants.items()},
-        memory_bytes=8 * (3 * size**2 + size + 37 * slots + 8 * len(known) + 18),
+        memory_bytes=8 * (3 * size**2 + size + 38 * slots + 8 * len(known) + 24),
         python=forecast,
         settings=settings,
         names=(schema.names, ("correction",)),

@@ -51,6 +51,7 @@ class Outlook:
     spread: f64[n], how much that time of the day has varied.
     unit: f64[n], the mean spread of all times of the day. A model's outputs count in it.
     Both are 0 at times with the same reading on all days, such as solar power at night.
+    The unit is also 0 for a trend. Its errors are mostly refills, which a model must not learn.
     inputs: f32[n, c].
     """
 
@@ -154,7 +155,7 @@ def _look(
     else:
         varied, spread_day = baseline.varied, _blended_spread(baseline.varied, seasonal_day)
         still &= (varied <= STILL_MAX * varied.mean(1, keepdims=True) + 1e-9)[places, same]
-        still &= baseline.novelty == 0
+        still &= (baseline.novelty == 0) & (baseline.trend_spread == 0)
         base, wider = np.where(still, seasonal, baseline.values), np.hypot(1, baseline.novelty)
         spread = np.hypot(wider * spread_day[places, same], BASELINE_DOUBT * (base - seasonal))
         unit = wider * spread_day.mean(1)[places]
@@ -177,7 +178,11 @@ def _look(
     given, before = known_ahead(series, origins[places], leads)
     parts += [each for pair in zip((given - before).T, given.T, strict=True) for each in pair]
     inputs = np.stack(parts, 1).astype(np.float32)
-    return Outlook(seasonal, base, np.where(still, 0, spread), np.where(still, 0, unit), inputs)
+    spread, unit = np.where(still, 0, spread), np.where(still, 0, unit)
+    if baseline is not None:
+        is_trend = baseline.trend_spread > 0
+        spread, unit = np.where(is_trend, baseline.trend_spread, spread), unit * ~is_trend
+    return Outlook(seasonal, base, spread, unit, inputs)
 
 
 def _never_varied(days: Exact) -> NDArray[np.bool_]:

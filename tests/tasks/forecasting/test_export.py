@@ -165,7 +165,7 @@ def histories(slots: int, known: int) -> dict[str, tuple[np.ndarray, np.ndarray]
     for name, days in {
         **{"week": 7, "short": 11, "load": 40, "gaps": 35, "outage": 30, "holiday": 33},
         **{"new level": 31, "solar": 45, "production": 20, "net": 21, "constant": 15},
-        **{"one time missing": 16, "first frost": 95, "percent": 14},
+        **{"one time missing": 16, "first frost": 95, "percent": 14, "tank": 30, "battery": 26},
     }.items():
         count = days * slots + (name != "week") * int(rng.integers(slots))
         steps = np.arange(count + 2 * slots)
@@ -196,6 +196,11 @@ def histories(slots: int, known: int) -> dict[str, tuple[np.ndarray, np.ndarray]
             values[-2::-slots] = np.nan
         elif name == "percent":
             values = np.minimum(16 * values, 100)
+        elif name == "tank":
+            values = 95 - np.cumsum(values) / slots % 70
+            values[:-1][rng.random(count - 1) < 0.1] = np.nan
+        elif name == "battery":
+            values = np.round(80 - steps[:count] / slots / 4)
         # In eighths, which float32 also holds beside an offset.
         found[name] = values.astype(np.float32).astype(float), np.round(8 * weather) / 8
     return found
