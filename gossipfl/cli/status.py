@@ -135,10 +135,12 @@ def _facts(status: NodeStatus) -> Lines:
     number = status.definition and status.definition.number
     others = ", ".join(role for role in status.roles if role != "peer")
     named = f"{status.name} ({others})" if others else status.name
+    title = rest.machines[0].name if rest.machines else status.name
     return [
         *machines,
+        *([("machine", title)] if title != status.name else []),
         *silence_lines(rest),
-        *prediction_lines(status.name, rest),
+        *prediction_lines(title, rest),
         ("node", f"{named} of cluster {status.cluster}"),
         ("state", _state(status)),
         *alarm_lines(rest),

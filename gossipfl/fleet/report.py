@@ -51,13 +51,17 @@ class MachineReport:
 
 @frozen(kw_only=True)
 class DeviceReport:
-    """rules: the device's own alarms.  addresses: keys of those to which it sends its messages."""
+    """rules: the device's own alarms.  addresses: keys of those to which it sends its messages.
+
+    title: the name of its only machine, or "". Viewers of earlier releases refuse it as a `name`.
+    """
 
     machines: tuple[MachineReport, ...] = (MachineReport(),)
     words: tuple[str, ...] = ()
     page: str = ""
     rules: tuple[str, ...] = ()
     addresses: tuple[int, ...] = ()
+    title: str = ""
 
     def urgent(self) -> object:
         """The part whose changes are sent at once."""
@@ -96,13 +100,14 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     ]
     rules = [each[:TEXT_MAX] for each in report.rules[:LISTED_MAX]]
     words = report.words[:LISTED_MAX]
-    return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses)))
+    title = [report.title] if report.title else []
+    return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *title)))
 
 
 def decode_report(packed: bytes) -> DeviceReport:
     """The caller has to check `page`. Raises RemoteProtocolError."""
     with _malformed():
-        rows, words, page, rules, addresses, *_ = msgpack.unpackb(packed, use_list=False)
+        rows, words, page, rules, addresses, *more = msgpack.unpackb(packed, use_list=False)
         machines = tuple(map(_machine, rows[:MACHINES_MAX]))
         names = {each.name for each in machines}
         if not machines or len(names) < len(machines) or ("" in names) != (len(machines) == 1):
@@ -113,6 +118,7 @@ def decode_report(packed: bytes) -> DeviceReport:
             page=readable(page, PAGE_MAX),
             rules=tuple(map(readable, rules[:LISTED_MAX])),
             addresses=tuple(each for each in addresses[:LISTED_MAX] if type(each) is int),
+            title=readable(more[0]).replace("/", "-") if more and "" in names else "",
         )
 
 

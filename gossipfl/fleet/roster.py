@@ -169,11 +169,13 @@ class Roster:
         """With the names of their views. One that is not unique begins with that of its device."""
         devices = self._devices
         counts = Counter(each.name for each in devices.values())
-        counts.update(each.name for device in devices.values() for each in device.report.machines)
+        reports = [each.report for each in devices.values()]
+        counts.update(each.name or own.title for own in reports for each in own.machines)
         for member, device in devices.items():
             for each in device.report.machines:
-                name = each.name if counts[each.name] == 1 else f"{device.name}/{each.name}"
-                yield name if each.name else device.name, member, device, each
+                own = each.name or device.report.title
+                name = own if counts[own] == 1 else f"{device.name}/{own}"
+                yield name if own else device.name, member, device, each
 
     def note_tasks(self, tasks: Mapping[bytes, Targets], unshown: str) -> None:
         """The cluster has a new definition.  tasks: see `MachineReport`, the first one first."""
@@ -372,7 +374,7 @@ class Roster:
         return evolve(
             show_device(device, self._judge(device, now_s), () if device.is_silent else names),
             name=name,
-            device=device.name if machine.name else "",
+            device="" if name == device.name else device.name,
             predictions=tuple(
                 evolve(each, outlook=outlooks.get(each.target, ""))
                 for each in (*device.predictions, *reported)

@@ -74,6 +74,12 @@ class JobContext(Context):
         """The names of the machines. A single one has the name of the device."""
         return self.job.machines if len(self.job.machines) > 1 else (self.name,)
 
+    @property
+    def title(self) -> str:
+        """The machine's name for people. A single one is stored under that of its device."""
+        given = self.config.machine_names
+        return self.machine or (given[0] if len(given) == 1 else self.name)
+
     def of_machine(self, name: str) -> "JobContext":
         """The context of services that look after one of `machines`. For a single one, this one.
 

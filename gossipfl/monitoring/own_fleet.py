@@ -149,8 +149,8 @@ class OwnFleet:
             state = context.definitions.explain(state)
         shown = attrs.evolve(
             show_device(device, state, (neighbour.name for neighbour in self._peers.mesh)),
-            name=machine.name,
-            device=certificate.name if context.machine else "",
+            name=machine.title,
+            device=certificate.name if context.machine or machine.title != machine.name else "",
             fault=seen.fault,
             alarms=seen.alarms,
             alarm_rules=machine.alarms.rules if machine.alarms else (),
@@ -168,7 +168,7 @@ class OwnFleet:
 
     def notes(self, name: str) -> list[Note]:
         """The notes about this machine and its device."""
-        is_known = name in self._machines or name == self._context.name
+        is_known = self._machines.titled(name) is not None or name == self._context.name
         return [each for each in self._notes if is_known and each.machine in ("", name)]
 
 

@@ -67,7 +67,7 @@ async def _read_ahead(agent: MonitoredNode) -> None:
 async def _read_past(
     agent: MonitoredNode, name: str, since_s: float, until_s: float
 ) -> MachinePast | None:
-    machine = agent.machines.get(name)
+    machine = agent.machines.titled(name)
     if machine is None:
         return None
     labels = await agent.teaching.labels(name)
@@ -75,7 +75,7 @@ async def _read_past(
         recent=await machine.curves(),
         wanted=await machine.curves(since_s, until_s),
         episodes=machine.episodes(),
-        faults=agent.teaching.recognised(name),
+        faults=agent.teaching.recognised(machine.name),
         limits=machine.alarms.limits if machine.alarms else (),
         labelled=[(each.since_s, each.until_s) for each in labels if each.word != NORMAL],
     )

@@ -40,10 +40,11 @@ class Viewed:
     async def report(self, reader: Certificate) -> DeviceReport:
         """Alarms, faults and answers tell as much as predictions, and are shown like these."""
         config, alarms = self._context.config, self._machines.first.alarms
-        is_shown = self._context.shares_predictions
+        is_shown, only = self._context.shares_predictions, self._machines.first
         has_words = self._context.agreement.protection.is_plain("signatures")
         return DeviceReport(
             machines=tuple([await self._report(each) for each in self._machines.values()]),
+            title=only.title if len(self._machines) == 1 and only.title != only.name else "",
             words=self._machines.words if has_words else (),
             page=await self._context.run_blocking(public_page, config),
             rules=alarms.rules if alarms is not None and is_shown else (),

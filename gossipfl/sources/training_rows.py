@@ -273,12 +273,13 @@ def fill(rows: TrainingRows, observer: Observer) -> None:
 
 
 def _read_all(rows: TrainingRows, folder: Folder, observer: Observer) -> None:
-    for name in folder.fresh():
-        try:
-            arrival = folder.read(name)
-        except DataError as error:
-            observer.emit("data.refused", file=name, reason=str(error))
-        else:
-            if arrival is not None:
-                rows.note_doubts(arrival.dataset, observer)
-                rows.readings.add(arrival, name)
+    with rows.readings.adding_many():
+        for name in folder.fresh():
+            try:
+                arrival = folder.read(name)
+            except DataError as error:
+                observer.emit("data.refused", file=name, reason=str(error))
+            else:
+                if arrival is not None:
+                    rows.note_doubts(arrival.dataset, observer)
+                    rows.readings.add(arrival, name)

@@ -15,6 +15,16 @@ class Group(click.Group):
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.write_commands(ctx, formatter, "Commands", self.list_commands(ctx))
 
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        name, command, rest = super().resolve_command(ctx, args)
+        if command is not None and len(rest) > 1 and not ctx.resilient_parsing:
+            from gossipfl.cli.support.repeated import warn_of_repeated
+
+            warn_of_repeated(command, rest)
+        return name, command, rest
+
     def write_commands(
         self,
         ctx: click.Context,

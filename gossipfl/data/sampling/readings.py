@@ -1,6 +1,8 @@
 """Stores the rows that a node has read, divided into training and validation rows."""
 
 import math
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Final
 
 import numpy as np
@@ -87,6 +89,12 @@ class Readings:
     def rename(self, former: str, name: str) -> None:
         """Remember the rows of a file under its new name."""
         self._splitter.rename(former, name)
+
+    @contextmanager
+    def adding_many(self) -> Iterator[None]:
+        """Makes many calls of `add` faster. The rows are not valid meanwhile."""
+        with self._train.deferring(), self._held_back.deferring(), self.unlabelled.deferring():
+            yield
 
     def add(self, arrived: Arrival | Dataset, name: str) -> Dataset | None:
         """Add the rows of one file. Returns the new ones, or None.

@@ -1,5 +1,8 @@
 """Keeps a uniform sample of limited size from an unbounded stream of rows."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 import attrs
 import numpy as np
 
@@ -19,6 +22,8 @@ class Reservoir:
         self.seen = 0
         self._rng = rng
         self._held: Dataset | None = None  # its arrays are longer than the number of rows in use
+        self._order: Indices | None = None  # the places by age, while they are not in this order
+        self._is_deferring = False
 
     def __len__(self) -> int:
         return min(self.seen, self.limit)
@@ -35,6 +40,19 @@ class Reservoir:
         kept = slice(len(self))
         return attrs.evolve(held, features=held.features[kept], targets=held.targets[kept])
 
+    @contextmanager
+    def deferring(self) -> Iterator[None]:
+        """Sorts the sample once after many calls of `add`. `rows` is not valid meanwhile.
+
+        Each sorting moves all rows, which takes much longer than to read a day.
+        """
+        self._is_deferring = True
+        try:
+            yield
+        finally:
+            self._is_deferring = False
+            self._sort()
+
     def add(self, arrived: Dataset) -> None:
         """Add rows of the same schema."""
         places = self._places(len(arrived))
@@ -46,15 +64,24 @@ class Reservoir:
         # If several rows are assigned to one place, the last one remains, as if they had arrived
         # singly.
         chosen = np.flatnonzero(places < self.limit)
-        held.features[places[chosen]] = arrived.features[chosen]
-        held.targets[places[chosen]] = arrived.targets[chosen]
+        ranks = places[chosen]
+        slots = ranks if self._order is None else self._order[ranks]
+        held.features[slots] = arrived.features[chosen]
+        held.targets[slots] = arrived.targets[chosen]
         if chosen.size and self.seen > self.limit:
             arrivals = np.arange(self.limit)
-            arrivals[places[chosen]] = self.limit + chosen
-            order = np.argsort(arrivals)
-            for column in held.features.T:  # without a copy of all rows
+            arrivals[ranks] = self.limit + chosen
+            order = np.argsort(arrivals, kind="stable")  # fast for long ascending runs
+            self._order = order if self._order is None else self._order[order]
+        if not self._is_deferring:
+            self._sort()
+
+    def _sort(self) -> None:
+        order, self._order = self._order, None
+        if order is not None and self._held is not None:
+            for column in self._held.features.T:  # without a copy of all rows
                 column[:] = column[order]
-            held.targets[:] = held.targets[order]
+            self._held.targets[:] = self._held.targets[order]
 
     def _places(self, count: int) -> Indices:
         """The place of each new row. Rows with a place of `limit` or more are dropped."""

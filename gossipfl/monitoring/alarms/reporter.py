@@ -20,10 +20,15 @@ _REASONS: Final = {each: each.removeprefix("because ") for each in (UNRULED, REM
 class Reporter:
     """Restores the board, and stores it with each change, so that a restart repeats no report."""
 
-    def __init__(self, context: Context, board: Board, outlets: Outlets, cause: str = "") -> None:
-        """cause: why the stored alarms end for which the board has no rule, if not UNRULED."""
+    def __init__(
+        self, context: Context, board: Board, outlets: Outlets, cause: str = "", title: str = ""
+    ) -> None:
+        """cause: why the stored alarms end for which the board has no rule, if not UNRULED.
+
+        title: the name of the machine in messages, if all changes are of one.
+        """
         self._journal, self._observer = context.journal, context.observer
-        self._board, self._outlets = board, outlets
+        self._board, self._outlets, self._title = board, outlets, title
         alarms, _ = context.saved.kept.get(ALARMS) or ((), ())
         ended = board.restore(alarms, trio.current_time())
         self.report([evolve(each, cause=cause or each.cause) for each in ended])
@@ -34,7 +39,7 @@ class Reporter:
             return
         for change in changes:
             self._emit(change)
-        self._outlets.announce(changes)
+        self._outlets.announce([evolve(x, device=self._title or x.device) for x in changes])
         self.store()
 
     def _emit(self, change: Change | SilenceChange) -> None:

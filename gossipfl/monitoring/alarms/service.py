@@ -77,7 +77,7 @@ class Alarms:
         for rule in self._board.parts:
             if rule.doubt:
                 context.observer.emit("data.warning", warning=f"alarm {rule.text!r}: {rule.doubt}")
-        self._reporter = Reporter(context, self._board, outlets)
+        self._reporter = Reporter(context, self._board, outlets, title=context.title)
         self._readings = _open_readings(context, self._board, early)
         self._crossings = Crossings(context, self._board.texts)
         self._beyond, self._jobs = Beyond(context, self._board), predictions

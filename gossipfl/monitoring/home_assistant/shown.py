@@ -137,7 +137,7 @@ class ShownNode:
         views = {each.name: each for each in self._fleet.view().devices}
         found = {self.id.topics.state: write_node_state([*views.values()])}
         for machine in self._machines:
-            found |= await self._states_of(machine, views[machine.name])
+            found |= await self._states_of(machine, views[machine.title])
         return found
 
     async def _states_of(self, machine: Machine, view: DeviceView) -> dict[str, str]:

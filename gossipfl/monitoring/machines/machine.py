@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Machine:
-    """name: the device's own if it has only one machine.
+    """name: the device's own if it has only one machine.  title: see `JobContext.title`.
 
     context: see `JobContext.of_machine`.
     predictions: one for each job.
@@ -28,7 +28,7 @@ class Machine:
     def __init__(
         self, context: JobContext, predictions: Sequence[Predictions], alarms: "Alarms | None"
     ) -> None:
-        self.context, self.name = context, context.name
+        self.context, self.name, self.title = context, context.name, context.title
         self.predictions, self.alarms = predictions, alarms
         self.fault: Fault | None = None
         self._labelled: tuple[Stretch, ...] = ()

@@ -53,6 +53,10 @@ class Machines(Mapping[str, Machine]):
         is_own = len(self) == 1 and name_key(str(name)) in map(name_key, self.first.names)
         return self.first if is_own else self[find_machine(name, [*self])]
 
+    def titled(self, title: str) -> Machine | None:
+        """The machine with this name on the page, or in the store."""
+        return next((each for each in self.values() if title in (each.title, each.name)), None)
+
     def note_words(self, words: Sequence[str]) -> None:
         """Set `words`."""
         self.words = tuple(words)

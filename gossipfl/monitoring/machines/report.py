@@ -60,7 +60,7 @@ def report_machines(context: JobContext, machines: Machines, rounds: int) -> Mac
 def _own(machine: Machine, live: LiveStatus | None) -> MachineStatus:
     rows = machine.context.job.rows.get(machine.context.machine)
     return MachineStatus(
-        name=machine.name,
+        name=machine.title,
         fault=machine.fault,
         untaught_alarms=list(machine.alarms.waiting) if machine.alarms else [],
         early_alarms=machine.alarms.early if machine.alarms else [],

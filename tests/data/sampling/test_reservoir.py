@@ -46,3 +46,17 @@ def test_all_rows_have_the_same_probability():
             reservoir.add(numbered(start, count))
         kept[reservoir.rows.targets] += 1
     assert np.abs(kept / 3_000 - 0.2).max() < 0.037
+
+
+@given(st.integers(1, 50), st.lists(st.integers(1, 40), min_size=1, max_size=8), st.integers(0, 99))
+def test_sorting_once_gives_the_same_sample_and_moves_no_row_before(limit, batches, seed):
+    each_time, once = (Reservoir(limit, np.random.default_rng(seed)) for _ in range(2))
+    with once.deferring():
+        for count in batches:
+            before, rows = once.rows and once.rows.targets.copy(), numbered(once.seen, count)
+            each_time.add(rows)
+            once.add(rows)
+            if before is not None:
+                assert (once.rows.targets[: len(before)] != before).sum() <= count
+    np.testing.assert_array_equal(once.rows.features, each_time.rows.features)
+    np.testing.assert_array_equal(once.rows.targets, each_time.rows.targets)

@@ -45,6 +45,7 @@ class Node(Rig):
             self.context = context = SimpleNamespace(
                 config=self.config,
                 name="attic",
+                title="attic",
                 machine="",
                 agreement=DRAFT,
                 job=Job(DRAFT, recorders={"": recorder}),
@@ -383,7 +384,7 @@ async def test_the_page_has_the_sensors_and_no_password(node, autojump_clock, tm
             job=SimpleNamespace(recorder=node.recorder, task=SimpleNamespace(targets=None)),
         )
         machine = SimpleNamespace(
-            name="attic", context=node.context, alarms=node.alarms, predictions=()
+            name="attic", title="attic", context=node.context, alarms=node.alarms, predictions=()
         )
         machines = MagicMock(first=machine, words=(), values=lambda: [machine])
         machines.__iter__.return_value = ["attic"]

@@ -1,0 +1,38 @@
+"""Says so if an option that names one thing is given for several. click keeps only the last."""
+
+from collections.abc import Sequence
+from typing import Final
+
+import click
+
+from gossipfl.common.listing import join
+
+# Scripts repeat other options on purpose, to override a default of their own.
+NAMING: Final = ("--cluster", "--state", "--model", "--machine", "--task", "--join", "--like")
+
+
+def warn_of_repeated(command: click.Command, arguments: Sequence[str]) -> None:
+    """Prints a line on standard error for each such option."""
+    if isinstance(command, click.Group) or not _may_repeat(arguments):
+        return
+    options = [each for each in command.params if isinstance(each, click.Option)]
+    collecting = {
+        each: click.Option([*each.opts, f"value_{place}"], multiple=True, nargs=each.nargs)
+        for place, each in enumerate(options)
+        if not (each.is_flag or each.count)
+    }
+    twin = click.Command(None, params=[collecting.get(each, each) for each in options])
+    context = click.Context(twin, resilient_parsing=True, ignore_unknown_options=True)
+    given = twin.make_parser(context).parse_args([*arguments])[0]
+    for option, own in collecting.items():
+        *earlier, last = given.get(str(own.name)) or [None]
+        flag = next((each for each in option.opts if each in NAMING), None)
+        dropped = [each for each in dict.fromkeys(earlier) if each != last]
+        if flag and dropped and not option.multiple:
+            sentence = f"{flag} takes one value, so it uses {last} and leaves out {join(dropped)}"
+            click.echo(f"gossipfl: {sentence}; run the command for each", err=True)
+
+
+def _may_repeat(arguments: Sequence[str]) -> bool:
+    flags = [each.partition("=")[0] for each in arguments]
+    return any(flags.count(each) > 1 for each in NAMING)
