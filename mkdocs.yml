@@ -140,6 +140,7 @@ nav:
       - Microcontrollers:
           - reference/firmware.md
           - reference/chip-forecasts.md
+          - reference/esphome.md
           - reference/device-protocol.md
       - Project:
           - repository/SECURITY.md

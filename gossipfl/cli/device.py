@@ -31,6 +31,8 @@ NEXT = {
     "esp-idf": "copy the folder to components/gossipfl, or begin with its examples/esp-idf",
     "zephyr": "add the folder to ZEPHYR_EXTRA_MODULES, and set CONFIG_GOSSIPFL=y",
     "micropython": "mpremote mip install {output}/package.json",
+    "esphome": "move the folder to components/gossipfl beside your YAML file, and copy the lines "
+    "for gossipfl from {output}/example.yaml",
 }
 
 
@@ -43,7 +45,7 @@ def command() -> None:
     \b
     gossipfl device demo                              (three emulated devices that learn)
     gossipfl device cluster home --sensor temperature --unit °C --range -20 60
-    gossipfl device library arduino gossipfl.zip      (for Arduino, ESP-IDF, Zephyr, MicroPython)
+    gossipfl device library arduino gossipfl.zip      (also ESP-IDF, ESPHome, Zephyr, MicroPython)
     gossipfl device header cluster.h                  (sizes, scales, names of features and classes)
     gossipfl device samples readings.csv rows.h       (training data for boards without a sensor)
     """
@@ -199,18 +201,17 @@ def library(kind: str, output: Path, cluster: str | None, chosen: ModelChoice) -
     from gossipfl.microcontrollers.header import facts_of
     from gossipfl.microcontrollers.library import description_of, library_files, write_library
 
-    facts = None
     try:
-        facts = facts_of(_find_model(chosen, cluster))
+        files = library_files(kind, facts_of(_find_model(chosen, cluster)))
     except StateError as error:
         if chosen.model is not None or cluster is not None:
             raise
+        files = library_files(kind, None)
         click.echo(
             f"note: {description_of(kind)} is missing, because {error}. Run this command again "
             "when a node here has learnt something",
             err=True,
         )
-    files = library_files(kind, facts)
     write_library(output, files)
     click.echo(f"wrote {output}: {len(files)} files")
     click.echo(f"next: {NEXT[kind].format(output=output)}")

@@ -12,7 +12,7 @@ from gossipfl.microcontrollers.header import DeviceFacts, device_header, device_
 
 FIRMWARE: Final = Path(gossipfl.node.__path__[0]) / "firmware"
 PORTS: Final = FIRMWARE / "ports"
-MICROPYTHON: Final = "micropython"
+MICROPYTHON, ESPHOME = "micropython", "esphome"
 DOCUMENTS: Final = (("README.md", None), ("LICENSE", None))
 # For each build system: files below FIRMWARE, and the folder that gets them; None keeps their own.
 LAYOUTS: Final[dict[str, tuple[tuple[str, str | None], ...]]] = {
@@ -53,11 +53,16 @@ LAYOUTS: Final[dict[str, tuple[tuple[str, str | None], ...]]] = {
         ("micropython/examples/main.py", ""),
         ("LICENSE", None),
     ),
+    ESPHOME: (("src/*", ""), ("ports/esphome/*.*", ""), ("examples/esphome/*", ""), *DOCUMENTS),
 }
+# The files about the cluster, where they differ from those for C.
+DESCRIPTIONS: Final = {MICROPYTHON: ("cluster.py",), ESPHOME: ("gossipfl_cluster.h", "cluster.py")}
 
 # The examples that a cluster of forecasts gets instead, by their path in a library.
 FORECAST_EXAMPLES: Final = {
     "examples/esp-idf/main/main.c": "examples/forecast/main.c",
+    "examples/esp-idf/main/idf_component.yml": "examples/forecast/idf_component.yml",
+    "examples/esp-idf/main/Kconfig.projbuild": "examples/forecast/Kconfig.projbuild",
     "main.py": "micropython/examples/forecast.py",
 }
 
@@ -66,7 +71,14 @@ def library_files(kind: str, facts: DeviceFacts | None) -> dict[str, bytes]:
     """The files of a library by their path in it.
 
     kind: a key of LAYOUTS. facts: about the cluster; None omits their file.
+    Raises ConfigError if the kind does not suit the cluster.
     """
+    forecasts = facts is not None and facts.manifest.schema.chip_forecast is not None
+    if kind == ESPHOME and not forecasts:
+        raise ConfigError(
+            "the component for ESPHome forecasts a sensor: create a cluster with "
+            "`gossipfl device cluster`, and name it with --cluster"
+        )
     files = {}
     for pattern, folder in LAYOUTS[kind]:
         for path in sorted(FIRMWARE.glob(pattern)):
@@ -76,13 +88,13 @@ def library_files(kind: str, facts: DeviceFacts | None) -> dict[str, bytes]:
                 files[target.as_posix().replace("examples/arduino/", "examples/")] = (
                     path.read_bytes()
                 )
-    if facts is not None and facts.manifest.schema.chip_forecast:
+    if forecasts:
         for name in files.keys() & FORECAST_EXAMPLES.keys():
             files[name] = (FIRMWARE / FORECAST_EXAMPLES[name]).read_bytes()
     if facts is not None:
-        files[description_of(kind)] = (
-            device_module(facts) if kind == MICROPYTHON else device_header(facts)
-        ).encode()
+        for name in DESCRIPTIONS.get(kind, [description_of(kind)]):
+            describe = device_module if name.endswith(".py") else device_header
+            files[name] = describe(facts).encode()
     if kind == MICROPYTHON:
         names = [name for name in files if name.endswith(".py") and name != "main.py"]
         package = {"urls": [[name, name] for name in names], "version": __version__}
@@ -92,7 +104,7 @@ def library_files(kind: str, facts: DeviceFacts | None) -> dict[str, bytes]:
 
 def description_of(kind: str) -> str:
     """The path of the file about the cluster in a library."""
-    return "cluster.py" if kind == MICROPYTHON else "src/gossipfl_cluster.h"
+    return DESCRIPTIONS.get(kind, ["src/gossipfl_cluster.h"])[0]
 
 
 def write_library(output: Path, files: dict[str, bytes]) -> None:

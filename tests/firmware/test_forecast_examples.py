@@ -1,5 +1,6 @@
 """The examples of a cluster that forecasts, with stand-ins for the functions of a board."""
 
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -29,6 +30,8 @@ from tests.firmware.values import FORECASTING, facts_for
 
 FACTS = facts_for(FORECASTING)
 PLAN = plan_for(FORECASTING, NodeConfig(interval_s=1))
+# Folders with the real headers of the sensors' drivers, which then replace their stand-ins.
+DRIVERS = [each for each in os.environ.get("SENSOR_HEADERS", "").split(os.pathsep) if each]
 # A DS18B20 whose first reading is its error code, and whose second one fails.
 SENSOR = """
 class DS18X20:
@@ -49,6 +52,10 @@ class DS18X20:
 
 sys.modules["ds18x20"] = Module(DS18X20=DS18X20)
 sys.modules["onewire"] = Module(OneWire=lambda pin: pin)
+"""
+OWN_SENSOR = """
+readings = iter([85.0, 500.0] + [40 + n % 7 for n in range(2000)])
+sys.modules["esp32"] = Module(mcu_temperature=lambda: next(readings))
 """
 
 
@@ -87,24 +94,41 @@ def test_the_class_for_arduino_compiles_for_values(tmp_path: Path, facts, sketch
 
 
 @needs_compilers
-def test_the_example_for_esp_idf_compiles_with_standins_for_its_headers(tmp_path: Path) -> None:
+def test_the_sketch_compiles_for_a_ds18b20(tmp_path: Path) -> None:
+    write_library(tmp_path, library_files("arduino", FACTS))
+    flags = [f"-I{path}" for path in (*DRIVERS, tmp_path / "src", STANDINS, STUBS)]
+    flags += ["-DDS18B20_PIN=4", "-DARDUINO=10800", "-DARDUINO_ARCH_ESP32", "-fsyntax-only"]
+    sketch = tmp_path / "examples/Temperature/Temperature.ino"
+    subprocess.run([CPP, *flags, "-x", "c++", sketch], check=True)
+
+
+@needs_compilers
+@pytest.mark.parametrize("ds18b20", [0, 1])
+def test_the_example_for_esp_idf_compiles_with_standins_for_its_headers(
+    tmp_path: Path, ds18b20: int
+) -> None:
     write_library(tmp_path, library_files("esp-idf", FACTS))
-    paths = tmp_path / "src", tmp_path / "ports/esp-idf/include", STUBS
+    paths = *DRIVERS, tmp_path / "src", tmp_path / "ports/esp-idf/include", STUBS
     flags = [f"-I{path}" for path in (*paths, STANDINS.parent / "esp-idf/stubs")]
     flags += [*sensor_flags(7412), "-DCONFIG_EXAMPLE_CONNECT_WIFI=1", "-fsyntax-only"]
+    flags += [f"-DCONFIG_SENSOR_DS18B20={ds18b20}", "-DCONFIG_SENSOR_PIN=4"]
     source = tmp_path / "examples/esp-idf/main/main.c"
     subprocess.run([COMPILER, *WARNINGS, *flags, source], check=True)
 
 
 @pytest.mark.skipif(MICROPYTHON is None, reason=NO_MICROPYTHON)
-def test_the_example_for_micropython_learns_from_a_sensor_with_faults(tmp_path: Path) -> None:
+@pytest.mark.parametrize("pin", [4, pytest.param(None, marks=pytest.mark.soak)])
+def test_the_example_for_micropython_learns_from_a_sensor_with_faults(
+    tmp_path: Path, pin: int | None
+) -> None:
     write_library(tmp_path, library_files("micropython", FACTS))
-    (tmp_path / "board.py").write_text(BOARD + SENSOR)
+    (tmp_path / "board.py").write_text(BOARD + (SENSOR if pin else OWN_SENSOR))
     program = tmp_path / "run"
     program.write_text(f'#!/bin/sh\ncd "{tmp_path}"\nexec "{MICROPYTHON}" main.py\n')
     program.chmod(0o700)
     with gateway_socket() as wire:
         faster = {"60_000": "20", "(750)": "(0)", "now, elapsed_ms": "now, 900_000"}
+        faster["PIN = 4"] = f"PIN = {pin}"
         set_up(
             tmp_path / "main.py", wire.getsockname()[1], {**faster, "import gc": "import board, gc"}
         )

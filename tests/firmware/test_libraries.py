@@ -31,6 +31,7 @@ CPP = shutil.which("c++")
 ARM = shutil.which("arm-none-eabi-gcc")
 STANDINS = Path(__file__).parent / "arduino"
 STUBS = PORTS / "esp-idf" / "stubs"
+FOR_CLASSES = [kind for kind in LAYOUTS if kind != "esphome"]  # see test_esphome.py
 
 
 def facts_for(mean: list[float], inverse_deviation: list[float]) -> DeviceFacts:
@@ -119,7 +120,7 @@ def test_arduino_builds_round_like_the_other_end_of_a_link(arduino: Path) -> Non
         assert not re.search(r"\bvfn?m[as]", found), path.name
 
 
-@pytest.mark.parametrize("kind", LAYOUTS)
+@pytest.mark.parametrize("kind", FOR_CLASSES)
 def test_a_library_is_complete_and_has_an_example(kind: str, tmp_path: Path) -> None:
     files = library_files(kind, FACTS)
     write_library(tmp_path / "library.zip", files)
@@ -156,7 +157,7 @@ def test_the_arduino_library_follows_the_rules_of_its_registries() -> None:
 
 
 def test_all_libraries_have_the_version_of_the_package() -> None:
-    for kind in LAYOUTS:
+    for kind in FOR_CLASSES:
         files = library_files(kind, None)
         for name in ("library.properties", "library.json", "idf_component.yml", "package.json"):
             assert __version__.encode() in files.get(name, __version__.encode()), name

@@ -7,6 +7,7 @@
 #define RTC_DATA_ATTR
 #define INPUT_PULLUP 5
 #define LOW 0
+typedef uint8_t byte;
 static const uint8_t A0 = 36;
 
 struct Stream {

@@ -16,8 +16,10 @@
 #endif
 #endif
 
-/* Arduino has no flags for single libraries. Both ends of a link must round identically. */
-#if defined ARDUINO && defined __GNUC__ && !defined __clang__
+/* Arduino has no flags for single libraries, and ESPHome passes only definitions. Both ends of a link
+ * must round identically. */
+#if (defined ARDUINO || (defined GFL_CONTRACT_OFF && !defined __cplusplus)) && defined __GNUC__ \
+    && !defined __clang__
 #pragma GCC optimize("fp-contract=off")
 #endif
 

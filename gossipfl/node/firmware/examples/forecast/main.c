@@ -1,11 +1,9 @@
-/* Learns to predict the temperature of the chip's own sensor, without labels. The first ESP32 lacks
- * that sensor: there, and for a room's temperature, let read_sensor call your sensor's driver.
+/* Learns to predict the temperature of a DS18B20 or of the chip's own sensor, without labels.
  *
- * `idf.py menuconfig` sets the network, the gateway, the code and the pause. */
+ * `idf.py menuconfig` sets the sensor, the network, the gateway, the code and the pause. */
 #include <math.h>
 #include <stdlib.h>
 
-#include "driver/temperature_sensor.h"
 #include "esp_event.h"
 #include "esp_log.h"
 #include "esp_netif.h"
@@ -36,6 +34,26 @@ static int64_t now_ms(void)
     return esp_timer_get_time() / 1000;
 }
 
+#if CONFIG_SENSOR_DS18B20
+#include "ds18b20.h"
+#include "onewire_bus.h"
+
+static float read_sensor(void)
+{
+    static ds18b20_device_handle_t sensor;
+    float celsius;
+    if (!sensor) {
+        onewire_bus_handle_t bus;
+        onewire_bus_config_t wire = { .bus_gpio_num = CONFIG_SENSOR_PIN };
+        ESP_ERROR_CHECK(onewire_new_bus_rmt(&wire, &(onewire_bus_rmt_config_t){ .max_rx_bytes = 10 }, &bus));
+        ESP_ERROR_CHECK(ds18b20_new_device_from_bus(bus, &(ds18b20_config_t){}, &sensor));
+    }
+    bool failed = ds18b20_trigger_temperature_conversion(sensor) || ds18b20_get_temperature(sensor, &celsius);
+    return failed ? NAN : celsius;
+}
+#else
+#include "driver/temperature_sensor.h"
+
 static float read_sensor(void)
 {
     static temperature_sensor_handle_t sensor;
@@ -47,6 +65,7 @@ static float read_sensor(void)
     }
     return temperature_sensor_get_celsius(sensor, &celsius) == ESP_OK ? celsius : NAN;
 }
+#endif
 
 static void print_line(void *context, const char *line)
 {

@@ -1,0 +1,1 @@
+"""The external component for ESPHome, which `gossipfl device library esphome` writes."""

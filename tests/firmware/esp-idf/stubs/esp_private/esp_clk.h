@@ -1,0 +1,2 @@
+#include <stdint.h>
+uint64_t esp_clk_rtc_time(void);
