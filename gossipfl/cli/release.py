@@ -4,6 +4,7 @@ import sys
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
 
 from gossipfl.cli.cluster import tell_where
 from gossipfl.cli.options.shared import AS_JSON, CLUSTER, path_option, state_option, together
@@ -234,9 +235,8 @@ def _tell_lacking(operator: Operator) -> None:
     "--size",
     type=click.IntRange(SIZE_MIN, SIZE_MAX),
     default=USUAL_SIZE,
-    show_default=True,
     help="Number of devices in a new group. Those that are left over make groups larger. A larger "
-    "group hides a device better, and waits more often.",
+    f"group hides a device better, and waits more often. Default: {USUAL_SIZE}, or 3 to 5.",
 )
 @click.option(
     "--group",
@@ -244,6 +244,12 @@ def _tell_lacking(operator: Operator) -> None:
     metavar="NAME,NAME,...",
     help="Devices that form one group; repeatable. The first one is its host, which sends the "
     "most. Default: in the order of their admission.",
+)
+@click.option(
+    "--without",
+    multiple=True,
+    metavar="NAME,NAME,...",
+    help="Devices that get no group, such as those without labels. They still get the model.",
 )
 @click.option(
     "--regroup",
@@ -257,6 +263,7 @@ def _tell_lacking(operator: Operator) -> None:
 def groups(
     size: int,
     group: tuple[str, ...],
+    without: tuple[str, ...],
     regroup: bool,
     output: Path,
     via: Path | None,
@@ -271,6 +278,7 @@ def groups(
     gossipfl release groups
     gossipfl release groups --group attic,bath,cellar --group shed,porch,garage
     gossipfl release groups --regroup
+    gossipfl release groups --without shed
 
     Copy the written file to one running device, as ~/.gossipfl/node/groups, or into the directory
     of its --state. The device reads the file within seconds and sends it on to all others.
@@ -280,7 +288,10 @@ def groups(
 
     operator = Operator(find_cluster(cluster))
     chosen = [[name.strip() for name in each.split(",")] for each in group]
-    plan = grouping.plan_groups(operator, size, chosen, regroup=regroup)
+    left_out = [name.strip() for each in without for name in each.split(",")]
+    source = click.get_current_context().get_parameter_source("size")
+    wanted = None if source is ParameterSource.DEFAULT else size
+    plan = grouping.plan_groups(operator, wanted, chosen, regroup=regroup, without=left_out)
     if plan.consequence and not regroup and not sys.stdin.isatty():
         raise ConfigError(f"{plan.consequence} To consent, add --regroup")
     for line in grouping.describe_groups(operator, plan.groups):

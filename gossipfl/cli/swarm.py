@@ -62,7 +62,7 @@ class SwarmOptions:
     group_size: int | None = setting(
         None,
         "Number of nodes in a group of --secure-aggregation. Groups are larger if it does not "
-        "divide the number of nodes.  [default: 4]",
+        "divide the number of nodes.  [default: 4, or 3 to 5]",
         Within(SIZE_MIN, SIZE_MAX),
     )
     with_seed: bool = switch("Run a seed as well. The nodes exchange with it instead of gossiping.")
@@ -131,7 +131,7 @@ def command(
     treat_signals_as_ctrl_c()
     tolerate_lost_readers()
     raise_file_limit()
-    from gossipfl.cluster.groups import USUAL_SIZE, divide
+    from gossipfl.cluster.groups import divide
     from gossipfl.lab.swarm.namespaces import Namespaces
     from gossipfl.lab.swarm.network import Network
     from gossipfl.lab.swarm.run import Convergence, run_swarm
@@ -143,7 +143,7 @@ def command(
 
     # Mistakes are reported before anything takes time.
     check(features_of(options, cluster) | ({"swarm seed"} if options.with_seed else set()))
-    size = options.group_size or USUAL_SIZE
+    size = options.group_size
     if cluster.secure_aggregation:
         divide(nodes, size)
     graph = parse_topology(options.topology, spec.seed) if options.topology else None

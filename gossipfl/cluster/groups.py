@@ -73,12 +73,15 @@ def keys_of(group: Group) -> list[bytes]:
     return [key for _, key, _ in group]
 
 
-def divide(count: int, size: int = USUAL_SIZE) -> list[range]:
+def divide(count: int, size: int | None = None) -> list[range]:
     """The devices 0 to `count` - 1 in groups whose sizes differ by at most one.
 
     A group has fewer than `size` devices only if there are too few, or if it would otherwise have
     more than SIZE_MAX. Raises ConfigError for fewer than SIZE_MIN devices, and for another size.
+    size: None for USUAL_SIZE, except that no group is large enough for two. An absent device stops
+        its whole group.
     """
+    most, size = (SIZE_MAX, size) if size is not None else (2 * SIZE_MIN - 1, USUAL_SIZE)
     if not SIZE_MIN <= size <= SIZE_MAX:
         raise ConfigError(f"a group has {SIZE_MIN} to {SIZE_MAX} devices, not {size}")
     if count < SIZE_MIN:
@@ -86,7 +89,7 @@ def divide(count: int, size: int = USUAL_SIZE) -> list[range]:
             f"secure aggregation needs at least {SIZE_MIN} devices, not {count}: with two, each "
             "could subtract its own update from the sum"
         )
-    number = max(count // size, -(-count // SIZE_MAX))
+    number = max(count // size, -(-count // most))
     return [range(count * at // number, count * (at + 1) // number) for at in range(number)]
 
 

@@ -12,6 +12,7 @@ from gossipfl.data.transforms.statistics import COUNT_MIN
 STALLED: Final = frozenset({"none", "refused", "waiting"})
 
 _REGROUP: Final = "`gossipfl release groups --regroup`"
+_WITHOUT: Final = "`gossipfl release groups --without {names} --regroup`"
 # What is the case, and what to do.
 _STATES: Final = {
     "none": (
@@ -44,7 +45,12 @@ _REASONS: Final = {
     "other_group": ("does not run this group", "`gossipfl status` on {} says why."),
     "no_rows": (
         f"has fewer than {COUNT_MIN} labelled rows",
-        f"Give {{}} more labelled rows, or form groups without such devices: {_REGROUP}.",
+        f"Give {{}} more labelled rows, or form groups without such devices: {_WITHOUT}.",
+    ),
+    "no_budget": (
+        "has no private steps left for its rows",
+        "With courses, give {} new rows and run `gossipfl release course`. Or form groups without "
+        f"such devices: {_WITHOUT}.",
     ),
     "paused": (
         "pauses training",
@@ -72,7 +78,7 @@ def explain_group(state: str, waits_for: Iterable[tuple[str, str]] = ()) -> tupl
     if not names:
         return _STATES.get(state, ("", ""))
     causes = "; ".join(f"{name} {cause}" for (cause, _), each in names.items() for name in each)
-    remedies = (remedy.format(join(each)) for (_, remedy), each in names.items())
+    remedies = (how.format(join(each), names=",".join(each)) for (_, how), each in names.items())
     return f"Its group waits: {causes}.", " ".join(remedies)
 
 

@@ -174,7 +174,7 @@ class SimulationSpec(Scenario):
     group_size: int | None = setting(
         None,
         "Number of nodes in a group of --secure-aggregation. Groups are larger if it does not "
-        "divide the number of nodes.  [default: 4]",
+        "divide the number of nodes.  [default: 4, or 3 to 5]",
         Within(SIZE_MIN, SIZE_MAX),
     )
     learning: ModelSpec = part(ModelSpec)

@@ -18,16 +18,18 @@ def arrange(
     former: Sequence[Group],
     devices: Sequence[Member],
     chosen: Sequence[Group],
-    size: int,
+    size: int | None,
     *,
     regroup: bool,
+    without: Keys = frozenset(),
 ) -> tuple[Group, ...]:
     """The next groups, with as few changes as possible. Raises ConfigError for too few devices.
 
-    devices: all that learn. The other members of `former` are revoked.
+    devices: all that learn. The other members of `former` are revoked or left out.
     chosen: groups that the operator has named. Other groups then change only if they lose a device
         to these.
     regroup: whether one or two new devices join a group that would otherwise stay as it is.
+    without: those that are left out. Their groups change in any case.
     """
     by_key = {each[1]: each for each in devices}
     taken = {key for each in chosen for key in keys_of(each)}
@@ -36,7 +38,7 @@ def arrange(
         keys = keys_of(group)
         if same := [each for each in chosen if set(keys_of(each)) == set(keys)]:
             groups += same
-        elif chosen and taken.isdisjoint(keys):
+        elif chosen and taken.isdisjoint(keys) and without.isdisjoint(keys):
             groups.append(tuple(by_key.get(each[1], each) for each in group))
         elif len(rest := [by_key[x] for x in keys if x in by_key and x not in taken]) >= SIZE_MIN:
             groups.append(tuple(rest))
@@ -54,7 +56,7 @@ def arrange(
     return tuple(groups)
 
 
-def _divided(devices: Group, size: int) -> list[Group]:
+def _divided(devices: Group, size: int | None) -> list[Group]:
     return [devices[each.start : each.stop] for each in divide(len(devices), size)]
 
 

@@ -2,12 +2,12 @@
 
 import json
 from collections import Counter
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import Final
 
 from attrs import frozen
 
-from gossipfl.cluster.groups import USUAL_SIZE, Group, Groups, Member, keys_of, read_groups
+from gossipfl.cluster.groups import Group, Groups, Member, keys_of, read_groups
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.groups import compose_groups
 from gossipfl.cluster.releases.release import COURSE_MAX, Release
@@ -51,32 +51,42 @@ class GroupPlan:
 
 def plan_groups(
     operator: Operator,
-    size: int = USUAL_SIZE,
+    size: int | None = None,
     chosen: Sequence[Sequence[str]] = (),
     *,
     regroup: bool = False,
+    without: Sequence[str] = (),
 ) -> GroupPlan:
-    """Groups for all devices that learn; see `arrange`. Raises ConfigError."""
+    """Groups for all devices that learn; see `arrange`. Raises ConfigError.
+
+    without: names of devices that get no group.
+    """
     if not operator.manifest.has_groups:
         raise ConfigError(
             "this cluster has no secure aggregation, and it cannot be added: create one with "
             "--secure-aggregation, and take the devices along with --devices-of"
         )
-    devices, newest = _devices(operator), operator.newest_release(GROUPS)
+    admitted, newest = _devices(operator), operator.newest_release(GROUPS)
+    _check_names("--without", without, admitted)
+    if both := [name for names in chosen for name in names if name in without]:
+        raise ConfigError(f"--group and --without both name {both[0]}: name it once")
+    devices = tuple(each for each in admitted if each[2] not in without)
     if len(devices) < SIZE_MIN:
         raise ConfigError(
             f"secure aggregation needs at least {SIZE_MIN} devices that learn, and this cluster "
-            f"has {len(devices)}: admit more with `gossipfl cluster admit`"
+            f"has {len(devices)}{' others' if without else ''}: admit more with "
+            "`gossipfl cluster admit`"
         )
     former, after = current_groups(operator), newest.number if newest else 0
     is_restored = operator.ledger.numbers_from > after
-    groups = arrange(former.groups, devices, _named(chosen, devices), size, regroup=regroup)
+    named, out = _named(chosen, devices), frozenset(keys_of(admitted)) - set(keys_of(devices))
+    groups = arrange(former.groups, devices, named, size, regroup=regroup, without=out)
     earlier = _read_history(operator) | keys_in(former.groups)
     added = keys_in(groups) - keys_in(former.groups)
     moved = movers(earlier | added) & {key for each in added for key in each}
     # A device can miss releases, so consent lasts. After a restore, it could cover later changes.
     lasting = () if is_restored else former.consent
-    is_general = regroup and (is_restored or not added)
+    is_general = regroup and (is_restored or not (added or without))
     members = [each for group in groups for each in group]
     consent = [n for n, key, _ in members if is_general or key in moved or n in lasting]
     planned = Groups(groups, tuple(consent))
@@ -154,14 +164,20 @@ def _devices(operator: Operator) -> Group:
     return tuple((each.serial, bytes.fromhex(each.public_key), each.name) for each in learning)
 
 
+def _check_names(flag: str, names: Iterable[str], devices: Sequence[Member]) -> None:
+    known = {name for _, _, name in devices}
+    for name in names:
+        if name not in known:
+            raise ConfigError(
+                f"{flag}: no admitted device that learns is named {name[:64]!r}; see "
+                "`gossipfl cluster show`"
+            )
+
+
 def _named(chosen: Sequence[Sequence[str]], devices: Sequence[Member]) -> list[Group]:
     by_name = {each[2]: each for each in devices}
     for name, count in Counter(name for names in chosen for name in names).items():
-        if name not in by_name:
-            raise ConfigError(
-                f"--group: no admitted device that learns is named {name[:64]!r}; see "
-                "`gossipfl cluster show`"
-            )
+        _check_names("--group", [name], devices)
         if count > 1:
             raise ConfigError(f"--group: a device has one place in one group: name {name} once")
     return list(Groups(tuple(tuple(map(by_name.__getitem__, names)) for names in chosen)).groups)

@@ -24,6 +24,7 @@ from gossipfl.data.schema_inference.proposal import UNNAMED, Proposal
 from gossipfl.data.signals.choice import Wanted, spread_over
 from gossipfl.data.table import NoTarget
 from gossipfl.data.transforms.pieces import measure_knots, usual_pieces
+from gossipfl.data.transforms.statistics import NO_STATISTICS, is_local
 from gossipfl.data.transforms.targets import measure_scale
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError, OptionError
@@ -31,6 +32,7 @@ from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import RIDGE_BATCH_MAX, TrainingSettings
 from gossipfl.learning.training_fields import VALUES_CLIP_NORM
+from gossipfl.protocol.groups.census import USUAL_ROWS, unsummable
 from gossipfl.tasks.conflicts import check, explained, features_of, refuse
 from gossipfl.tasks.draft_options import Options, read_specs
 from gossipfl.tasks.reading import propose_schema, read
@@ -403,13 +405,38 @@ def _with_scales(
     if not (schema.classes or spec.loss_function == "binary"):
         schema = attrs.evolve(schema, target_scale=measure_scale(examples.targets.astype("f4")))
     is_short = schema.scaled_width <= (SCALED_FEATURES if schema.front_end else SCALED)
-    is_default = cluster.privacy and spec.standardise is None and is_short
+    may_default = spec.standardise is None and is_short
+    is_default = may_default and cluster.privacy
+    if cluster.secure_aggregation and not cluster.privacy:
+        is_default = _needs_example(schema, examples, spec, may_default=may_default)
     if spec.standardise == "example" or is_default:
         scale = measure_scale(examples.features.reshape(-1, schema.scaled_width))
         schema = attrs.evolve(schema, input_scale=scale)
     if pieces := _default_pieces(schema, spec, cluster) if spec.pieces is None else spec.pieces:
         schema = attrs.evolve(schema, knots=measure_knots(examples.features, pieces))
     return schema
+
+
+def _needs_example(
+    schema: Schema, examples: Dataset, spec: ModelSpec, *, may_default: bool
+) -> bool:
+    """Whether the examples have to give the scale, because masked sums cannot hold an input.
+
+    Raises ConfigError if they cannot even hold the examples, and the scale has to come from them.
+    """
+    mode = spec.standardise or "feature"
+    if mode in NO_STATISTICS or is_local(mode):
+        return False
+    scales = measure_scale(examples.features.reshape(-1, schema.scaled_width))
+    if may_default:
+        return bool(unsummable(max(USUAL_ROWS, len(examples)), scales))
+    if places := unsummable(len(examples), scales):
+        raise ConfigError(
+            "too large or too small for the statistics of secure aggregation: "
+            f"{first_names([schema.names[place] for place in places], 3)}; use another unit, or "
+            "--standardise example"
+        )
+    return False
 
 
 def _default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int:
@@ -434,6 +461,8 @@ def _default_standardise(schema: Schema, cluster: ClusterSpec) -> str:
     """
     if cluster.privacy:
         return "example" if schema.input_scale else "row"
+    if cluster.secure_aggregation and schema.input_scale:
+        return "example"
     length = 1 if schema.front_end else schema.windowing.length
     grouping = "feature" if length == 1 else f"channel:{schema.inputs // length}"
     return f"local:{grouping}" if cluster.trust == "open" else grouping

@@ -8,6 +8,7 @@ import pytest
 
 from gossipfl.cluster.groups import divide
 from gossipfl.errors import ConfigError
+from gossipfl.fleet.groups import explain_group
 from gossipfl.operator.directory import Operator, find_cluster
 from gossipfl.operator.grouping import current_groups, plan_groups, release_groups
 from gossipfl.protocol.security.identity import DeviceKey, encode_public
@@ -42,10 +43,39 @@ def test_any_number_of_devices_is_divided_without_rest():
             groups = divide(count, size)
             assert [each for group in groups for each in group] == [*range(count)]
             assert all(3 <= len(each) <= 8 for each in groups)
-    assert [*map(len, divide(7))] == [7]
+    assert [*map(len, divide(7, 4))] == [7]
     assert [*map(len, divide(9, 8))] == [4, 5]
     with pytest.raises(ConfigError, match="at least 3 devices"):
         divide(2)
+
+
+def test_no_default_group_is_large_enough_for_two(ok):
+    assert {len(each) for count in range(3, 70) for each in divide(count)} == {3, 4, 5}
+    assert [*map(len, divide(16))] == [4] * 4
+    ok(*SMALL)
+    admit("abcdef")
+    ok(*RELEASE)
+    admit("uvwxyz")
+    ok(*RELEASE, "--size", "4")
+    assert released() == ("abc def uvwxyz", "")
+
+
+@pytest.mark.parametrize("reason", ["no_rows", "no_budget"])
+@pytest.mark.parametrize(
+    ("devices", "idle", "groups"),
+    [("abcd", "d", "abc"), ("abcde", "ad", "bce"), ("abcdef", "b", "defac")],
+)
+def test_the_advised_command_leaves_out_the_devices_with_nothing_to_add(
+    ok, reason, devices, idle, groups
+):
+    ok(*SMALL)
+    admit(devices)
+    ok(*RELEASE)
+    advice = explain_group("waiting", [(name, reason) for name in idle])[1]
+    command = advice.split("`")[-2].split()[1:]
+    for _ in range(2):
+        assert "any device" not in ok(*command)
+        assert released()[0] == groups
 
 
 def test_only_devices_that_learn_form_groups_and_a_repetition_signs_nothing(ok, refused):
@@ -158,6 +188,9 @@ def test_wrong_groups_are_refused(ok, refused):
     assert "3 to 8 devices, not 2" in refused(*RELEASE, "--group", "a,b")
     assert "named 'z'" in refused(*RELEASE, "--group", "a,b,z")
     assert "name c once" in refused(*RELEASE, "--group", "a,b,c", "--group", "c,d,e")
+    assert "--without: no admitted" in refused(*RELEASE, "--without", "z")
+    assert "has 2 others" in refused(*RELEASE, "--without", "a,b", "--without", "c")
+    assert "both name a" in refused(*RELEASE, "--without", "a", "--group", "a,b,c")
     ok("cluster", "create", "plain", "--features", "3")
     assert "has no secure aggregation" in refused(*RELEASE, "--cluster", "plain")
 
@@ -202,6 +235,19 @@ def test_a_device_refuses_settings_that_do_not_combine(ok, run, command, reason)
     own = "--state", "s", "--join", "a.join", "--no-mdns", "--listen", "127.0.0.1:0"
     status, _, errors = run(*command.split(), *own)
     assert (status, reason in errors) == (2, True)
+
+
+@pytest.mark.parametrize(
+    ("unit", "standardise"), [(1e-12, "example"), (1, "feature"), (4e18, "example")]
+)
+def test_a_column_that_sums_cannot_hold_is_scaled_by_the_example(ok, refused, unit, standardise):
+    rows = "".join(f"{i % 7 + 0.5},{unit * (1 + i / 50):.4e},{'ab'[i % 2]}\n" for i in range(50))
+    Path("d.csv").write_text("air,density,y\n" + rows)
+    create = *CREATE, "--like", "d.csv", "--target", "y"
+    if standardise == "example":
+        assert "density" in refused(*create, "--standardise", "feature")
+    ok(*create)
+    assert operator().manifest.standardise == standardise
 
 
 def test_hints_about_groups_and_labels_are_given_where_they_apply(ok):

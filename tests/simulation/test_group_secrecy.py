@@ -8,7 +8,6 @@ import pytest
 import trio
 
 from gossipfl.cluster.releases.publishing import Plan
-from gossipfl.learning.trainer.sampling import Sampler
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.wire.groups import GroupShare
 from gossipfl.protocol.wire.messages import decode
@@ -102,14 +101,7 @@ def votes_in(messages):
         pytest.param("private", 0, 1, False, id="with differential privacy"),
     ],
 )
-def test_members_that_swap_their_rows_change_only_masked_shares(
-    swap, monkeypatch, kind, one, other, has_seed
-):
-    if has_seed:
-        # Here the release ends a session after only the host has trained for its last call. The
-        # host is then ahead in its batches, which "Limits" in design/secure-aggregation.md lists.
-        draw = Sampler.draw
-        monkeypatch.setattr(Sampler, "draw", lambda sampler, _, shape: draw(sampler, 0, shape))
+def test_members_that_swap_their_rows_change_only_masked_shares(swap, kind, one, other, has_seed):
     first, second = swap(kind, one, other, has_seed=has_seed)
     kinds = {type(each).__name__ for each in first}
     assert {"Request", "Reply", "GroupSum", "Vitals", "Report"} <= kinds

@@ -12,11 +12,13 @@ from gossipfl.cluster.privacy.noise import Vector as Sums
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
 from gossipfl.common.arrays import Places, Vector, pack_floats, unpack_floats
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import StateError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.trainer.execution import add_clipped
 from gossipfl.learning.trainer.model_rows import ModelRows, model_rows
+from gossipfl.protocol.groups.promise import Steps
 
 VERSION: Final = 1
 COURSE_VERSION: Final = 2
@@ -74,6 +76,7 @@ class PrivateLearner:
         self._velocity = np.zeros(spec.parameters, np.float32)
         self._restored: Momentum | None = None
         self._waited = 0
+        self._agreed: Steps | None = None  # None outside a group
         self._loss = float("nan")
         self._rows, self._held = self._read(train, validation)
 
@@ -99,9 +102,30 @@ class PrivateLearner:
         """Make no more steps until the next course begins."""
         self.budget = self._noise = None
 
-    def align(self) -> None:
-        """Count rounds from now on. A sum would show a step that one seat makes alone."""
-        self._waited = 0
+    @property
+    def rows(self) -> int:
+        """Number of rows that the steps use."""
+        return len(self._rows)
+
+    @property
+    def steps_left(self) -> Steps:
+        """What it can pledge to a group."""
+        budget = self.budget
+        if budget is None or budget.is_spent or self.is_paused:
+            return Steps(0, 0)
+        last = budget.planned
+        if self._steps_left is not None:
+            last = min(last, np.sort(self._steps_left)[-COUNT_MIN:].min(initial=last))
+        return Steps(budget.planned, int(last)).after(budget.steps)
+
+    def align(self, rounds: int, left: Steps) -> None:
+        """Make the next `fit` like the other seats of a group; see protocol/groups/promise.py.
+
+        rounds: those of the session so far.  left: the steps that all seats have.
+        """
+        self._waited, self._agreed = rounds, left
+        if not rounds and self._terms.alone:  # in a course, its noise has to cancel
+            self._velocity = np.zeros_like(self._velocity)
 
     def replace_rows(self, train: Dataset | None, validation: Dataset | None) -> None:
         """Continue with other rows. Not during another call. Raises DataError.
@@ -144,10 +168,12 @@ class PrivateLearner:
         Raises TrainingFailed, without a step, if the ledger cannot be written.
         """
         self._waited += 1
-        budget, noise = self.budget, self._noise
-        rests = self._waited % ROUNDS_A_STEP > 0 or self.is_paused
-        rests |= self._terms.alone and not len(self._rows)
+        budget, noise, agreed = self.budget, self._noise, self._agreed
+        is_due = self._waited % ROUNDS_A_STEP == 0 and (agreed is None or agreed.total > 0)
+        rests = not is_due or self.is_paused or (self._terms.alone and not len(self._rows))
         if rests or budget is None or noise is None or budget.is_spent:
+            if is_due and agreed is not None:
+                raise TrainingFailed("it cannot make the private step that its group makes")
             return Fit(parameters=parameters.copy(), loss=self._loss, steps=0)
         try:
             step = budget.take()
@@ -155,7 +181,11 @@ class PrivateLearner:
             raise TrainingFailed(f"no private step without its ledger: {error}") from None
         assert step is not None
         self._waited = 0
-        noisy = noise.blur(self._add_gradients(parameters, step), step)
+        uses_rows = agreed is None or agreed.with_rows > 0
+        total = self._add_gradients(parameters, step) if uses_rows else np.zeros(self.size)
+        noisy = noise.blur(total, step)
+        if agreed is not None and self._terms.alone:  # a device that was reset would dominate
+            step = STEPS + 1 - agreed.total
         self._velocity = (MOMENTUM * self._velocity + noisy / self.samples).astype(np.float32)
         rate = self._pace * self._terms.rate(step, budget.steps_max or STEPS)
         moved = np.float32(rate) * self._velocity

@@ -82,6 +82,11 @@ class Readings:
         return self._train.seen + self._held_back.seen + self.unlabelled.seen
 
     @property
+    def seen_training(self) -> int:
+        """Number of training rows received, including those that were dropped."""
+        return self._train.seen
+
+    @property
     def seen_held_back(self) -> int:
         """Number of validation rows received, including those that were dropped."""
         return self._held_back.seen

@@ -31,6 +31,7 @@ class Delay(IntEnum):
     SILENT = 6
     DISK = 7
     NO_BOARDS = 8
+    NO_BUDGET = 9
 
 
 class Roles:

@@ -8,7 +8,6 @@ import numpy as np
 import trio
 
 from gossipfl.common.listing import first_names
-from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import RemoteProtocolError, TrainingFailed
 from gossipfl.gossip.groups.roles import Delay
 from gossipfl.gossip.groups.service import GroupService, ReleasedGroups
@@ -21,7 +20,8 @@ from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.gossip.mixing.training import Gathering
 from gossipfl.protocol.coordinator.fallback import Mode
 from gossipfl.protocol.groups.census import Summary, moments_in, oversized
-from gossipfl.protocol.groups.seat import Seat
+from gossipfl.protocol.groups.promise import has_enough
+from gossipfl.protocol.groups.seat import Seat, pledge_of
 from gossipfl.protocol.wire.groups import Answer, GroupSum
 from gossipfl.runtime.context import Context
 
@@ -198,6 +198,7 @@ class GroupRounds(Rounds):
         if seat is not None and delay is not Delay.NO_ROWS:
             answer = self._receive()
             if seat.due == "statistics" and not delay:
+                await self._inputs.refresh()  # the weight has to include the new rows too
                 answer = self._share_statistics(seat)
             if not await group.store(seat.census):
                 answer, delay = None, Delay.DISK
@@ -235,20 +236,26 @@ class GroupRounds(Rounds):
         """A share without content would leave a smaller group, so the node sends none."""
         if self._boards is not None and not self._boards.is_awake:
             return Delay.NO_BOARDS
-        rows = self._inputs.train
-        has_rows = (self._boards.samples if self._boards else len(rows or ())) >= COUNT_MIN
         lacks_moments = self.group.terms.inputs and self._sharing.own is None
-        if self._private is None and (not has_rows or lacks_moments):
+        if lacks_moments or not has_enough(self._held):
             return Delay.NO_ROWS
         return Delay.NONE if self._progress.may_train else Delay.PAUSED
 
     @property
+    def _held(self) -> int:
+        if self._private is not None:
+            return self._private.rows
+        return self._boards.samples if self._boards else len(self._inputs.train or ())
+
+    @property
     def _seen(self) -> int:
-        return self._boards.samples if self._boards else self._inputs.seen or 0
+        """The rows of a course stay the same, so no new edition drops its unsent noise."""
+        return self._held if self._boards or self._private else self._inputs.summed
 
     def _summary(self) -> Summary:
         moments = self._sharing.own if self.group.terms.inputs else None
-        return Summary(max(1, self._learner.samples), self._seen, moments)
+        pledge = pledge_of(self._learner, self._private)
+        return Summary(max(1, self._learner.samples), self._seen, moments, self._held, pledge)
 
     def _share_statistics(self, seat: Seat) -> Answer:
         rows = self._summary()
@@ -262,19 +269,20 @@ class GroupRounds(Rounds):
         return seat.share_statistics(rows)
 
     async def _share_update(self, seat: Seat) -> Answer | None:
-        """None if training fails."""
+        """None if training fails, or if too few rows are left."""
         group, sharing = self.group, self._sharing
         assert seat.totals is not None
         if moments := moments_in(seat.totals, group.terms.inputs):
             sharing.add(moments)
         statistics = sharing.moments.digest() if group.terms.inputs else b""
         await self._inputs.refresh()
+        if not has_enough(self._held):
+            return None
         try:
             trainer = self._learner, self._rates, self._private
             update, fit = await self._run_blocking(seat.train, *trainer)
         except TrainingFailed as error:
             self._note_failure(error)
             return None
-        if fit is not None:
-            await self._note_fit(fit)
+        await self._note_fit(fit)
         return seat.share_update(update, statistics, self._seen)

@@ -235,7 +235,10 @@ class GroupService:
 
     def delays(self) -> list[Delay]:
         """For each seat, why the group waits for it, as far as this node knows."""
-        return [self._delay_of(seat) for seat in range(len(self.roles.group))]
+        found = [self._delay_of(seat) for seat in range(len(self.roles.group))]
+        for seat in self.round.seat.spent if self.round.seat else ():
+            found[seat] = found[seat] or Delay.NO_BUDGET
+        return found
 
     def _delay_of(self, seat: int) -> Delay:
         roles = self.roles

@@ -23,9 +23,11 @@ class Inputs:
     """The rows of an app, which reads them itself; `TrainingData` overrides all of this.
 
     train: the labelled rows that the learner reads, if the node holds them.
+    summed: number of training rows that the node's own statistics stand for.
     """
 
     train: Dataset | None = None
+    summed = 0
 
     @property
     def seen(self) -> int | None:

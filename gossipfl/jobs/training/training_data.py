@@ -80,7 +80,7 @@ class TrainingData(Inputs):
         self._grown = False
         self._judges = self._judged_at = 0
         self._changing = trio.Lock()  # threads read and extend the rows
-        own = self._summary()
+        own, self.summed = self._summary(), self._seen_training
         if own is not None:
             sharing.note_own(own)
         # The stored model is judged on these rows before the first `refresh`.
@@ -92,6 +92,10 @@ class TrainingData(Inputs):
 
     def seen_of(self, machine: str) -> int:
         return self._readings[machine].seen
+
+    @property
+    def _seen_training(self) -> int:
+        return sum(each.seen_training for each in self._readings.values())
 
     @property
     def _seen_held_back(self) -> int:
@@ -127,8 +131,9 @@ class TrainingData(Inputs):
                 return None
             self._grown |= new.is_labelled
             own = await self._run_blocking(self._summary)
-        if self._sharing is not None and own is not None:
-            self._sharing.note_own(own)
+            self.summed = self._seen_training  # never before the statistics have these rows
+            if self._sharing is not None and own is not None:
+                self._sharing.note_own(own)
         return new
 
     async def read(self, function: Callable[[Readings], T], machine: str = ONLY) -> T:

@@ -11,7 +11,7 @@ from attrs.validators import instance_of, optional
 from cattrs.gen import make_dict_unstructure_fn, override
 
 from gossipfl.cluster.agreement import converter
-from gossipfl.cluster.groups import USUAL_SIZE, divide
+from gossipfl.cluster.groups import divide
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import ROUNDS_A_STEP, STEPS
 from gossipfl.cluster.trained import TrainedModel
@@ -98,7 +98,7 @@ class Experiment(Scenario):
     )
     faults: FaultScript = QUIET
     limits: Limits = field(factory=Limits)
-    group_size: int = USUAL_SIZE
+    group_size: int | None = None
     seed: int = field(default=0, validator=Within(0))
 
     @property

@@ -8,11 +8,12 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Final
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from gossipfl.cluster.groups import neighbours_of, step_size_of, terms_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.learner import PrivateLearner
+from gossipfl.errors import TrainingFailed
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.coordinated import Client, Seed
 from gossipfl.lab.simulation.gossip import SimulatedNode
@@ -27,7 +28,7 @@ from gossipfl.protocol.groups.host import Host
 from gossipfl.protocol.groups.masks import group_id
 from gossipfl.protocol.groups.pace import TAKEOVER
 from gossipfl.protocol.groups.round import GroupRound
-from gossipfl.protocol.groups.seat import Seat
+from gossipfl.protocol.groups.seat import Seat, pledge_of
 from gossipfl.protocol.groups.session import Terms
 from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey, pair_secret
 from gossipfl.protocol.wire.groups import Answer, Call, GroupBegin, GroupJoin, GroupShare, GroupSum
@@ -236,12 +237,16 @@ class GroupedNode(SimulatedNode):
         seat, rows, learner = self.round.seat, self._rows, self.member.learner
         if seat is None or rows is None:
             return None
+        private = learner if isinstance(learner, PrivateLearner) else None
+        rows = evolve(rows, pledge=pledge_of(learner, private))
         if (answer := self.round.receive(call, rows)) is not None or seat.due is None:
             return answer
         if seat.due == "statistics":
             return seat.share_statistics(rows)
-        private = learner if isinstance(learner, PrivateLearner) else None
-        update, _ = seat.train(learner, self.member.rates, private)
+        try:
+            update, _ = seat.train(learner, self.member.rates, private)
+        except TrainingFailed:
+            return None
         return seat.share_update(update, STATISTICS if self._group.terms.inputs else b"", rows.seen)
 
     def _count(self, *, has_sum: bool) -> None:

@@ -35,6 +35,7 @@ from gossipfl.learning.learner import Learner
 from gossipfl.learning.trainer.personal import personalise
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.groups.census import Census, Summary, add_statistics, moments_in
+from gossipfl.protocol.groups.promise import has_enough
 from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey, pair_secret
 from gossipfl.tasks.trial import Trial
 from gossipfl.topologies.links import Adjacency
@@ -217,7 +218,7 @@ class Population:
     def _summary(self, node: int) -> Summary | None:
         """What the node contributes to the sums of its group. None if it has too few rows."""
         manifest, rows = self.manifest, self.split(node)[0]
-        if len(rows) < COUNT_MIN and not manifest.privacy:
+        if not has_enough(len(rows)):
             return None
         moments = moments_of(rows, b"", manifest.standardise) if manifest.pools_statistics else None
         return Summary(max(1, len(rows)), len(rows), moments)

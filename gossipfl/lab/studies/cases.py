@@ -10,7 +10,6 @@ from typing import Any, Final
 
 import attrs
 
-from gossipfl.cluster.groups import USUAL_SIZE
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.options import flag_of, options_of, shared_values
 from gossipfl.data.datasets.groups import read_groups
@@ -77,7 +76,7 @@ def make_run(spec: SimulationSpec, nodes: int) -> tuple[Experiment, Rows]:
         churn=_churn(spec.churn, spec.away_s, nodes),
         faults=_faults(spec.faults, nodes),
         limits=Limits(spec.bytes_per_day, spec.max_message_bytes),
-        group_size=spec.group_size or USUAL_SIZE,
+        group_size=spec.group_size,
         seed=spec.learning.seed,
         **shared_values(Scenario, spec),
     )

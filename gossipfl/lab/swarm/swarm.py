@@ -8,7 +8,6 @@ from typing import Final
 import trio
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.groups import USUAL_SIZE
 from gossipfl.common.files import write_private
 from gossipfl.errors import StateError
 from gossipfl.lab.swarm.evaluation import View, view_of
@@ -39,7 +38,7 @@ class Swarm:
         sources: Sequence[tuple[str, ...]],
         network: Network | None = None,
         names: Sequence[str] = (),
-        group_size: int = USUAL_SIZE,
+        group_size: int | None = None,
     ) -> None:
         """Create the authority and admit all nodes.
 

@@ -69,6 +69,15 @@ class PersonalLearner:
         return self._trainer.step_size
 
     @property
+    def rounds(self) -> int:
+        """See `Trainer.rounds`."""
+        return self._trainer.steps // (self.settings.local_steps + self._personal.private_steps)
+
+    @rounds.setter
+    def rounds(self, made: int) -> None:
+        self._trainer.steps = made * (self.settings.local_steps + self._personal.private_steps)
+
+    @property
     def settings(self) -> TrainingSettings:
         return self._trainer.settings
 

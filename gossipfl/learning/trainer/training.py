@@ -178,6 +178,24 @@ class Trainer:
         return self._plan.parameters
 
     @property
+    def steps(self) -> int:
+        """Number of steps so far. Setting it moves the schedule and the order of batches there."""
+        return self._step
+
+    @steps.setter
+    def steps(self, made: int) -> None:
+        self._step, self._place = made, made * self._plan.batch
+
+    @property
+    def rounds(self) -> int:
+        """The same in rounds."""
+        return self.steps // self.settings.local_steps
+
+    @rounds.setter
+    def rounds(self, made: int) -> None:
+        self.steps = made * self.settings.local_steps
+
+    @property
     def step_size(self) -> float:
         """Sum of the learning rates of the latest `fit`, or of the next one if there was none."""
         steps = self.settings.local_steps

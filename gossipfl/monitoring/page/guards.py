@@ -7,7 +7,7 @@ import socket
 import struct
 from base64 import b64decode
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
@@ -26,7 +26,8 @@ PASSWORD_BYTES_MAX: Final = 1024
 # One customer of a provider, or one network, has this many bits of an IPv6 address in common.
 _NETWORK_BITS: Final = 64
 _TABLES: Final = {socket.AF_INET: "tcp", socket.AF_INET6: "tcp6"}
-_PEER, _OWN, _USER = 1, 2, 7  # columns of these tables in /proc/net
+_MAPPED: Final = "::ffff:"  # before an IPv4 address, in an IPv6 socket
+_PEER, _OWN, _USER, _INODE = 1, 2, 7, 9  # columns of these tables in /proc/net
 
 
 class Guard:
@@ -76,13 +77,17 @@ class Guard:
         if not _is_equal(headers.get(TOKEN_HEADER, ""), self._token):
             return say(HTTPStatus.FORBIDDEN, "The page is out of date. Load it again.")
         # Other users of this computer can read the page, and the token in it.
-        if self._password is None and user_of() not in (None, os.geteuid(), _ROOT):
-            return say(
-                HTTPStatus.FORBIDDEN,
-                "Only the user who started gossipfl can change something here. With a "
-                "--page-password-file, all who know the password can.",
-            )
-        return None
+        if self._password is not None:
+            return None
+        user = user_of()
+        if user is not None and user in (os.geteuid(), _ROOT):
+            return None
+        unknown = ", and this system does not say who you are" if user is None else ""
+        return say(
+            HTTPStatus.FORBIDDEN,
+            f"Only the user who started gossipfl can change something here{unknown}. With a "
+            "--page-password-file, all who know the password can.",
+        )
 
     def _knows_password(self, header: str) -> bool:
         scheme, _, encoded = header.partition(" ")
@@ -162,22 +167,27 @@ def user_of(connection: Any, tables: Path = Path("/proc/net")) -> int | None:
     None if the system does not say it. Only Linux does.
     """
     try:
-        peer, own = (
-            _encode(connection.family, *address[:2])
-            for address in (connection.getpeername(), connection.getsockname())
-        )
-        with (tables / _TABLES[connection.family]).open("rb") as table:
-            for line in table:
-                columns = line.split()
-                if columns[_PEER] == peer and columns[_OWN] == own:
+        ends = connection.getpeername()[:2], connection.getsockname()[:2]
+    except OSError:
+        return None
+    # The other program chooses the family of its socket, whichever this one has.
+    for family, name in _TABLES.items():
+        with suppress(OSError), (tables / name).open("rb") as table:
+            wanted = [_encode(family, *end) for end in ends]
+            for columns in map(bytes.split, table):
+                # A closed socket has no inode, and the table then names root as its user.
+                if [columns[_PEER], columns[_OWN]] == wanted and columns[_INODE] != b"0":
                     return int(columns[_USER])
-    except (OSError, KeyError):
-        pass
     return None
 
 
 def _encode(family: int, host: str, port: int) -> bytes:
-    """An address as the kernel prints it: words in the order of this processor."""
-    packed = socket.inet_pton(family, host)
+    """An address as the kernel prints it: words in the order of this processor.
+
+    Raises OSError if it has no form in this family.
+    """
+    host = host.removeprefix(_MAPPED)
+    is_mapped = family == socket.AF_INET6 and ":" not in host
+    packed = socket.inet_pton(family, _MAPPED + host if is_mapped else host)
     words = struct.unpack(f"={len(packed) // 4}I", packed)
     return "".join(f"{word:08X}" for word in words).encode() + b":%04X" % port

@@ -11,12 +11,15 @@ from typing import Any, Final
 
 import attrs
 import numpy as np
-from attrs import field, frozen
+from attrs import Factory, field, frozen
+from numpy.typing import NDArray
 
+from gossipfl.common.arrays import Exact
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.data.transforms.statistics import COUNT_MAX, COUNT_MIN, Moments, MomentSet
 from gossipfl.errors import RemoteProtocolError, Untrusted
 from gossipfl.protocol.groups.masks import Masks
+from gossipfl.protocol.groups.promise import Pledge, has_grown
 from gossipfl.protocol.security.fields import pack, sized, unpack, whole
 from gossipfl.protocol.wire.groups import BODY_MAX, EDITION_MAX, SIZE_MAX
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
@@ -24,20 +27,23 @@ from gossipfl.protocol.wire.messages import SAMPLES_MAX
 # Bytes of a whole number, a sum and a sum of squares, and their bits after the point. They hold
 # 100,000 readings from 1e-9 to 4e12.
 WHOLE, SUM, SQUARES = (8, 0), (12, 33), (21, 62)
-# New rows that a seat needs for the next edition: this share, and at least COUNT_MIN.
-GROWTH: Final = 0.1
+USUAL_ROWS: Final = 100_000
 
 
 @frozen
 class Summary:
     """The rows of one device.
 
-    samples: its weight.  seen: all rows that it has read.  moments: None if none are shared.
+    samples: its weight.  moments: None if none are shared.
+    seen: the rows that these two stand for, also those that a full sample has dropped.
+    held: the rows that it trains on now.
     """
 
     samples: int
     seen: int
     moments: Moments | None
+    held: int = Factory(lambda self: self.samples, takes_self=True)
+    pledge: Pledge = Factory(Pledge)
 
 
 @frozen
@@ -80,8 +86,7 @@ class Census:
         """The edition that the seat can contribute to, or 0."""
         if self.numbers:
             return self.edition
-        has_grown = seen - self.seen >= max(COUNT_MIN, GROWTH * self.seen)
-        is_due = has_grown or not self.edition
+        is_due = has_grown(self.seen, seen) or not self.edition
         return self.edition + 1 if is_due and self.edition < EDITION_MAX else 0
 
     def contributing(self, edition: int, rows: Summary) -> "Census":
@@ -106,7 +111,9 @@ class Census:
             return self
         if totals.edition > self.edition:  # the device has lost its state, or the host lies
             samples = self.samples or rows.samples  # a host must not change the weight of one seat
-            return Census(self.group, totals.edition, samples, rows.seen, b"", totals.encode())
+            # Rows that arrive now can be those that it has contributed and forgotten.
+            seen = max(rows.seen, totals.samples)
+            return Census(self.group, totals.edition, samples, seen, b"", totals.encode())
         return attrs.evolve(self, numbers=b"", totals=totals.encode())
 
     def masked(self, masks: Masks, use: bytes, inputs: int) -> bytes:
@@ -129,10 +136,25 @@ def census_bytes(inputs: int) -> int:
 
 def oversized(own: Moments) -> list[int]:
     """The places of the inputs whose sums are too large for a contribution."""
-    mean = own.mean.astype(np.float64)
-    sums, squares = own.count * np.abs(mean), own.count * (own.variance + mean**2)
-    is_cut = (sums > _limit(SUM) / 2 ** SUM[1]) | (squares > _limit(SQUARES) / 2 ** SQUARES[1])
+    is_cut = _is_cut(own.count, own.mean.astype(np.float64), own.variance.astype(np.float64))
     return [int(place) for place in np.flatnonzero(is_cut)]
+
+
+def unsummable(count: int, scales: Sequence[tuple[float, float]]) -> list[int]:
+    """The places of the inputs that are too large or too small for a contribution of these rows.
+
+    scales: mean and deviation of each.
+    """
+    mean, deviation = np.array(scales, np.float64).reshape(-1, 2).T
+    is_lost = _is_cut(count, mean, deviation**2) | (deviation < 2.0 ** -(SQUARES[1] / 2))
+    return [int(place) for place in np.flatnonzero(is_lost)]
+
+
+def _is_cut(count: int, mean: Exact, variance: Exact) -> NDArray[np.bool_]:
+    sums, squares = count * np.abs(mean), count * (variance + mean**2)
+    return np.logical_or(
+        sums > _limit(SUM) / 2 ** SUM[1], squares > _limit(SQUARES) / 2 ** SQUARES[1]
+    )
 
 
 def add_statistics(shares: Sequence[bytes], inputs: int, edition: int, group: bytes) -> Totals:

@@ -7,7 +7,7 @@ stores, and each call gets one answer, however often that is sent.
 import math
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import Final, Literal, Protocol
+from typing import Final, Literal, Protocol, runtime_checkable
 
 import numpy as np
 
@@ -18,6 +18,14 @@ from gossipfl.learning.trainer.rate_control import RateControl
 from gossipfl.learning.trainer.training import TrainingDiverged
 from gossipfl.protocol.groups.census import Census, Summary, Totals, moments_in, read_totals
 from gossipfl.protocol.groups.masks import LEVELS, Agree, Masks, pack_numbers
+from gossipfl.protocol.groups.promise import (
+    RANDOM_BYTES,
+    Pledge,
+    Steps,
+    has_enough,
+    joint,
+    pledge_in,
+)
 from gossipfl.protocol.groups.session import Session, Terms, digest_of
 from gossipfl.protocol.wire.groups import (
     NONCE_BYTES,
@@ -36,9 +44,27 @@ USUAL: Final = 1.0
 RECENT: Final = 4
 
 
+@runtime_checkable
+class Scheduled(Protocol):
+    """A learner whose rates and batches depend on its number of rounds."""
+
+    rounds: int
+
+
 class PrivateSteps(Protocol):
-    def align(self) -> None:
-        """Count rounds from now on, so that the steps of all seats fall into the same sum."""
+    """A learner with differential privacy."""
+
+    @property
+    def steps_left(self) -> Steps: ...
+
+    def align(self, rounds: int, left: Steps) -> None:
+        """The next `fit` follows these rounds of the session, and all seats have these steps."""
+
+
+def pledge_of(learner: Learner, private: PrivateSteps | None) -> Pledge:
+    if private is not None:
+        return Pledge(steps=private.steps_left)
+    return Pledge(learner.rounds if isinstance(learner, Scheduled) else 0)
 
 
 class Seat:
@@ -48,6 +74,7 @@ class Seat:
     census: it has to be on the disk before a share of statistics leaves.
     totals, session: None until the group trains.
     sums: number of sums that this object has received.
+    pledges: those of all seats when the session began.
     """
 
     def __init__(
@@ -67,7 +94,8 @@ class Seat:
         self._nonce = random_bytes(NONCE_BYTES)
         self.totals: Totals | None = None
         self.session: Session | None = None
-        self._trained: Session | None = None
+        self.pledges: list[Pledge] = []
+        self._rounds = self._steps = 0  # that it has trained in the session
         self.due: Literal["statistics", "update"] | None = None
         self.sums = self._samples = 0
         self._calls: deque[Call] = deque(maxlen=RECENT)
@@ -75,18 +103,45 @@ class Seat:
 
     def receive(self, call: Call, rows: Summary) -> Answer | None:
         """Returns the answer if it needs no work. Raises RemoteProtocolError."""
-        self._samples = rows.samples
+        self._samples, may_share = rows.samples, has_enough(rows.held)
+        if not may_share or self._has_other_steps(rows.pledge) or self._is_ambiguous(call):
+            self.session = self.due = self._share = None
+            self._calls.clear()
+        if not may_share:
+            return None
         if call in self._calls:
             return self._share if call == self._calls[-1] else None
         if not (self._begin(call, rows) if isinstance(call, GroupBegin) else self._follow(call)):
-            return GroupJoin(self._nonce, self.census.offer(rows.seen), self.census.totals)
+            nonce = rows.pledge.written_into(self._nonce)
+            return GroupJoin(nonce, self.census.offer(rows.seen), self.census.totals)
         self._calls.append(call)
         self._share = None
         return None
 
+    def _has_other_steps(self, now: Pledge) -> bool:
+        """Whether a course has begun, paused or ended since the seat's pledge."""
+        if self.session is None:
+            return False
+        pledged = self.pledges[self.place].steps
+        return now.steps != (pledged and pledged.after(self._steps))
+
+    def _is_ambiguous(self, call: Call) -> bool:
+        """The calls of an idle group differ only in their tags, so the next can equal a former."""
+        is_next = isinstance(call, GroupSum) and self._share and call.tag == self._share.tag
+        return bool(is_next) and call in self._calls
+
+    @property
+    def spent(self) -> list[int]:
+        """The seats because of which the others leave private steps with their rows unused."""
+        pledges = enumerate(self.pledges if self.session else ())
+        left = {place: each.steps.with_rows for place, each in pledges if each.steps}
+        found = [place for place, steps in left.items() if steps <= self._steps]
+        return found if len(found) < len(left) else []
+
     def _begin(self, call: GroupBegin, rows: Summary) -> bool:
         """All seats forget the same. If only one did, the next sums would show what it forgot."""
-        if len(call.nonces) != self.size or call.nonces[self.place] != self._nonce:
+        own = self._nonce[:RANDOM_BYTES]
+        if len(call.nonces) != self.size or not call.nonces[self.place].startswith(own):
             return False
         if call.edition:
             if call.edition != self.census.offer(rows.seen):
@@ -100,6 +155,7 @@ class Seat:
             moments_in(totals, self.terms.inputs)
             self.session, self.due = Session(self.terms, call), "update"
             self.totals, self.census = totals, self.census.knowing(totals, rows)
+            self.pledges, self._rounds, self._steps = [*map(pledge_in, call.nonces)], 0, 0
             self._unsent, self._usual = np.zeros((2, len(self.session.model)), np.float32)
         self._nonce = self._random_bytes(NONCE_BYTES)
         return True
@@ -122,31 +178,39 @@ class Seat:
         assert isinstance(call, GroupBegin)
         self.census, digest = self.census.contributing(call.edition, rows), digest_of(call)
         masked = self.census.masked(self._masks, digest, self.terms.inputs)
-        self._share = GroupShare(digest[:TAG_BYTES], b"", self._nonce + masked)
+        nonce = rows.pledge.written_into(self._nonce)
+        self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)
         return self._share
 
     def train(
         self, learner: Learner, rates: RateControl, private: PrivateSteps | None
-    ) -> tuple[Vector, Fit | None]:
-        """The update f32[d] of one round from the group's model, and the fit if there was one.
+    ) -> tuple[Vector, Fit]:
+        """The update f32[d] of one round from the group's model, and its fit.
 
-        Steps that have diverged give the usual update. It can block. Raises TrainingFailed.
+        It can block. Raises TrainingFailed, and the seat then has nothing to share.
         """
         session = self.session
         assert session is not None
-        if session is not self._trained:
+        agreed = joint(self.pledges)
+        if not self._rounds:
             # A host could silence single seats, with sessions in which only their steps diverge.
-            self._trained = session
             rates.forget()
-            if private is not None:
-                private.align()
+            if isinstance(learner, Scheduled):
+                learner.rounds = agreed.rounds
+        if private is not None:
+            private.align(self._rounds, (agreed.steps or Steps(0, 0)).after(self._steps))
         # This counters the drift between devices with different rows.
         model, correction = session.model.copy(), session.common - self._usual
         try:
             fit = rates.fit(model, correction / np.float32(learner.step_size or 1))
         except TrainingDiverged:
-            return self._usual, None
-        return (fit.parameters - model - correction if rates.restored is None else self._usual), fit
+            rates.forget()  # the next attempt may have other rows
+            raise
+        self._rounds += 1
+        self._steps += fit.steps if private else 0
+        if rates.restored is not None:
+            return fit.parameters - rates.restored, fit
+        return fit.parameters - model - correction, fit
 
     def share_update(self, update: Vector, statistics: bytes, seen: int) -> GroupShare:
         """statistics: digest of those that scaled the inputs. Masks cancel only with equal ones."""
@@ -160,10 +224,7 @@ class Seat:
                 unsent = self._unsent
         exact = session.directions.project(unsent).astype(float) / session.step
         vote = math.log2(max(1.0, float(exact @ exact) / len(exact) / USUAL**2)) - LEVELS
-        # A new session drops what is unsent. After private steps, that has noise that must cancel.
-        # Their number of rows changes only when a course begins.
-        may_renew = self.terms.corrects or self._samples != self.census.samples
-        renews = may_renew and self.census.offer(seen) > 0
+        renews = self.census.offer(seen) > 0
         plain = np.rint(np.append(exact, [vote, renews]).clip(-LEVELS, LEVELS)).astype(np.int64)
         sent = session.expand(plain)
         self._sent, self._rest = sent / weight, unsent - sent

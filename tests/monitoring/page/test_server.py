@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 from base64 import b64encode
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -182,23 +183,33 @@ ON_LINUX = pytest.mark.skipif(sys.platform != "linux", reason="only Linux names 
 
 
 @ON_LINUX
-@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
-async def test_the_system_names_the_user_of_a_connection(host: str) -> None:
-    try:
-        listener, *_ = await trio.open_tcp_listeners(0, host=host)
-    except OSError:
-        pytest.skip("this computer has no IPv6")
-    async with (
-        listener,
-        await trio.testing.open_stream_to_socket_listener(listener),
-        await listener.accept() as accepted,
-    ):
-        assert user_of(accepted.socket) == os.geteuid()
+@pytest.mark.parametrize(
+    ("host", "dialled"),
+    [("127.0.0.1", "127.0.0.1"), ("::1", "::1"), ("127.0.0.1", "::ffff:127.0.0.1")],
+)
+def test_the_system_names_the_user_of_a_connection_while_it_is_open(
+    host: str, dialled: str, tmp_path: Path
+) -> None:
+    with ExitStack() as stack:
+        try:
+            family = socket.AF_INET6 if ":" in host else socket.AF_INET
+            listener = stack.enter_context(socket.create_server((host, 0), family=family))
+            client = socket.create_connection((dialled, listener.getsockname()[1]))
+        except OSError:
+            pytest.skip("this computer has no IPv6")
+        with client:
+            accepted = stack.enter_context(listener.accept()[0])
+            assert user_of(accepted) == os.geteuid()
+            assert user_of(accepted, tables=tmp_path) is None
+        assert user_of(accepted) is None
 
 
-async def test_other_users_of_the_computer_can_only_read(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("user", [os.geteuid() + 1, None], ids=["another", "unknown"])
+async def test_other_users_of_the_computer_can_only_read(
+    monkeypatch: pytest.MonkeyPatch, user: int | None
+) -> None:
     async with serving(ROUTES) as (running, port):
-        monkeypatch.setattr(server, "user_of", lambda _: os.geteuid() + 1)
+        monkeypatch.setattr(server, "user_of", lambda _: user)
         assert (await ask(port)).status == 200
         answer = await ask(port, "/change", "POST", x_gossipfl_token=running.token)
         assert answer.status == 403

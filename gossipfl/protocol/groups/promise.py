@@ -1,0 +1,96 @@
+"""The promise of a group, and the rule by which each seat keeps it.
+
+**A sum has a contribution from the rows of every seat, or of none.** So no sum, and no difference
+of two sums, is that of one device because the others had nothing to add.
+
+| a seat could add nothing, because | rule |
+| --- | --- |
+| it has too few labelled rows, or cannot train | It sends no share: `has_enough`. |
+| its summed rows are those of the last edition | It offers no next one: `has_grown`. |
+| its private steps are used up, or have not begun | No seat makes a step: `joint`. |
+| its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
+
+Each seat writes a `Pledge` into its nonce. The call that begins a session has all nonces, and the
+masks depend on that call. So a host can change a pledge only for all seats alike.
+"""
+
+from collections.abc import Iterable
+from typing import Final
+
+from attrs import frozen
+
+from gossipfl.data.transforms.statistics import COUNT_MIN
+from gossipfl.protocol.wire.groups import NONCE_BYTES
+
+# New rows that a seat needs for the next edition: this share, and at least COUNT_MIN.
+GROWTH: Final = 0.1
+# The beginning of a nonce that is always random. The rest is a number below 2 * _PRIVATE, or random
+# too: without a pledge, and up to release 0.4. One such nonce in 8 million looks like a pledge.
+RANDOM_BYTES: Final = 10
+_PRIVATE: Final = 2**24
+_STEP_VALUES: Final = 2**12
+
+
+def has_enough(rows: int) -> bool:
+    """Whether a seat that trains on this number of rows may send a share."""
+    return rows >= COUNT_MIN
+
+
+def has_grown(then: int, now: int) -> bool:
+    """Whether a seat may contribute to statistics again.
+
+    then, now: number of rows that its statistics are made of. Rows without a label and validation
+        rows do not count.
+    """
+    return now - then >= max(COUNT_MIN, GROWTH * then)
+
+
+@frozen
+class Steps:
+    """The private steps that are left.
+
+    total: all of them, fewer than 4096.
+    with_rows: those for which enough rows have a budget. The others add only the noise that the
+        partners in a course need.
+    """
+
+    total: int
+    with_rows: int
+
+    def after(self, made: int) -> "Steps":
+        return Steps(max(0, self.total - made), max(0, self.with_rows - made))
+
+
+@frozen
+class Pledge:
+    """Where the training of a seat stands. It does not depend on what the rows say.
+
+    rounds: those that its schedule and its order of batches have counted.
+    steps: None without differential privacy.
+    """
+
+    rounds: int = 0
+    steps: Steps | None = None
+
+    def written_into(self, nonce: bytes) -> bytes:
+        if self.steps is not None:
+            number = _PRIVATE + self.steps.total * _STEP_VALUES + self.steps.with_rows
+        elif not (number := min(self.rounds, _PRIVATE - 1)):
+            return nonce
+        return nonce[:RANDOM_BYTES] + number.to_bytes(NONCE_BYTES - RANDOM_BYTES, "big")
+
+
+def pledge_in(nonce: bytes) -> Pledge:
+    number = int.from_bytes(nonce[RANDOM_BYTES:], "big")
+    if number < _PRIVATE:
+        return Pledge(number)
+    is_private = number < 2 * _PRIVATE
+    return Pledge(steps=Steps(*divmod(number - _PRIVATE, _STEP_VALUES)) if is_private else None)
+
+
+def joint(pledges: Iterable[Pledge]) -> Pledge:
+    """What all seats of a session follow: the latest round, and the steps that each can make."""
+    found = list(pledges)
+    left = [each.steps for each in found if each.steps is not None]
+    steps = Steps(min(x.total for x in left), min(x.with_rows for x in left)) if left else None
+    return Pledge(max(each.rounds for each in found), steps)
