@@ -9,10 +9,11 @@ import attrs
 from attrs import evolve, frozen
 
 from gossipfl.fleet.alarm_rules.language import Rule
+from gossipfl.fleet.alarm_rules.levels import Levels
 from gossipfl.fleet.alarm_rules.rows import LATE_MAX_S, Judged, advance_rows
 from gossipfl.fleet.alarm_rules.state import Reported, Span, State, advance
 from gossipfl.fleet.view import Alarm
-from gossipfl.tasks.live.predictions import LastingChange, NewestRow
+from gossipfl.tasks.live.predictions import AHEAD_S, LastingChange, NewestRow
 from gossipfl.tasks.teaching.labels import Fault
 
 ALARMS_MAX: Final = 10_000
@@ -49,6 +50,7 @@ class Change:
         one what the model expected. Only the machine's own device knows the numbers.
     total: if these numbers are what a meter adds in one row, its reading.
     is_stuck: the sensor of this column is frozen.
+    due_s: Unix time at which the reading is expected to cross the limit of a rule with `within`.
     fault: the word that fits the machine.
     is_further: another event has begun while the alarm is on. The other fields are of this event.
     lasting: at the end of an alarm, those of its events that have become lasting changes.
@@ -66,6 +68,7 @@ class Change:
     expected: float | None = None
     total: float | None = None
     is_stuck: bool = False
+    due_s: float | None = None
     fault: Fault | None = None
     is_further: bool = False
     lasting: tuple[LastingChange, ...] = ()
@@ -75,11 +78,13 @@ class Board:
     """The state of each rule at each device.
 
     texts: of the rules.  parts: all parts of the rules, see `Rule.parts`.
+    levels: by the text of a rule with `within`. They get its readings. Only one machine has any.
     """
 
     def __init__(self, rules: Sequence[Rule]) -> None:
         self._states: dict[_Key, State] = {}
         self._crossings: dict[str, deque[Span]] = {}
+        self.levels: dict[str, Levels] = {}
         self.use(rules)
 
     def use(self, rules: Sequence[Rule]) -> list[Change]:
@@ -111,6 +116,10 @@ class Board:
 
         wall_s: Unix time.
         """
+        if rule.text in self.levels and rows.values is not None:
+            count = rows.times.searchsorted(wall_s + AHEAD_S)  # later ones have a wrong clock
+            until_s = None if rows.until_s is None else min(rows.until_s, wall_s)
+            self.levels[rule.text].take(rows.times[:count], rows.values[:count], until_s)
         first = self.state(device, rule) or State(arrived_s=now_s)
         changes, waited_s = [], now_s - first.arrived_s
         for state in advance_rows(rule, first, rows, now_s, wall_s):
@@ -216,8 +225,11 @@ class Board:
 
     def reset(self, device: str, rule: Rule) -> list[Change]:
         """Forget the state of one of `parts`, because it was about another sensor."""
-        key = device, rule.text, self._places[rule]
-        return self._drop([key] if key in self._states else [])
+        keys = [(device, rule.text, self._places[rule])]
+        if rule.text in self.levels:
+            self.levels[rule.text] = Levels(rule.within_s)
+            keys = [(device, rule.text, self._places[each]) for each in rule.parts]
+        return self._drop([key for key in keys if key in self._states])
 
     def encode(self) -> list[tuple[Any, ...]]:
         """The states to store, those of present alarms first."""

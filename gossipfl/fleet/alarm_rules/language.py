@@ -10,6 +10,7 @@
     lock is unlocked                 a column of texts has this state; also is not, = and !=
     iced evaporator                  the machine has the fault that people have given this word
     clogged for 10 min               the condition has held for this time
+    level < 10 within 2 days         a reading is beyond the limit, or is expected to be in this time
 
 A value that the model predicts has priority over a reading with the same name. In forecasts of the
 next hours, both count. Numbers and units are written as in data files. Without a time, readings
@@ -50,6 +51,10 @@ _ROUNDING: Final = 2**-23
 ONE_CONDITION: Final = "an alarm has one condition: repeat --alarm for each limit"
 _NOT: Final = "not "
 _FOR: Final = " for "
+_WITHIN: Final = re.compile(r"(.*) within (\S+(?: \S+){0,3})", re.IGNORECASE)
+WITHIN_MIN_S: Final = 60.0
+# The class of the part of a rule that looks ahead.
+FORESEEN: Final = "(foreseen)"
 Relation = Literal["is", "not", "<", ">", "<=", ">=", "=", "!="]
 _SIGNS: Final[dict[str, Relation]] = {
     **{"<": "<", ">": ">", "<=": "<=", ">=": ">=", "≤": "<=", "≥": ">=", "=": "=", "==": "="},
@@ -79,6 +84,7 @@ class Rule:
     is_text: whether the value is a text. Then `limit` is its `state_code`.
     for_s: seconds for which the condition has to hold.
     measured_s: the same for readings of a predicted value, if they count too.
+    within_s: seconds for which a limit on readings looks ahead.
     doubt: why the rule may be misspelt, or "".
     """
 
@@ -94,11 +100,16 @@ class Rule:
     is_text: bool = False
     for_s: float = 0.0
     measured_s: float | None = None
+    within_s: float = 0.0
     doubt: str = field(default="", eq=False)
 
     @property
     def parts(self) -> "tuple[Rule, ...]":
-        """The rules of which one has to hold: this one, and perhaps one for readings."""
+        """The rules of which one has to hold: this one, and perhaps one for readings or for
+        what is expected.
+        """
+        if self.within_s:
+            return self, evolve(self, is_predicted=True, relation="is", label=FORESEEN)
         if self.measured_s is None:
             return (self,)
         for_readings = evolve(self, is_predicted=False, is_word=False, measured_s=None)
@@ -191,16 +202,24 @@ def parse_rules(
 def parse_rule(text: str, subjects: Subjects) -> Rule:
     """Raises ConfigError with the remedy."""
     text, condition, for_s = _split_duration(text, subjects)
-    return _parse_condition(condition, subjects, text, for_s)
+    condition, within_s = _split_within(condition)
+    if not within_s:
+        return _parse_condition(condition, subjects, text, for_s)
+    measured = evolve(subjects, classes={}, predicted={}, forecast=())
+    name = _split(condition, measured)[0]
+    if not subjects.has_readings or (subjects.find_value(name) and not measured.find_value(name)):
+        raise ConfigError(f"'within' needs readings of {name!r}: use it on the device that has them")
+    return evolve(_parse_condition(condition, measured, text, for_s), within_s=within_s)
 
 
 def parse_waiting(text: str) -> Rule:
     """A rule about a name that is not known yet. Raises ConfigError if no name can make it right.
 
-    Only these fields count: `text`, `for_s`, `subject` as it is written, and `is_switch` for a name
-    without a limit.
+    Only these fields count: `text`, `for_s`, `within_s`, `subject` as it is written, and
+    `is_switch` for a name without a limit.
     """
     text, condition, for_s = _split_duration(text, Subjects())
+    condition, within_s = _split_within(condition)
     name, signs = condition.removeprefix(_NOT), list(_SIGN.finditer(condition, 1))
     if signs:
         if _JOINED.search(condition, signs[0].start()):
@@ -215,6 +234,7 @@ def parse_waiting(text: str) -> Rule:
         is_predicted=False,
         is_switch=not signs,
         for_s=for_s or 0.0,
+        within_s=within_s,
     )
 
 
@@ -261,6 +281,20 @@ def _split_duration(text: str, subjects: Subjects) -> tuple[str, str, float | No
         for_s = parse_duration(duration)
     # "for 0 s" says nothing to those who read about the alarm.
     return text if for_s else condition, condition, for_s
+
+
+def _split_within(condition: str) -> tuple[str, float]:
+    """The condition without `within`, and its seconds or 0. Raises ConfigError."""
+    found = _WITHIN.fullmatch(condition)
+    signs = [*_SIGN.finditer(found[1], 1)] if found else []
+    if not (found and signs and _parse_number(found[1][signs[-1].end() :], None) is not None):
+        return condition, 0.0  # a class or a state can have the word
+    if _SIGNS[signs[-1][0]] in ("=", "!="):
+        raise ConfigError("'within' needs a limit with < or >, such as 'level < 10 within 2 days'")
+    within_s = parse_duration(found[2])
+    if within_s < WITHIN_MIN_S:
+        raise ConfigError("'within' needs at least 1 min")
+    return found[1], within_s
 
 
 def _names_class(text: str, subjects: Subjects) -> bool:

@@ -9,6 +9,7 @@ from urllib.parse import quote, urlencode
 
 from attrs import evolve, frozen
 
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.fleet.alarm_rules.board import REMOVED, UNRULED, Change, Step
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors, since
@@ -154,7 +155,7 @@ def _word_alarm(change: Change, now_s: float) -> tuple[str, str]:
             return _word_lasting(change.lasting, now_s)
         named = f"It {'was' if fault.is_sure else 'looked like'} {fault.word}." if fault else ""
         return "no longer unusual" if is_unusual else f"{alarm} has ended", named
-    state, sentences = "unusual" if is_unusual else alarm, [_word_reading(change)]
+    state, sentences = "unusual" if is_unusual else alarm, [_word_reading(change, now_s)]
     if change.is_further:
         state = "also unusual"
     elif fault and fault.is_sure and is_unusual:
@@ -177,7 +178,7 @@ def _word_lasting(changes: Sequence[LastingChange], now_s: float) -> tuple[str, 
     return title, " ".join([*sentences, _LASTING])
 
 
-def _word_reading(change: Change) -> str:
+def _word_reading(change: Change, now_s: float) -> str:
     """Such as "air is 8.6 °C, expected 6.4 °C."."""
     measured, expected = compared(change.measured, change.expected)
     if not change.column:
@@ -190,6 +191,9 @@ def _word_reading(change: Change) -> str:
         return f"{change.column} {stuck}."
     if not measured:
         return "" if change.column in change.rule else f"Mostly in {change.column}."
+    if change.due_s is not None and change.due_s > now_s:
+        due = f"is expected to reach the limit in {_roughly(change.due_s - now_s)}"
+        return f"{change.column} is {measured}{unit}, and {due}."
     found = f"added {measured}{unit} in one row" if is_increase else f"is {measured}{unit}"
     return f"{change.column} {found}{expected and f', expected {expected}{unit}'}."
 
@@ -204,6 +208,8 @@ def _facts(change: Change) -> dict[str, Any]:
         numbers |= {"increase": change.measured, "expected_increase": change.expected}
     for name, number in numbers.items():
         found[name] = "" if _known(number) is None else float(f"{number:.7g}")
+    if change.due_s is not None:
+        found["due_s"] = round(change.due_s)
     if change.lasting:
         found |= {"column": change.lasting[0].column, "way": change.lasting[0].way}
     if change.fault:
@@ -221,6 +227,13 @@ def _word_silence(change: SilenceChange, now_s: float) -> tuple[str, str]:
 
 def _known(number: float | None) -> float | None:
     return float(number) if number is not None and math.isfinite(number) else None
+
+
+def _roughly(seconds: float) -> str:
+    """Such as "about 3 days"."""
+    size, unit = (DAY_S, "days") if seconds >= 2 * DAY_S else (3600, "h")
+    size, unit = (60, "min") if seconds < 7200 else (size, unit)
+    return f"about {max(1, round(seconds / size))} {unit}"
 
 
 def _length(seconds: float) -> str:

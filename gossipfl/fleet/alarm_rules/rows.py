@@ -33,6 +33,7 @@ class Judged:
     times: f64[n], ascending Unix times.  verdicts: i8[n], 1, 0 or UNKNOWN.
     holds, is_appended: see `Signals`.
     until_s: Unix time of the newest row of any sensor, if readings hold.
+    values: f64[n], the readings that were judged, if they are known.
     """
 
     times: Times
@@ -40,6 +41,7 @@ class Judged:
     holds: bool = False
     is_appended: bool = False
     until_s: float | None = None
+    values: Times | None = None
 
 
 def advance_rows(

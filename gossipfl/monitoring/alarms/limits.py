@@ -44,7 +44,8 @@ class Limits:
         self._context, self._board, self._recorder = context, board, context.job.recorder
         self._rules = [rule for rule in board.parts if not rule.is_predicted]
         self._words = {rule.text for rule in board.parts if rule.is_word}
-        self._predicted = {rule.text for rule in board.parts if rule.is_predicted} - self._words
+        predicted = (rule for rule in board.parts if rule.is_predicted and not rule.within_s)
+        self._predicted = {rule.text for rule in predicted} - self._words
         self._bound: dict[Rule, Binding] = {}
         self._faults: dict[Rule, ConfigError] = {}
         self._said: dict[Rule, type[ConfigError]] = {}
@@ -226,7 +227,7 @@ class Limits:
         values = np.array([binding.number(value) for _, value in readings], np.float64)
         own, verdicts = binding.rule, binding.rule.judge(values)
         rows = Judged(times=times, verdicts=verdicts, holds=True, is_appended=True, until_s=until_s)
-        changes = self._board.see(name, rule, rows, now_s, wall_s)
+        changes = self._board.see(name, rule, evolve(rows, values=values), now_s, wall_s)
         crossed = values[verdicts == 1]
         if len(crossed) and not (own.is_switch or own.is_text):
             value = crossed[-1 if rule.for_s else 0]

@@ -137,16 +137,16 @@ def _verdicts(rule: Rule, signal: SensorReadings) -> Verdicts:
 
 def _judge(rule: Rule, signals: Signals, wall_s: float, *, is_history: bool) -> Judged:
     signal = signals.columns.get(rule.subject, _NO_READINGS)
-    times, verdicts = signal.times, _verdicts(rule, signal)
-    if not signals.holds:
-        times, verdicts = times[verdicts != UNKNOWN], verdicts[verdicts != UNKNOWN]
+    verdicts = _verdicts(rule, signal)
+    kept = np.flatnonzero((verdicts != UNKNOWN) | signals.holds)
     if not signals.is_dated and is_history:
-        times, verdicts = times[-1:], verdicts[-1:]  # nothing shows how old the others are
+        kept = kept[-1:]  # nothing shows how old the others are
     present = signals.times[signals.times <= wall_s + AHEAD_S]
     rows = present if len(present) else signals.times
     return Judged(
-        times=times,
-        verdicts=verdicts,
+        times=signal.times[kept],
+        verdicts=verdicts[kept],
+        values=signal.values[kept],
         holds=signals.holds,
         is_appended=signals.is_appended,
         until_s=float(rows[-1]) if signals.holds and len(rows) else None,

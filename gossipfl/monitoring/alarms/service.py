@@ -14,6 +14,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.monitoring.alarms.before_model import find_limits, source_for
 from gossipfl.monitoring.alarms.crossings import Beyond, Crossings
+from gossipfl.monitoring.alarms.foresight import Foresight
 from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.monitoring.alarms.predicted import Predicted
 from gossipfl.monitoring.alarms.readings import Readings
@@ -84,6 +85,7 @@ class Alarms:
         self._note_beyond()
         self._changed = trio.Event()
         self._predicted = Predicted(context.name, self._board, predictions)
+        self._foresight = Foresight(context, self._board, predictions)
         self._interval_s = min(INTERVAL_S, context.config.folder_interval_s)
         self._brief: dict[str, tuple[float, Alarm]] = {}
         self.present = self._board.of(context.name)
@@ -157,6 +159,7 @@ class Alarms:
     def keep(self, *, can_wait: bool) -> None:
         """Store the state.  can_wait: see `Kept`."""
         self._readings.keep(can_wait=can_wait)
+        self._foresight.keep()
         self._reporter.store(can_wait=can_wait)
 
     async def _keep_durations(self) -> None:
@@ -182,7 +185,10 @@ class Alarms:
             changes = await self._readings.look(now_s, wall_s)
         changes += self._predicted.look(self.fault, now_s, wall_s)
         changes += self._board.look(context.name, None, now_s)  # notices that no rows come
-        return self._announce(without_flood(changes))
+        has_changed = self._announce(without_flood(changes))
+        await self._foresight.read(self._readings.limits)
+        foreseen = self._foresight.look(self._readings.limits, trio.current_time(), wall_s)
+        return (bool(foreseen) and self._announce(foreseen)) or has_changed
 
     def _note_beyond(self) -> None:
         for job in self._jobs:

@@ -59,11 +59,6 @@ class Trend:
         """f64[n]: the change in a day without a reset."""
         return _mean(self._changes, self._is_usual, RATE_FADING)
 
-    @property
-    def newest_rate(self) -> Exact:
-        """f64[n]: the same of the last day alone, or 0 if that has none."""
-        return _mean(self._changes[:, -1:], self._is_usual[:, -1:], 1.0)
-
     def values(self, places: Places, leads: Places) -> Exact:
         """f64[m], the forecast.  places: i64[m], origins.  leads: i64[m], slots after them."""
         slots = self.days.shape[2]
