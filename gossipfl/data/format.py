@@ -13,7 +13,7 @@ import attrs
 from gossipfl.common.options import POSITIVE, Pairs
 from gossipfl.common.toml import setting
 from gossipfl.data.cells.times import DayFirst
-from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
+from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat
 from gossipfl.errors import ConfigError
@@ -93,9 +93,9 @@ class FileFormat(FormatFields):
             raise ConfigError(f'the decimal mark is . or , and not "{str(self.decimal)[:20]}"')
         for name, unit in self.unit:
             here, _, there = unit.partition(":")
-            if not find_unit(here) or (there and not find_unit(there)):
+            if not stated_unit(here) or (there and not stated_unit(there)):
                 raise ConfigError(f"unit {name[:40]}={unit[:20]}: write one like °C or kWh")
-            if conversion(find_unit(here), find_unit(there)) is None:
+            if conversion(stated_unit(here), stated_unit(there)) is None:
                 raise ConfigError(f"unit {name[:40]}={unit[:20]}: {here} cannot become {there}")
         for name, code in self.missing:
             try:

@@ -12,7 +12,7 @@ import numpy as np
 from attrs import define, field
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.units import conversion, find_unit
+from gossipfl.data.cells.units import conversion, find_unit, stated_unit
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing
 
 Decimal = Literal[".", ","]
@@ -276,7 +276,7 @@ class NumberParser:
         self.unit = self.unit or unit
         if unit == "m" and self.unit in ("s", "min", "h"):
             unit = "min"
-        change = conversion(unit, self.unit)
+        change = conversion(stated_unit(unit) or unit, stated_unit(self.unit) or self.unit)
         if change is None:
             raise ValueError(cell)
         return value * change[0] + change[1]

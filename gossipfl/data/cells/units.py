@@ -1,107 +1,70 @@
-"""Physical units, for columns whose quantity is written in different units."""
+"""Recognises units in their spellings, and converts between them."""
 
-import math
 import re
+import unicodedata
+from functools import lru_cache
 from typing import Final
 
+from gossipfl.data.cells.unit_table import ALIASES, DIFFERENCE, TEMPERATURE, UNITS, USUAL
+from gossipfl.data.cells.unit_table import DEGREES as DEGREES
 from gossipfl.data.cells.words import name_key, split_bare_unit, split_unit
 
-# Of angles. "°" and "deg" are also written for temperatures, so they are no units here.
-DEGREES: Final = "arcdeg"
-# unit -> (quantity, factor, offset). value * factor + offset is in the first unit of the quantity.
-_UNITS: Final[dict[str, tuple[str, float, float]]] = {
-    "°C": ("temperature", 1.0, 0.0),
-    "°F": ("temperature", 5 / 9, -160 / 9),
-    "K": ("temperature", 1.0, -273.15),
-    "W": ("power", 1.0, 0.0),
-    "kW": ("power", 1e3, 0.0),
-    "MW": ("power", 1e6, 0.0),
-    "mWh": ("energy", 1e-3, 0.0),
-    "Wh": ("energy", 1.0, 0.0),
-    "kWh": ("energy", 1e3, 0.0),
-    "MWh": ("energy", 1e6, 0.0),
-    "Pa": ("pressure", 1.0, 0.0),
-    "hPa": ("pressure", 1e2, 0.0),
-    "mbar": ("pressure", 1e2, 0.0),
-    "kPa": ("pressure", 1e3, 0.0),
-    "bar": ("pressure", 1e5, 0.0),
-    "mmHg": ("pressure", 133.322387415, 0.0),
-    "inHg": ("pressure", 3386.389, 0.0),
-    "psi": ("pressure", 6894.757, 0.0),
-    "m/s": ("speed", 1.0, 0.0),
-    "km/h": ("speed", 1 / 3.6, 0.0),
-    "mph": ("speed", 0.44704, 0.0),
-    "kn": ("speed", 0.514444, 0.0),
-    "m": ("length", 1.0, 0.0),
-    "cm": ("length", 1e-2, 0.0),
-    "mm": ("length", 1e-3, 0.0),
-    "km": ("length", 1e3, 0.0),
-    "ft": ("length", 0.3048, 0.0),
-    "in": ("length", 0.0254, 0.0),
-    "V": ("voltage", 1.0, 0.0),
-    "mV": ("voltage", 1e-3, 0.0),
-    "A": ("current", 1.0, 0.0),
-    "mA": ("current", 1e-3, 0.0),
-    "ppm": ("share", 1.0, 0.0),
-    "ppb": ("share", 1e-3, 0.0),
-    "%": ("share", 1e4, 0.0),
-    "s": ("duration", 1.0, 0.0),
-    "ms": ("duration", 1e-3, 0.0),
-    "min": ("duration", 60.0, 0.0),
-    "h": ("duration", 3600.0, 0.0),
-    "L": ("volume", 1.0, 0.0),
-    "m³": ("volume", 1e3, 0.0),
-    "m³/h": ("flow", 1.0, 0.0),
-    "L/s": ("flow", 3.6, 0.0),
-    "L/min": ("flow", 0.06, 0.0),
-    "L/h": ("flow", 1e-3, 0.0),
-    "kg": ("mass", 1.0, 0.0),
-    "g": ("mass", 1e-3, 0.0),
-    "lb": ("mass", 0.45359237, 0.0),
-    "lx": ("light", 1.0, 0.0),
-    "dB": ("level", 1.0, 0.0),
-    DEGREES: ("angle", 1.0, 0.0),
-    "rad": ("angle", 180 / math.pi, 0.0),
-}
-_ALIASES: Final = {
-    "°C": ("c", "℃", "degc", "deg c", "deg. c", "celsius", "grad", "grad c"),
-    "°F": ("f", "℉", "degf", "deg f", "deg. f", "fahrenheit"),
-    "K": ("kelvin",),
-    "W": ("watt", "watts"),
-    "kW": ("kilowatt", "kilowatts"),
-    "Wh": ("w h", "w·h", "watthour", "watthours", "watt hours", "watt-hours"),
-    "kWh": (
-        *("kw h", "kw·h", "kw-h", "kwhr", "kwatthours", "kilowh", "kilowatthour", "kilowatthours"),
-        *("kilowatt hours", "kilowatt-hours", "kilowattstunden"),
-    ),
-    "V": ("volt", "volts"),
-    "A": ("amp", "amps", "ampere"),
-    "%": ("percent", "pct", "%rh", "% rh", "%rf", "prozent"),
-    "m/s": ("mps",),
-    "km/h": ("kmh", "kph"),
-    "kn": ("kt", "kts", "knots"),
-    "L": ("l", "liter", "litre", "liters", "litres"),
-    "m³": ("m3",),
-    "m³/h": ("m3/h", "m3h"),
-    "s": ("sec", "seconds"),
-    "min": ("minutes",),
-    "h": ("hours", "hrs"),
-    "lx": ("lux",),
-}
 # Only their case tells these from each other.
 _MEGA: Final = re.compile(r"[ _.-](MWh?|mWh)$")
 # After these, (A) and (C) are phases.
 _OF_PHASES: Final = re.compile("energy|power|voltage", re.IGNORECASE)
-_KNOWN: Final = {name_key(alias): unit for unit, names in _ALIASES.items() for alias in names}
-_FOLDED: Final = {name_key(unit): unit for unit in _UNITS if unit not in ("MW", "mWh")}
+# In brackets, these are more often a phase, a kind of current, a calibration or a variance.
+_REMARKS: Final = frozenset({"B", "N", "S", "T", "d", "t", "ac", "ha", "st", "cal", "var", "ratio"})
+# Their m is no prefix, or no sensor has the other one.
+_CASELESS: Final = ("min", "mph", "mbar", "rpm", "ppm", "mmhg")
+
+
+def _spelling(text: str) -> str:
+    """Equal for µ, μ and u, for m³, m^3 and m3, and for all dots of a product. Case stays."""
+    plain = unicodedata.normalize("NFKC", text).strip().replace("^", "")
+    return re.sub("[·*]", "⋅", re.sub("^u(?=[A-Za-z])", "μ", plain))
+
+
+def _by_lower_case() -> dict[str, str]:
+    """Loggers write KWH and hpa. Where case tells two units apart, neither is guessed."""
+    found: dict[str, str] = {}
+    for unit in UNITS:
+        key = name_key(unit)
+        found[key] = "" if key in found else unit
+    # No sensor measures megavolts, kilonewtons or picoamperes and writes them in lower case.
+    found |= {unit.lower(): unit for unit in ("mV", "Pa", "kn", "ms", "s", "MWh")}
+    return found | {name_key(alias): unit for unit, names in ALIASES.items() for alias in names}
+
+
+_EXACT: Final = {_spelling(unit): unit for unit in UNITS}
+_FOLDED: Final = _by_lower_case()
+
+
+@lru_cache(1024)
+def _symbol(text: str) -> str:
+    return _EXACT.get(_spelling(text)) or _FOLDED.get(name_key(text), "")
+
+
+def stated_unit(text: str) -> str:
+    """The symbol of a unit that a device or a user states, or "" if it is not known.
+
+    Another case is accepted unless it can be another unit: Mm is no mm, Mb no MB, and H no hour.
+    """
+    text = text.strip()
+    unit = _symbol(text) if len(text) <= 40 else ""
+    is_recased = text != unit and text.lower() == unit.lower() and text.lower() not in _CASELESS
+    if not is_recased:
+        return unit
+    changed = {own for own, right in zip(text, unit, strict=True) if own != right}
+    if text.isupper():
+        return "" if text in ("G", "H", "M", "ML") else unit
+    return unit if changed.isdisjoint("mMb") else ""
 
 
 def find_unit(text: str) -> str:
-    """The canonical name of a unit, or "" for other texts."""
-    text = text.strip()
-    if text in _UNITS:
-        return text
-    return _KNOWN.get(name_key(text)) or _FOLDED.get(name_key(text)) or ""
+    """The symbol of a usual unit, or "". For texts that need not be units, as in names."""
+    unit = _symbol(text.strip()) if len(text) <= 40 else ""
+    return unit if unit in USUAL else ""
 
 
 def unit_of_name(column: str) -> str:
@@ -111,12 +74,13 @@ def unit_of_name(column: str) -> str:
     within = mega[1] if mega else find_unit(split_bare_unit(rest)[1])
     if behind in ("A", "C") and (within or _OF_PHASES.search(rest)):
         return within
-    return find_unit(behind) or within or find_unit(split_bare_unit(behind)[1])
+    stated = "" if stated_unit(behind) in _REMARKS else stated_unit(behind)
+    return find_unit(behind) or stated or within or find_unit(split_bare_unit(behind)[1])
 
 
 def quantity_of(unit: str) -> str:
     """What a unit measures, such as "energy", or "" for an unknown one."""
-    return _UNITS[unit][0] if unit in _UNITS else ""
+    return UNITS[unit].quantity if unit in UNITS else ""
 
 
 def measures_time(unit: str) -> bool:
@@ -125,10 +89,15 @@ def measures_time(unit: str) -> bool:
 
 
 def conversion(given: str, wanted: str) -> tuple[float, float] | None:
-    """(factor, offset) from one unit to another, or None for different quantities."""
+    """(factor, offset) from one symbol to another, or None for different quantities.
+
+    If one is a difference of temperatures, so is the other: 9 °F are 5 Δ°C.
+    """
     if given == wanted or not given or not wanted:
         return 1.0, 0.0
-    if given not in _UNITS or wanted not in _UNITS:
+    if given not in UNITS or wanted not in UNITS:
         return None
-    (quantity, factor, offset), (other, divisor, shift) = _UNITS[given], _UNITS[wanted]
+    (quantity, factor, offset), (other, divisor, shift) = UNITS[given], UNITS[wanted]
+    if {quantity, other} == {TEMPERATURE, DIFFERENCE}:
+        return factor / divisor, 0.0
     return (factor / divisor, (offset - shift) / divisor) if quantity == other else None

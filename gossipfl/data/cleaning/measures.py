@@ -6,7 +6,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.data.cells.units import conversion, find_unit, measures_time, unit_of_name
+from gossipfl.data.cells.units import conversion, measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, name_key, split_unit, without_unit
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Doubt
@@ -25,7 +25,7 @@ def with_units(columns: Iterable[Column], given: FileFormat) -> tuple[Column, ..
     find, own = Names(column.name for column in columns).find, dict(given.columns)
     units = {find(name): unit for name, unit in given.known.units}
     for name, unit in given.unit:  # in "psi:bar", the first one is that of the file
-        units[find(own.get(name, name))] = find_unit(unit.partition(":")[0])
+        units[find(own.get(name, name))] = stated_unit(unit.partition(":")[0])
     return tuple(
         _settled(column, units.get(column.name) or unit_of_name(column.name))
         if column.is_duration and column.example
@@ -65,7 +65,7 @@ def other_column(own: str, name: str, given: FileFormat) -> list[str]:
     own, name: of the column in the file and in the model.
     """
     texts = [split_unit(each)[1] for each in (own, name)]
-    if not all(texts) or all(map(find_unit, texts)) or len(set(map(name_key, texts))) == 1:
+    if not all(texts) or all(map(stated_unit, texts)) or len(set(map(name_key, texts))) == 1:
         return []
     if own in dict(given.columns).values():
         return []
@@ -86,7 +86,7 @@ def change_to(
     if own and not wanted:
         find = Names((column.name, name)).find
         named = next((unit for each, unit in given.unit if find(each)), "")
-        wanted = find_unit(named.partition(":")[2] or named)
+        wanted = stated_unit(named.partition(":")[2] or named)
     change = conversion(own, wanted)
     if change is None:
         raise DataError(

@@ -19,6 +19,9 @@ class Sensor:
     kind: if the protocol says it. Diagnostics are in no row, but alarms can refer to them.
     holds: whether the protocol reports each change and each failure, so that no value expires.
     places: other names of its machine, such as an area in Home Assistant.
+    valid_s: seconds after which a reading expires, if the device says so.
+    sense: of a switch; see `gossipfl.data.cells.senses`.
+    cycle: of a total, any text that changes when it restarts.
     """
 
     name: str
@@ -26,6 +29,9 @@ class Sensor:
     kind: ColumnKind | None = None
     holds: bool = False
     places: tuple[str, ...] = ()
+    valid_s: float | None = None
+    sense: str = ""
+    cycle: str = ""
 
 
 @frozen

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from attrs import field, frozen
 
-from gossipfl.data.cells.units import conversion, find_unit
+from gossipfl.data.cells.units import conversion, find_unit, stated_unit
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing
 from gossipfl.data.records.readings import Value
 
@@ -62,12 +62,13 @@ TEXT: Final = LeftOut("text")
 
 
 def canonical_unit(text: str) -> str:
-    return find_unit(text) or text.strip()
+    """Unusual units keep their spelling, which is that of recorded columns."""
+    return find_unit(stated_unit(text)) or text.strip()
 
 
 def scale_between(given: str, wanted: str) -> tuple[float, float] | None:
     """`conversion` for units as devices spell them."""
-    return conversion(find_unit(given) or given, find_unit(wanted) or wanted)
+    return conversion(stated_unit(given) or given, stated_unit(wanted) or wanted)
 
 
 def read_value(raw: object) -> tuple[Value | LeftOut, str]:

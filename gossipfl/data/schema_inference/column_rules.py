@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.data.cells.units import DEGREES, conversion, find_unit, measures_time, unit_of_name
+from gossipfl.data.cells.units import DEGREES, conversion, measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.preprocessing.labels import labels_of, one_spelling
@@ -27,7 +27,7 @@ def rule_for(finding: Finding, choices: Choices) -> ColumnRule:
     if column.kind == "words" or _has_stages(finding, choices):
         values = one_spelling(*labels_of(column), name_key)
         return ColumnRule(kind="category", values=tuple(sorted(values)), marked=marked)
-    unit = find_unit(choices.units.get(finding.name, ""))
+    unit = stated_unit(choices.units.get(finding.name, ""))
     named = unit_of_name(column.name)
     if column.kind == "times":
         unit = unit or "s"  # whatever the name says: 0:45:12 below "run (h)" is 2712 s

@@ -7,7 +7,7 @@ import attrs
 import numpy as np
 
 from gossipfl.data.cells.positions import name_at
-from gossipfl.data.cells.units import find_unit, measures_time, unit_of_name
+from gossipfl.data.cells.units import measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import TOTAL, Finding
 from gossipfl.data.cleaning.timeline import Timeline
@@ -82,7 +82,7 @@ def spelling(name: str, table: Table, remedy: str) -> str:
 
 def target_units(columns: Sequence[Column], targets: Sequence[str]) -> tuple[str, ...]:
     """Units that only the cells have. Another export can begin with kW instead of W."""
-    found = {column.name: find_unit(column.measured_in) for column in columns}
+    found = {column.name: stated_unit(column.measured_in) for column in columns}
     named = {name: unit_of_name(name) for name in targets}
     units = tuple(
         found[name] if not unit else unit if measures_time(unit) else ""

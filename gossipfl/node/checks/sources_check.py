@@ -12,7 +12,7 @@ from gossipfl.common.addresses import Address, Addresses
 from gossipfl.common.listing import first_names
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.machines import match_columns
-from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
+from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.node.checks.finding import Finding, Verdict
@@ -153,6 +153,6 @@ def _of_columns(schema: Schema, config: NodeConfig, listener: Listener) -> Itera
         yield Finding(CHECK, "ok", f"the sensors have all {len(wanted)} columns of the cluster")
     for name, own in match.found.items():
         unit = rules[wanted[name]].unit or unit_of_name(wanted[name])
-        if conversion(find_unit(units[own]), find_unit(unit)) is None:
+        if conversion(stated_unit(units[own]), stated_unit(unit)) is None:
             text = f"{own} is in {units[own]}, but the cluster's {wanted[name]} in {unit}"
             yield Finding(CHECK, "failed", text, "name the right sensor with --columns NAME=OWN")

@@ -9,9 +9,11 @@ from typing import Final
 
 from attrs import frozen
 
+from gossipfl.data.cells.senses import sense_of_class
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.sources.homeassistant.connection import Message, as_text
+from gossipfl.sources.homeassistant.sensor_model import TIMES, kind_of_classes, unit_of_class
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.live.names import DOMAINS, STATE_PARTS, loose
 
@@ -28,12 +30,6 @@ _MEASURE: Final = re.compile(r"(-?\d+(?:\.\d+|,\d\d?)?) ?([^\d\s].{0,11})?")
 _NAMED: Final = "@"
 # Stands for the unit of temperatures in Home Assistant's settings.
 _DEGREES: Final = "degrees"
-_KINDS: Final[Mapping[str, ColumnKind]] = {
-    "measurement": "level",
-    "measurement_angle": "angle",
-    "total": "total",
-    "total_increasing": "total",
-}
 
 
 @frozen
@@ -97,16 +93,20 @@ REASONS: Final = {
 }
 USUAL: Final = DOMAINS.difference(REASONS)
 # Only these attributes are kept. Others can be large.
-_KEPT: Final = {"unit_of_measurement", "device_class", "state_class"}.union(
+_KEPT: Final = {"unit_of_measurement", "device_class", "state_class", "last_reset"}.union(
     *((each.name, each.unit) for parts in ATTRIBUTES.values() for each in parts.values())
 )
 
 
 @frozen
 class Reading:
+    """sense, cycle: see `Sensor`."""
+
     value: Value
     unit: str = ""
     kind: ColumnKind | None = None
+    sense: str = ""
+    cycle: str = ""
 
 
 def parts_of(domain: str) -> set[str]:
@@ -115,7 +115,12 @@ def parts_of(domain: str) -> set[str]:
 
 
 def is_time(attributes: Message) -> bool:
-    return attributes.get("device_class") in ("timestamp", "date", "uptime")
+    return attributes.get("device_class") in TIMES
+
+
+def unit_of(attributes: Message) -> str:
+    device_class, unit = map(attributes.get, ("device_class", "unit_of_measurement"))
+    return unit_of_class(as_text(device_class), as_text(unit))
 
 
 def is_missing(state: str) -> bool:
@@ -197,23 +202,22 @@ def unix_s(text: str) -> float | None:
 
 
 def _main_reading(domain: str, state: str, attributes: Message) -> Reading:
+    device_class = as_text(attributes.get("device_class"))
     if domain in _SWITCHES:
-        return Reading(_SWITCH.get(state), kind="state")
-    device_class = attributes.get("device_class")
+        return Reading(_SWITCH.get(state), kind="state", sense=sense_of_class(device_class))
     if domain in _WORDS or device_class == "enum":
         # "none" is an option of many selects.
         return Reading(None if state in _MISSING[:3] else state, kind="state")
     if is_time(attributes) or domain in ("datetime", "event"):
         return Reading(unix_s(state))
-    unit = as_text(attributes.get("unit_of_measurement"))
-    kind = _KINDS.get(as_text(attributes.get("state_class")))
-    if device_class == "wind_direction":
-        kind = "angle"
+    unit = unit_of(attributes)
+    kind = kind_of_classes(device_class, as_text(attributes.get("state_class")))
     found = _of_text(state)
     is_numeric = domain in _NUMBERS or unit or kind or (device_class and domain == "sensor")
     if is_numeric and not isinstance(found.value, float):
         return Reading(None, unit, kind)
-    return Reading(found.value, found.unit or unit, kind)
+    cycle = as_text(attributes.get("last_reset")) if kind == "total" else ""
+    return Reading(found.value, found.unit or unit, kind, cycle=cycle)
 
 
 def number(given: object) -> float | None:

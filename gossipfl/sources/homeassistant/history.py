@@ -4,6 +4,7 @@ Long-term statistics are not used. They are hourly means of some sensors only, a
 learn their steps as if the sensors had measured them.
 """
 
+from collections import defaultdict
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Final
@@ -28,8 +29,10 @@ from gossipfl.sources.homeassistant.entities import (
     kept,
     number,
     read_state,
+    unit_of,
 )
 from gossipfl.sources.homeassistant.house import Entity, House
+from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.rows import time_text
 
@@ -46,6 +49,8 @@ ANSWER_S: Final = 180.0
 BUSY_S: Final = 20.0
 # Units of one column in a span.
 UNITS_MAX: Final = 8
+# Seconds of history, each tried until it has the states that tell a meter from amounts.
+PROBES_S, PROBED_STATES = (HOUR_S, 4 * DAY_S), 12
 
 Past = dict[Sensor, list[tuple[float, Value]]]
 
@@ -65,6 +70,7 @@ class Backfill:
         self._states = 0
         self._busy: set[str] = set()
         self._recorded: set[str] = set()
+        self._cycles = defaultdict[str, Cycles](Cycles)
 
     async def run(self, from_s: float, until_s: float) -> None:
         """Raises PeerError only if the connection fails."""
@@ -91,11 +97,13 @@ class Backfill:
             )
 
     async def _fill(self, entities: Sequence[Entity], from_s: float, until_s: float) -> None:
+        await self._find_amounts(entities, until_s)
         spans_s = SPANS_S
         if until_s - from_s > SPANS_S[-2]:
             # The oldest days are often purged, so only the newest minutes show what a day weighs.
             await self._read(entities, until_s - SPANS_S[-2], until_s)
             spans_s = self._bearable(SPANS_S[-2], SPANS_S)
+        self._cycles.clear()
         span_s = spans_s[0]
         sample = sample_of(entities, [*self._house.entities.values()]) if entities else []
         outages = await Downtime(self._try, sample, self._started_s).find(from_s, until_s)
@@ -125,6 +133,23 @@ class Backfill:
                 f"history, last until {time_text(round(blanked[-1][1]))}; those rows stay empty"
             )
 
+    async def _find_amounts(self, entities: Sequence[Entity], until_s: float) -> None:
+        """Rows need the kind of a total with `last_reset` before its first state."""
+        doubtful = [e for e in entities if e.attributes.get("last_reset") and not e.has_amounts]
+        for span_s in PROBES_S:
+            batches, doubtful = _batches(doubtful), []
+            for batch in batches:
+                found = await self._try(batch, until_s - span_s, until_s, is_short=False) or {}
+                for entity in batch:
+                    states, cycles = as_mappings(found.get(entity.id)), Cycles()
+                    for state in states:
+                        if (value := number(state.get("s"))) is not None:
+                            cycles.add(as_text(as_mapping(state.get("a")).get("last_reset")), value)
+                    if cycles.are_amounts:
+                        self._house.note_amounts(entity)
+                    elif len(states) < PROBED_STATES:
+                        doubtful.append(entity)
+
     def _bearable(self, read_s: float, spans_s: Sequence[int]) -> tuple[int, ...]:
         """Those spans that are short enough, at the rate of states in the latest `read_s`."""
         fitting = (each for each in spans_s if self._states * each <= STATES_IN_SPAN * read_s)
@@ -137,7 +162,8 @@ class Backfill:
         for each in entities:
             needs_all = each.domain in ATTRIBUTES or self._house.named.attributes(each.id)
             is_cheap = is_few and each.id not in self._busy
-            (in_full if needs_all or each.has_other_units or is_cheap else short).append(each)
+            is_changing = each.has_other_units or each.has_amounts
+            (in_full if needs_all or is_changing or is_cheap else short).append(each)
         # Short answers have attributes only in their first state, so they hide a unit that changes
         # and returns within the span.
         for batch in _batches(short):
@@ -145,7 +171,7 @@ class Backfill:
             for entity in batch:
                 states = as_mappings(found.get(entity.id))
                 unit = next((sensor.unit for sensor in entity.sensors.values()), "")
-                if states and _unit(states[0].get("a", entity.attributes)) != unit:
+                if states and unit_of(as_mapping(states[0].get("a", entity.attributes))) != unit:
                     in_full.append(entity)
                 else:
                     past |= self._histories(entity, states, from_s, until_s)
@@ -201,6 +227,8 @@ class Backfill:
                 if isinstance(value, str) and sensor.kind != "state":
                     is_wanted = is_word(value) or self._house.named.has(entity.id)
                     value = value if is_wanted and not sensor.unit else None
+                if reading is not None and isinstance(value, float) and sensor.kind == "amount":
+                    value = self._added(entity, reading.cycle, value, is_repeated=time_s <= from_s)
                 own = before
                 if reading is not None and isinstance(value, float) and reading.unit != own.unit:
                     entity.has_other_units = True
@@ -213,6 +241,12 @@ class Backfill:
                 latest[part] = own
                 past.setdefault(own, []).append((last_s, value))
         return past
+
+    def _added(self, entity: Entity, cycle: str, value: float, *, is_repeated: bool) -> float:
+        """The first state of the first span is older than that span, so its amount is too."""
+        is_old = is_repeated and entity.id not in self._cycles
+        added = self._cycles[entity.id].add(cycle, value)
+        return 0.0 if is_old else added
 
     async def _try(
         self, entities: Sequence[Entity], from_s: float, until_s: float, is_short: bool
@@ -243,7 +277,3 @@ def _blank(past: Past, off_s: float, on_s: float, until_s: float) -> None:
 def _batches(entities: list[Entity]) -> list[list[Entity]]:
     size = ENTITIES_IN_REQUEST
     return [entities[start : start + size] for start in range(0, len(entities), size)]
-
-
-def _unit(attributes: object) -> str:
-    return as_text(as_mapping(attributes).get("unit_of_measurement"))

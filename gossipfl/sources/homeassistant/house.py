@@ -38,6 +38,7 @@ class Entity:
     sensors: by the part of their name. Empty while the entity is not wanted, or left out.
     reason: why it is left out.
     has_other_units: whether it is known to have had another unit than now.
+    has_amounts: whether its history shows that its total restarts with each state.
     """
 
     id: str
@@ -48,6 +49,7 @@ class Entity:
     has_text: bool = False
     has_other_units: bool = False
     has_numbers: bool = False
+    has_amounts: bool = False
 
     @property
     def domain(self) -> str:
@@ -169,6 +171,10 @@ class House:
                 "uses the former one, give the entity its former id"
             )
 
+    def note_amounts(self, entity: Entity) -> None:
+        entity.has_amounts = True
+        self._report(entity)
+
     def offer_again(self) -> None:
         """Report entities that are wanted by now. Their next change can be days away."""
         for each in self.entities.values():
@@ -209,11 +215,14 @@ class House:
             # never get a value.
             if value is not None or (sensor is None and part in _main_parts(entity.domain)):
                 kind: ColumnKind | None = "diagnostic" if is_diagnostic else reading.kind
+                kind = "amount" if kind == "total" and entity.has_amounts else kind
                 column = f"{name}.{part}" if part else name
                 own = (*places[:-1], f"{entity.id}.{part}", entity.id) if part else places
                 if sensor is not None and sensor.unit not in ("", reading.unit):
                     entity.has_other_units = True
-                sensor = entity.sensors[part] = Sensor(column, reading.unit, kind, True, own)
+                sensor = entity.sensors[part] = Sensor(
+                    column, reading.unit, kind, True, own, sense=reading.sense, cycle=reading.cycle
+                )
             if sensor is not None:
                 self.sink.put(sensor, value)
 

@@ -8,7 +8,7 @@ from typing import Final
 from attrs import Factory, define, evolve
 
 from gossipfl.common.addresses import Address
-from gossipfl.data.cells.units import conversion, find_unit
+from gossipfl.data.cells.units import conversion, stated_unit
 from gossipfl.data.cleaning.codes import RARE
 from gossipfl.errors import ConfigError
 from gossipfl.sources.live.codes import is_code, suspected_code
@@ -79,7 +79,7 @@ class Calibration:
                 self.unused.discard(f"{option}={name}")
         unit, own = stated.get("units", sensor.unit), (1.0, 0.0)
         if "scale" not in stated:
-            own = conversion(find_unit(sensor.unit), find_unit(unit)) or own
+            own = conversion(stated_unit(sensor.unit), stated_unit(unit)) or own
         factor, offset = (_number(stated.get(*each)) for each in (("scale", "1"), ("offset", "0")))
         return Rule(evolve(sensor, unit=unit), factor * own[0], offset + own[1])
 

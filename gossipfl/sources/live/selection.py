@@ -7,7 +7,7 @@ from typing import Final
 
 from gossipfl.common.addresses import Address
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine
-from gossipfl.data.cells.units import find_unit, quantity_of, unit_of_name
+from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
 from gossipfl.data.cells.words import name_words
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.resampling.inference import names_diagnostic
@@ -25,7 +25,7 @@ _MEASURED: Final = re.compile(
     r"(?:temp|temperature?|humidity|power|energy|pressure|current|state|contact|output) ?\d*$"
     r"(?<!battery state)(?<!wifi state)"
 )
-_OF_DIAGNOSTICS: Final = ("", "share", "voltage", "duration", "level")
+_OF_DIAGNOSTICS: Final = ("", "share", "voltage", "duration", "level", "information", "data rate")
 
 
 class Selection:
@@ -137,7 +137,7 @@ def kind_of(sensor: Sensor, column: str, value: Value) -> ColumnKind | None:
     if sensor.kind is not None:
         return sensor.kind
     words = name_words(column)
-    quantity = quantity_of(find_unit(sensor.unit) or unit_of_name(column))
+    quantity = quantity_of(stated_unit(sensor.unit) or unit_of_name(column))
     number = value if isinstance(value, float | int) else 0.0
     # The power of a `wifi_plug` and the temperature of a `compost_heap` are readings.
     is_measured = quantity not in _OF_DIAGNOSTICS or _MEASURED.search(words)

@@ -10,12 +10,14 @@ from typing import Any, Final
 import attrs
 
 from gossipfl.data.kinds import KINDS
+from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.expiry import Pace
 from gossipfl.sources.live.tracks import Track
 
 # Whatever changes a track changes one of these.
 _VERSION: Final = attrgetter(
-    "readings", "summed_s", "known_s", "sums", "until_s", "unit", "kind", "holds", "in_rows"
+    *("readings", "summed_s", "known_s", "sums", "until_s", "unit", "kind", "holds", "in_rows"),
+    *("valid_s", "sense"),
 )
 
 
@@ -41,6 +43,7 @@ def _encode_track(track: Track) -> dict[str, Any]:
     pace = attrs.asdict(track.pace) | {"gaps": [round(each, 2) for each in track.pace.gaps]}
     return attrs.asdict(track, recurse=False) | {
         "pace": pace,
+        "cycles": attrs.astuple(track.cycles),
         "recent": list(track.recent),
         "until_s": track.until_s if math.isfinite(track.until_s) else None,
     }
@@ -59,6 +62,7 @@ def decode_track(plain: dict[str, Any]) -> Track:
     )
     pace.gaps.extend(map(_number, own["gaps"]))
     value, until_s = plain["value"], _optional(plain["until_s"])
+    cycle, counted, singles = plain.get("cycles", attrs.astuple(Cycles()))
     track = Track(
         str(plain["name"]),
         (int(place), str(name)),
@@ -72,6 +76,9 @@ def decode_track(plain: dict[str, Any]) -> Track:
         summed_s=_number(plain["summed_s"]),
         known_s=_number(plain["known_s"]),
         sums=(_number(first), _number(second)),
+        valid_s=_optional(plain.get("valid_s")),
+        sense=str(plain.get("sense", "")),
+        cycles=Cycles(str(cycle), _number(counted), int(singles)),
     )
     for flag in ("holds", "in_rows", "is_number", "is_switch", "has_levels"):
         setattr(track, flag, bool(plain[flag]))

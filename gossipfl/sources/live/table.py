@@ -130,7 +130,10 @@ def _end(tracks: Iterable[Track]) -> None:
 
 def _describe(track: Track, sensor: Sensor, value: Value, selection: Selection) -> None:
     """A driver can learn more about a sensor later, such as from a discovery message."""
-    if sensor.kind is not None or value is not None or track.at_s is None:
+    # Only the track remembers that the readings of a total have turned out to be amounts.
+    is_settled = (track.kind, sensor.kind) == ("amount", "total") and bool(track.cycles.cycle)
+    if not is_settled and (sensor.kind is not None or value is not None or track.at_s is None):
         track.kind = kind_of(sensor, track.name, value)
-    track.holds = sensor.holds
+    track.holds, track.valid_s, track.cycle = sensor.holds, sensor.valid_s, sensor.cycle
+    track.sense = sensor.sense or track.sense  # after a start, a value can precede its description
     track.in_rows = not track.is_text and (track.kind != "diagnostic" or selection.is_named(sensor))

@@ -14,6 +14,7 @@ from gossipfl.data.cleaning.codes import MEASURED
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.resampling.signal import COVERED_MIN
 from gossipfl.sources.live.codes import is_code, suspected_code
+from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.live.expiry import VALID_MIN_S, Pace
 
@@ -43,6 +44,7 @@ class Track:
 
     origin: the place of its address among all, and the name that the driver gave it.
     in_rows: False for diagnostics and text.
+    valid_s, sense, cycle: see `Sensor`.
     value: the latest reading, which may have expired; see `value_at`.
     at_s: when it arrived, or None before the first one.
     until_s: when it ends at the latest, because its address is not connected.
@@ -77,6 +79,10 @@ class Track:
     summed_s: float = 0.0
     known_s: float = 0.0
     sums: tuple[float, float] = (0.0, 0.0)
+    valid_s: float | None = None
+    sense: str = ""
+    cycle: str = ""
+    cycles: Cycles = field(factory=Cycles)
 
     @property
     def is_text(self) -> bool:
@@ -94,8 +100,8 @@ class Track:
             self.pace.report_s = None
         if value is not None and not self.holds:
             self.pace.note(now_s, math.inf if end_s >= now_s else end_s - (self.at_s or 0.0))
-        if self.kind == "amount" and isinstance(value, float):
-            self.sums = (self.sums[0] + value, 0.0)
+        if isinstance(value, float) and (self.cycle or self.kind == "amount"):
+            self._count(value)
         self.value, self.at_s, self.until_s = value, now_s, math.inf
         self.readings += 1
 
@@ -129,9 +135,18 @@ class Track:
     def _radians(self) -> float:
         return 1.0 if self.unit == "rad" else math.tau / 360
 
+    def _count(self, value: float) -> None:
+        added = self.cycles.add(self.cycle, value)
+        if self.kind == "total" and self.cycles.are_amounts:
+            self.kind, self.sums = "amount", (0.0, 0.0)
+        if self.kind == "amount":
+            self.sums = (self.sums[0] + added, 0.0)
+
     def _end_s(self, now_s: float) -> float:
         """When the latest reading expires, or now if that is earlier."""
         end_s = min(now_s, self.until_s)
+        if self.valid_s is not None and self.at_s is not None:
+            return min(end_s, self.at_s + self.valid_s)
         if self.holds or self.at_s is None or end_s - self.at_s <= VALID_MIN_S:
             return end_s
         is_state = not self.is_number or self.kind == "state"

@@ -8,12 +8,13 @@ from typing import Final
 import attrs
 from attrs import define
 
+from gossipfl.data.cells.senses import sense_of_name
 from gossipfl.data.cells.words import MISSING_NUMBERS, name_words
 from gossipfl.data.records.documents.turns import MEASURED
 from gossipfl.data.records.keys import SECRET, is_diagnostic, unit_of_key, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of
 from gossipfl.sources.live.driver import Sensor, Sink, Value
-from gossipfl.sources.mqtt.route import DIAGNOSTIC, Describe, Trait
+from gossipfl.sources.mqtt.route import DIAGNOSTIC, EVENT, Describe, Trait
 
 COLUMNS_MAX: Final = 20_000
 OFFLINE_MAX: Final = 20_000
@@ -63,6 +64,8 @@ class Columns:
         self._watching: dict[str, list[Column]] = {}
         self._offline: set[str] = set()
         self._held: dict[Column, None] = {}
+        self._off_at_s: dict[Column, float] = {}
+        self._now_s = 0.0
 
     def find(self, name: str, owner: str) -> Column | None:
         """The column with this name, which can be new. None beyond the limit."""
@@ -118,22 +121,47 @@ class Columns:
         column.raw, column.is_live = raw, True
         if column.trait.reason:
             return
+        if column.trait.off_s is not None:
+            self._put_pulse(column, column.trait.off_s)
+            return
         if type(raw) is Quantity and raw.unit == column.sensor.unit:
             raw = raw.raw
         if column.is_plain and (type(raw) is float or type(raw) is int):
             column.value = float(raw) if abs(raw) < 1e300 else None
             self._sink.put(column.sensor, column.value)
             return
-        value = self._read(column)
+        value, trait = self._read(column), column.trait
         if not isinstance(value, LeftOut):
             column.value, column.is_shown = value, True
-            column.is_plain |= (
-                type(value) is float and column.trait.factor == 1 and not column.trait.words
-            )
+            column.is_plain |= type(value) is float and not (_computes(trait) or trait.words)
             if value is None:
                 self._sink.miss(column.sensor, _why_missing(column.raw))
             else:
                 self._sink.put(column.sensor, value)
+
+    def _put_pulse(self, column: Column, off_s: float) -> None:
+        """Such sensors share a topic with others, whose payloads say nothing about them."""
+        value = self._read(column)
+        if isinstance(value, bool):
+            column.value, column.is_shown = value, True
+            self._sink.put(column.sensor, value)
+            self._off_at_s.pop(column, None)
+            if value == column.trait.words[0][1]:
+                self._off_at_s[column] = self._now_s + off_s
+
+    def advance(self, now_s: float) -> None:
+        """Switches off what has been on for its time."""
+        self._now_s = now_s
+        for column in [each for each, at_s in self._off_at_s.items() if at_s <= now_s]:
+            del self._off_at_s[column]
+            if isinstance(column.value, bool) and column.trait.off_s is not None:
+                column.raw, column.value = column.trait.words[1]
+                self._sink.put(column.sensor, column.value)
+
+    def refresh(self, column: Column) -> None:
+        """A message without its key shows that a sensor with `expire_after` is alive."""
+        if column.value is not None:
+            self._sink.put(column.sensor, column.value)
 
     def hold(self, column: Column, raw: object) -> None:
         """A value of unknown age. It waits for `settle`, as its unit and status can follow it."""
@@ -150,7 +178,8 @@ class Columns:
             if isinstance(value, LeftOut) or column.trait.reason:
                 continue
             column.is_shown = True
-            if isinstance(value, bool | str) and not self.is_offline(column):
+            is_past = column.trait.off_s is not None and value == column.trait.words[0][1]
+            if isinstance(value, bool | str) and not (is_past or self.is_offline(column)):
                 column.value = value
                 self._sink.reveal(column.sensor, value)  # so that it is known to be old
                 self._sink.put(column.sensor, value)
@@ -210,7 +239,7 @@ class Columns:
         value = self._read(column)
         if isinstance(value, LeftOut):
             self._miss(column, value.reason or column.trait.reason)
-        elif value != column.value or type(value) is not type(column.value):
+        elif (value, type(value)) != (column.value, type(column.value)) or column.trait.off_s:
             self.put(column, column.raw)
         else:
             self._sink.reveal(column.sensor)
@@ -218,28 +247,29 @@ class Columns:
     def _merge(self, column: Column, raw: object = _UNSET) -> None:
         """Descriptions are applied in the order of their topics, so their arrival is irrelevant."""
         trait, told = column.own or _NOTHING, column.told or {}
-        for origin in sorted(told):
+        # A value as it is sent has priority over what a template computes from it.
+        for origin in sorted(told, key=lambda each: (told[each].formula is None, each)):
             other = told[origin]
             # A unit shows that a value which is called `time` or `Id` is a measurement.
             is_overruled = column.is_general and other.unit and trait is column.own
-            trait = Trait(
-                unit=other.unit or (trait.unit if other.factor == 1 else ""),
-                factor=other.factor if other.unit or other.factor != 1 else trait.factor,
-                kind="diagnostic" if trait.kind == "diagnostic" else other.kind or trait.kind,
-                reason=other.reason or ("" if is_overruled else trait.reason),
-                words=other.words or trait.words,
-                has_modes=other.has_modes or trait.has_modes,
-                sleeps=trait.sleeps,
-                places=other.places or trait.places,
-            )
+            trait = _merged(trait, other, "" if is_overruled else trait.reason)
             self.watch(column, other.scopes)
+        pulses = {each.words for each in told.values() if each.off_s is not None}
+        if len(pulses) > 1:  # a receiver with a code for each remote sensor
+            trait = attrs.evolve(trait, reason=EVENT, off_s=None)
         name = column.sensor.name
         if self._keeps(name) and trait.reason not in ("", SECRET):
             trait = attrs.evolve(trait, reason="")
         if trait.reason != column.trait.reason and trait.reason:
             self._sink.leave_out(name, trait.reason, sample_of(raw))
         column.trait, column.is_plain = trait, False
-        column.sensor = Sensor(name, trait.unit, trait.kind, places=trait.places)
+        column.sensor = Sensor(
+            *(name, trait.unit, trait.kind),
+            places=trait.places,
+            valid_s=trait.valid_s,
+            sense=trait.sense or sense_of_name(name),
+            cycle=column.sensor.cycle,
+        )
 
     def _read(self, column: Column) -> Value | LeftOut:
         """The value of the latest leaf. Updates the unit, if the leaf has one."""
@@ -251,6 +281,12 @@ class Columns:
         if trait.words:
             spelling = f"{value:g}" if isinstance(value, float) else str(text).strip('"').lower()
             value = dict(trait.words).get(spelling, value)
+        if trait.formula is not None and value is not None:
+            value = read_value(
+                trait.formula.apply(text.raw if isinstance(text, LeftOut) else text)
+            )[0]
+            value = float(f"{value:.12g}") if isinstance(value, float) else value
+            unit = unit if trait.formula.keeps_scale else ""
         if isinstance(value, float):
             if trait.factor != 1:
                 return float(f"{value * trait.factor:.12g}")
@@ -270,6 +306,31 @@ class Columns:
         has_modes = trait.has_modes or (column.has_words and not trait.words)
         is_mode = isinstance(value, bool) and isinstance(text, str) and has_modes
         return str(text).strip('"') if is_mode else value
+
+
+def _computes(trait: Trait) -> bool:
+    return trait.factor != 1 or trait.formula is not None
+
+
+def _merged(trait: Trait, other: Trait, reason: str) -> Trait:
+    """What `other` says replaces what is known."""
+    only_rounds = other.formula is not None and other.formula.keeps_scale
+    scaling = other if other.unit or (_computes(other) and not only_rounds) else trait
+    return Trait(
+        unit=scaling.unit,
+        factor=scaling.factor,
+        formula=scaling.formula or (None if _computes(scaling) else other.formula),
+        kind="diagnostic" if trait.kind == "diagnostic" else other.kind or trait.kind,
+        reason=other.reason or reason,
+        words=other.words or trait.words,
+        has_modes=other.has_modes or trait.has_modes,
+        sleeps=trait.sleeps,
+        places=other.places or trait.places,
+        reset=other.reset or trait.reset,
+        off_s=other.off_s if other.words else trait.off_s,
+        valid_s=other.valid_s or trait.valid_s,
+        sense=other.sense or trait.sense,
+    )
 
 
 def _is_no_number(word: str, name: str) -> bool:

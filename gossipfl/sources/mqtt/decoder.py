@@ -16,6 +16,7 @@ from gossipfl.data.records.documents.loading import TOO_DEEP
 from gossipfl.data.records.keys import why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of
 from gossipfl.sources.live.driver import Sink
+from gossipfl.sources.mqtt.availability import Availabilities
 from gossipfl.sources.mqtt.columns import BAD_QUALITY, COLUMNS_MAX, Column, Columns
 from gossipfl.sources.mqtt.families.router import Router
 from gossipfl.sources.mqtt.payloads import (
@@ -30,11 +31,11 @@ from gossipfl.sources.mqtt.route import (
     COMMAND,
     Availability,
     Description,
-    JsonPath,
     Route,
     dotted,
     skipped,
 )
+from gossipfl.sources.mqtt.templates import JsonPath
 from gossipfl.sources.mqtt.texts import Opener
 from gossipfl.sources.mqtt.topics import TOPIC_MAX, beginnings, compile_filter, is_topic
 from gossipfl.sources.mqtt.wills import Wills
@@ -50,6 +51,9 @@ NO_VALUES: Final = "a message without readings"
 REPLACED: Final = "its message has no value for it"
 _LIMITS: Final = (TOO_DEEP, TOO_MANY, TOO_LONG)
 _SKIPPED_MAX: Final = 100
+_DOUBTS_MAX: Final = 20
+# Where `read_status` looks.
+_USUAL_PATHS: Final = ((), ("state",), ("status",), ("value",), ("online",))
 # After this many texts in a row, binary data is noise on a line, and the topic stays one of text.
 _TEXTS_SURE: Final = 100
 _PLAIN: Final = re.compile(r"-?\d+(?:\.\d+)?|[A-Za-z]{1,12}")
@@ -97,26 +101,38 @@ class Decoder:
         self._topics: dict[str, _Topic | str] = {}
         self._places: dict[str, tuple[str, ...]] = {}
         self._described: dict[str, list[Column]] = {}
-        self._availability: dict[str, Availability] = {}
+        self._availability = Availabilities(self._columns.set_online)
         self._commands: set[str] = set()
         self._said: set[str] = set()
+        self._doubts: set[str] = set()
         self.related: dict[str, None] = {}
         self.is_heard = False
 
     def take(self, topic: str, payload: bytes, retained: bool, now_s: float = 0.0) -> None:
         """One message. Retained values reach the sink with `settle`."""
+        self.advance(now_s)
+        if topic in self._availability:
+            self._availability.take(topic, payload)
         known = self._topics.get(topic)
         if known is None:
             known = self._route(topic, payload, retained, now_s)
         scope = known if isinstance(known, str) else known.route.status
         is_online = read_status(payload, is_certain=False) if scope else None
         if is_online is not None:
-            self._columns.set_online(scope, is_online)
+            self._availability.set_online(scope, is_online)
         elif scope:
             own = () if isinstance(known, str) else known.columns.values()
             self._wills.take(topic, scope, payload, retained, own)
         if isinstance(known, _Topic) and (is_online is None or (is_online and payload[:1] == b"{")):
             self._take_values(known, payload, retained, now_s)
+
+    def advance(self, now_s: float) -> None:
+        """Time has passed, perhaps without a message."""
+        self._columns.advance(now_s)
+
+    def note_command(self, topic: str) -> None:
+        """The messages in this topic are no readings."""
+        self._commands.add(topic)
 
     def settle(self) -> None:
         """The broker has sent what it retains."""
@@ -125,6 +141,7 @@ class Decoder:
     def reconnected(self) -> None:
         """Descriptions stay, because a broker can lose them when it restarts."""
         self._columns.forget_values()
+        self._availability.forget_states()
 
     def say_once(self, limit: str, sentence: str) -> None:
         if limit not in self._said and len(self._said) < 100:
@@ -140,8 +157,7 @@ class Decoder:
             self.sink.leave_out(topic[:TOPIC_MAX], reason)
             self.say_once(reason, f"{topic[:60]}... is left out: {reason}; shorten it")
             return ""
-        if topic in self._availability:
-            self._take_availability(self._availability[topic], payload)
+        if self._availability.has_only_status(topic):
             return ""
         route = self._find_route(topic)
         if not route.has_values:
@@ -149,7 +165,7 @@ class Decoder:
             if is_online is not None:
                 if is_online and not retained:
                     self._router.note_start(topic, self._columns.is_down(route.status), now_s)
-                self._columns.set_online(route.status, is_online)
+                self._availability.set_online(route.status, is_online)
             if route.descriptions is not None:
                 self._take_descriptions(topic, route, payload)
             return ""
@@ -231,6 +247,9 @@ class Decoder:
                 for key, column in topic.columns.items():
                     if column.value is not None and key not in leaves and _is_below(key, parent):
                         self._columns.end(column, REPLACED)
+            for key, column in topic.columns.items():
+                if column.trait.valid_s and key not in leaves:
+                    self._columns.refresh(column)
 
     def _after_binary(self, topic: _Topic, document: object, payload: bytes) -> object:
         """Some raw numbers look like digits or words. None looks like a JSON object."""
@@ -308,7 +327,11 @@ class Decoder:
                 continue
             if not column.is_decided:
                 columns.decide(column, route.describe, raw, leaves)
-            if is_old or (route.repeats_offline and columns.is_offline(column)):
+            if column.trait.reset is not None:
+                cycle = column.trait.reset.render(read_text(payload) or "") or column.sensor.cycle
+                column.sensor = attrs.evolve(column.sensor, cycle=cycle)
+            is_doubtful = route.repeats_offline or topic.text in self._availability
+            if is_old or (is_doubtful and columns.is_offline(column)):
                 columns.hold(column, raw)
             else:
                 columns.put(column, raw)
@@ -364,6 +387,8 @@ class Decoder:
 
     def _describe(self, origin: str, description: Description) -> Column | None:
         topic, trait = description.topic, description.trait
+        if not is_topic(topic) and not trait.reason and self._filter.fullmatch(topic):
+            self._say_unsupported(topic[:TOPIC_MAX], "+ or # in state_topic, so it is not applied")
         if not is_topic(topic) or not self._filter.fullmatch(topic):
             return None
         route = self._find_route(topic)
@@ -377,46 +402,50 @@ class Decoder:
         example = _example(description.path)
         keys = list(flatten(route.shape(example) if route.shape else example, route.name))
         found = self._column(topic, route, keys[0]) if len(keys) == 1 else None
+        for doubt in description.doubts:
+            self._say_unsupported(topic if found is None else found.sensor.name, doubt)
         if found is None:
             return None
         if trait.places and not _is_used(self._topics.get(topic)):
             self._places[topic] = trait.places
             if self._topics.pop(topic, None) is not None:
                 self._relate([topic], again=True)
-        scopes = [self._watch(each) for each in description.availability]
+        scopes = list(filter(None, map(self._watch, description.availability)))
         if found.own is None:
             self._columns.decide(found, route.describe, None, ())
-        trait = attrs.evolve(trait, scopes=tuple(filter(None, scopes)))
+        trait = attrs.evolve(
+            trait, scopes=tuple(self._availability.combine(description.mode, scopes))
+        )
         self._columns.tell(found, origin, trait, exists=description.exists)
         return found
 
-    def _watch(self, availability: Availability) -> str:
+    def _say_unsupported(self, name: str, doubt: str) -> None:
+        """Once for each doubt, because one bridge can describe hundreds of entities alike."""
+        if len(self._doubts) < _DOUBTS_MAX and doubt not in self._doubts:
+            self._doubts.add(doubt)
+            self.sink.warn(
+                f"the discovery message of {name} has what is not supported: {doubt}; see "
+                "docs/reference/sensors.md"
+            )
+
+    def _watch(self, entry: Availability) -> str:
         """The scope whose status a topic reports from now on, or ""."""
-        topic = availability.topic
-        if not is_topic(topic) or len(self._availability) >= RELATED_MAX:
-            return ""
-        route = self._find_route(topic)
-        is_certain, words = not route.has_values, (availability.online, availability.offline)
+        topic, route = entry.topic, self._find_route(entry.topic)
+        is_certain, words = not route.has_values, (entry.online, entry.offline)
         usual = [
             read_status(each.encode(errors="replace"), is_certain=is_certain) for each in words
         ]
-        if route.status and usual == [True, False]:
+        is_usual = entry.template.tree is None and entry.template.path in _USUAL_PATHS
+        if route.status and is_usual and usual == [True, False]:
             self._relate([topic])
             return route.status
-        if self._availability.get(topic) != availability:
-            self._availability[topic] = availability
-            for column in self._forget(topic):
+        if not self._availability.scope_of(entry):
+            if not self._availability.add(entry):
+                self._say_unsupported(topic, "too many availability topics, so some are not read")
+            for column in self._forget(topic) if self._availability.has_only_status(topic) else ():
                 self._columns.end(column)
             self._relate([topic], again=True)
-        return topic
-
-    def _take_availability(self, availability: Availability, payload: bytes) -> None:
-        found: Any = read_payload(payload) if availability.path else read_text(payload)
-        for step in availability.path:
-            found = found.get(step) if isinstance(found, dict) else None
-        word = str(found).lower()
-        if word in (availability.online, availability.offline):
-            self._columns.set_online(availability.topic, word == availability.online)
+        return self._availability.scope_of(entry)
 
 
 def _is_used(known: _Topic | str | None) -> bool:

@@ -10,11 +10,14 @@ from typing import Any, Final
 
 import attrs
 
+from gossipfl.data.cells.senses import sense_of_class, sense_of_name
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.records.documents.leaves import VALUES_MAX
 from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.keys import TIME
-from gossipfl.data.records.values import canonical_unit
+from gossipfl.data.records.values import canonical_unit, read_value
+from gossipfl.sources.homeassistant.sensor_model import TIMES, kind_of_classes, unit_of_class
+from gossipfl.sources.mqtt.jinja.parser import LENGTH_MAX
 from gossipfl.sources.mqtt.route import (
     COMMAND,
     EVENT,
@@ -29,7 +32,8 @@ from gossipfl.sources.mqtt.route import (
     as_text,
     left_out,
 )
-from gossipfl.sources.mqtt.templates import read_template
+from gossipfl.sources.mqtt.templates import Template, mentioned, read_template
+from gossipfl.sources.mqtt.topics import is_topic
 
 PREFIX: Final = "homeassistant"
 FILTERS: Final = (f"{PREFIX}/+/+/config", f"{PREFIX}/+/+/+/config")
@@ -53,12 +57,21 @@ _LONG: Final = {
     **{"pl_on": "payload_on", "pl_off": "payload_off", "stat_cla": "state_class"},
     **{"stat_on": "state_on", "stat_off": "state_off", "stat_t": "state_topic"},
     **{"unit_of_meas": "unit_of_measurement", "val_tpl": "value_template"},
+    **{"e": "encoding", "exp_aft": "expire_after", "lrst_val_tpl": "last_reset_value_template"},
 }
-_KINDS: Final[dict[str, ColumnKind]] = {
-    "total": "total",
-    "total_increasing": "total",
-    "measurement_angle": "angle",
-}
+# The keys that the entities of a device inherit.
+_SHARED: Final = (
+    *("~", "device", "state_topic", "command_topic", "encoding", "availability"),
+    *("availability_mode", "availability_template", "availability_topic"),
+    *("payload_available", "payload_not_available"),
+)
+_ENCODINGS: Final = ("utf-8", "utf8", "ascii")
+# (off, on) as devices send them, to find out what a template does with a switch.
+_PROBES: Final = (
+    *((False, True), (0, 1), ("0", "1"), ("OFF", "ON"), ("off", "on"), ("false", "true")),
+    *(("closed", "open"), ("close", "open"), ("CLOSED", "OPEN"), ("no", "yes")),
+)
+_AS_SENT: Final = "so its values are read as they are sent"
 # They explain what a machine does, so they are readings although they can be set.
 SETPOINT: Final = re.compile(
     r"set_?point|target|(?:^|system_|hvac_|operating_)mode$", re.IGNORECASE
@@ -84,37 +97,108 @@ def _descriptions(platform: str, text: str) -> Iterator[Description]:
     if platform != "device":
         yield from _of_entity(platform, config)
         return
+    shared = {key: config[key] for key in _SHARED if key in config}
     for entity in list(as_object(config.get("components")).values())[:VALUES_MAX]:
         own = _spelled_out(entity)
         if len(own) > 1:  # the platform alone removes an entity
-            yield from _of_entity(as_text(own.get("platform")), config | own)
+            yield from _of_entity(as_text(own.get("platform")), shared | own)
 
 
 def _of_entity(platform: str, config: dict[str, Any]) -> Iterator[Description]:
     topic, command = _topic(config, config, "state_topic"), _topic(config, config, "command_topic")
     if command and command != topic:
         yield Description(command, (), left_out(COMMAND))
-    template = read_template(as_text(config.get("value_template")))
-    if not topic or template is None or platform not in ("sensor", *_SWITCHES, *_REASONS):
+    if not topic or platform not in ("sensor", *_SWITCHES, *_REASONS):
         return
+    doubts: list[str] = []
+    template, text = _template(config, "value_template"), str(config.get("value_template"))
     device = _spelled_out(config.get("device"))
     places = (as_text(device.get("name")), as_text(device.get("suggested_area")))
-    trait = Trait(
-        unit=canonical_unit(as_text(config.get("unit_of_measurement"))),
+    # They hold also if the value is not understood.
+    trait = Trait(places=tuple(filter(None, places)), valid_s=_seconds(config, "expire_after"))
+    paths = [template.path] if isinstance(template, Template) else mentioned(text)
+    meaning = template if isinstance(template, str) else _meaning(platform, config, template, trait)
+    if isinstance(meaning, str):
+        doubts.append(f"{meaning}, {_AS_SENT}")
+    else:
+        trait = attrs.evolve(meaning, reset=_reset(config, doubts))
+    entries = tuple(_availability(config, topic, doubts))
+    is_shown = not isinstance(meaning, str) and platform not in _REASONS
+    is_reading = not trait.reason and platform not in _REASONS
+    is_told = is_reading and _kind(platform, config) != "diagnostic"
+    mode = as_text(config.get("availability_mode")).lower() or "latest"
+    for path in paths:
+        yield Description(topic, path, trait, is_shown, entries, mode, tuple(doubts) * is_told)
+
+
+def _template(config: dict[str, Any], key: str) -> Template | str:
+    """The template, or what is not supported."""
+    encoding, text = as_text(config.get("encoding", "utf-8")), config.get(key)
+    if encoding.lower() not in _ENCODINGS:
+        return f"the encoding {encoding[:20]!r}"
+    found = read_template(text[: LENGTH_MAX + 1] if isinstance(text, str) else "")
+    return f"{found!r} in {key}" if isinstance(found, str) else found
+
+
+def _meaning(
+    platform: str, config: dict[str, Any], template: Template, trait: Trait
+) -> Trait | str:
+    """Adds what the values mean, or returns what is not supported."""
+    topic = _topic(config, config, "state_topic")
+    device_class, unit = _class(config), as_text(config.get("unit_of_measurement"))
+    trait = attrs.evolve(
+        trait,
+        unit=unit_of_class(device_class, canonical_unit(unit)),
         kind=_kind(platform, config),
         reason=_reason(platform, config, str(template.path[-1]) if template.path else topic),
-        factor=template.factor,
-        has_modes=platform == "select" or config.get("device_class") == "enum",
-        places=tuple(filter(None, places)),
+        has_modes=platform == "select" or device_class == "enum",
     )
     if platform in _SWITCHES:
-        on = _word(config.get("state_on", config.get("payload_on", "ON")))
-        off = _word(config.get("state_off", config.get("payload_off", "OFF")))
-        # Zigbee2MQTT calls `contact: false` on. A column must not turn over when discovery arrives.
-        is_inverse = on in ("false", "off", "0", "closed") or off in ("true", "on", "1", "open")
-        trait = attrs.evolve(trait, words=((on, not is_inverse), (off, is_inverse)))
-    exists = platform not in _REASONS
-    yield Description(topic, template.path, trait, exists, _availability(config, topic))
+        return _switch(config, template, trait)
+    if template.makes_words:
+        return "a value_template that makes words"
+    return attrs.evolve(trait, formula=template if template.tree else None)
+
+
+def _switch(config: dict[str, Any], template: Template, trait: Trait) -> Trait | str:
+    """A column must not turn over when discovery arrives, so only its sense does.
+
+    Zigbee2MQTT, for one, calls `contact: false` on.
+    """
+    on = _word(config.get("state_on", config.get("payload_on", "ON")))
+    off = _word(config.get("state_off", config.get("payload_off", "OFF")))
+    is_inverse = on in ("false", "off", "0", "closed") or off in ("true", "on", "1", "open")
+    off_s = _seconds(config, "off_delay")
+    if not template.keeps_scale:
+        outputs = {pair: [_word(template.apply(each)) for each in pair] for pair in _PROBES}
+        pair = next((each for each in _PROBES if {*outputs[each]} == {on, off}), None)
+        if pair is None or off_s:
+            return "a value_template that computes a switch from other values"
+        # Another entity can read the same value as a number.
+        kind = None if trait.kind == "state" else trait.kind
+        is_inverse, trait = outputs[pair][0] == on, attrs.evolve(trait, kind=kind)
+    else:
+        trait = attrs.evolve(trait, words=((on, not is_inverse), (off, is_inverse)), off_s=off_s)
+    device_class = _class(config) or sense_of_name(str(template.path[-1]) if template.path else "")
+    return attrs.evolve(trait, sense=sense_of_class(device_class, is_inverse=is_inverse))
+
+
+def _reset(config: dict[str, Any], doubts: list[str]) -> Template | None:
+    if not config.get("last_reset_value_template"):
+        return None
+    found = _template(config, "last_reset_value_template")
+    if isinstance(found, str):
+        doubts.append(f"{found}, so it is read as a meter")
+    return None if isinstance(found, str) else found
+
+
+def _seconds(config: dict[str, Any], key: str) -> float | None:
+    seconds = read_value(config.get(key))[0]
+    return seconds if type(seconds) is float and seconds > 0 else None
+
+
+def _class(config: dict[str, Any], key: str = "device_class") -> str:
+    return as_text(config.get(key)).lower()
 
 
 def _topic(config: dict[str, Any], within: dict[str, Any], key: str) -> str:
@@ -130,41 +214,35 @@ def _word(payload: object) -> str:
 
 
 def _kind(platform: str, config: dict[str, Any]) -> ColumnKind | None:
-    device_class = config.get("device_class")
+    device_class = _class(config)
     if device_class == "signal_strength" or config.get("entity_category") == "diagnostic":
         return "diagnostic"
     if platform in _SWITCHES:
         return "diagnostic" if device_class in ("battery", "connectivity", "update") else "state"
-    state_class = as_text(config.get("state_class"))
-    if device_class in ("energy_storage", "volume_storage"):
-        return "level"
-    return _KINDS.get(state_class)
+    return kind_of_classes(device_class, _class(config, "state_class"))
 
 
 def _reason(platform: str, config: dict[str, Any], key: str) -> str:
-    if config.get("device_class") in ("timestamp", "date"):
+    if _class(config) in TIMES:
         return TIME
-    if config.get("off_delay"):  # the device never sends "off"
-        return EVENT
     reason = SETTING if config.get("entity_category") == "config" else _REASONS.get(platform, "")
     return "" if reason == SETTING and SETPOINT.search(key) else reason
 
 
-def _availability(config: dict[str, Any], state_topic: str) -> tuple[Availability, ...]:
-    entries = [_spelled_out(each) for each in as_list(config.get("availability"))[:8]]
-    if isinstance(config.get("availability"), dict):
-        entries = [_spelled_out(config["availability"])]
-    if config.get("availability_mode") == "any" and len(entries) > 1:
-        return ()
+def _availability(
+    config: dict[str, Any], state_topic: str, doubts: list[str]
+) -> Iterator[Availability]:
+    listed = config.get("availability")
+    entries = list(map(_spelled_out, [listed] if isinstance(listed, dict) else as_list(listed)[:8]))
     if "availability_topic" in config:
         template = config.get("availability_template")
         entries.append(config | {"topic": config["availability_topic"], "value_template": template})
-    found = []
     for entry in entries:
-        topic = _topic(config, entry, "topic")
-        parsed = read_template(as_text(entry.get("value_template")))
-        if parsed is not None and topic != state_topic:
+        topic, parsed = _topic(config, entry, "topic"), _template(entry, "value_template")
+        if isinstance(parsed, str) or not is_topic(topic):
+            part = parsed if isinstance(parsed, str) else f"the topic {topic[:60]!r}"
+            doubts.append(f"{part} of its availability, so it can be offline unnoticed")
+        else:
             online = _word(entry.get("payload_available", "online"))
             offline = _word(entry.get("payload_not_available", "offline"))
-            found.append(Availability(topic, online, offline, parsed.path))
-    return tuple(found)
+            yield Availability(topic, online, offline, parsed, topic == state_topic)

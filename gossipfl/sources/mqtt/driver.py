@@ -1,4 +1,4 @@
-"""Subscribes to a broker, and hands its messages to a `Decoder`. It never publishes.
+"""Subscribes to a broker, and hands its messages to a `Decoder`. It publishes only requests.
 
 Sessions are clean, with quality of service 0. Rows go by the time of arrival, so the messages that
 a persistent session queues would all count for the minute of the reconnection.
@@ -28,6 +28,7 @@ from gossipfl.sources.live.driver import Driver, Sink
 from gossipfl.sources.mqtt.decoder import Decoder
 from gossipfl.sources.mqtt.payloads import BINARY, OTHER_SIZE, TOO_LONG
 from gossipfl.sources.mqtt.reader import PACKET_BYTES_MAX, Reader
+from gossipfl.sources.mqtt.requests import REFUSED, Requests
 from gossipfl.sources.mqtt.route import (
     ABOUT_DEVICE,
     COMMAND,
@@ -62,6 +63,8 @@ class MqttDriver(Driver):
         "keep": "Names or topics to read although they look like ids, settings or commands.",
         "decimal": "comma or point: whether 23,45 is one number or two.",
         "binary": "The types of the numbers in binary payloads, such as int16be,float32be.",
+        "request": "TOPIC or TOPIC=PAYLOAD to publish, for devices that must be asked; or none.",
+        "poll": "Seconds between requests.",
     }
     remedies: ClassVar[Mapping[str, str]] = {
         **dict.fromkeys(_KEPT, "to read one of these, add ?keep=NAME"),
@@ -86,8 +89,10 @@ class MqttDriver(Driver):
             decimal = address.option("decimal") or ""
             ids, keep, binary = map(self._listed, ("id", "keep", "binary"))
             self._wishes = Wishes(ids, keep, decimal, binary)
+            self._requests = Requests(address, self._pattern)
         except ConfigError as error:
-            raise ConfigError(f"{address.place}: {error}") from None
+            reason = str(error).removeprefix(f"{address.place}: ")
+            raise ConfigError(f"{address.place}: {reason}") from None
 
     def _check(self) -> None:
         option = self.address.option
@@ -131,23 +136,31 @@ class MqttDriver(Driver):
     async def run(self, sink: Sink) -> None:
         if self._decoder is None or self._decoder.sink is not sink:
             self._decoder = Decoder(sink, self._pattern, self._wishes)
+            for topic, _ in self._requests.given:
+                self._decoder.note_command(topic)
         self._decoder.reconnected()
         session = await self._log_in()
-        reader = Reader(session, self._decoder, self._pattern)
+        reader = Reader(session, self._decoder, self._pattern, self._requests)
         try:
             await reader.subscribe()
             sink.connected()
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(reader.watch, self._hang_ups < HANG_UPS_MAX)
+                nursery.start_soon(self._requests.run, session)
                 lost = await session.run(reader.take)
                 nursery.cancel_scope.cancel()
         finally:
             await trio.aclose_forcefully(session.stream)
+        self._requests.note_end()
+        if self._requests.is_refused:
+            sink.warn(REFUSED)
         if self._hang_ups < HANG_UPS_MAX:
             self._hang_ups = self._hang_ups + 1 if session.is_waiting else 0
         advice = "; check the broker and the network"
         if self.address.option("client_id"):
             advice += ", and that no other client has this client_id"
+        if self._requests.given:
+            advice += ", and that its ACL permits the topics of request="
         raise Unreachable(f"{lost}{advice}")
 
     async def pass_on(self, handle: Callable[[Published], None]) -> None:
@@ -156,7 +169,11 @@ class MqttDriver(Driver):
         try:
             if not await session.subscribe_first(self._pattern, handle):
                 raise Unreachable("the broker does not permit this topic; check its ACL")
-            raise await session.run(handle)
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._requests.run, session)
+                lost = await session.run(handle)
+                nursery.cancel_scope.cancel()
+            raise lost
         finally:
             await trio.aclose_forcefully(session.stream)
 

@@ -10,6 +10,7 @@ from gossipfl.protocol.devices.mqtt import Published
 from gossipfl.runtime.mqtt.session import BrokerSession
 from gossipfl.sources.mqtt import discovery
 from gossipfl.sources.mqtt.decoder import Decoder
+from gossipfl.sources.mqtt.requests import Requests
 from gossipfl.sources.mqtt.topics import compile_filter
 
 # The list of devices of a large Zigbee network takes megabytes.
@@ -28,7 +29,10 @@ _TOO_FAST: Final = (
 
 
 class Reader:
-    def __init__(self, session: BrokerSession, decoder: Decoder, pattern: str) -> None:
+    def __init__(
+        self, session: BrokerSession, decoder: Decoder, pattern: str, requests: Requests
+    ) -> None:
+        self._requests = requests
         self._session, self._decoder, self._pattern = session, decoder, pattern
         self._retained, self._busy_s = 0, 0.0
         self._subscribed = 0
@@ -48,6 +52,7 @@ class Reader:
     def take(self, message: Published) -> None:
         now_s = time.monotonic()
         self._retained += message.retained
+        self._requests.note(message.topic, is_answer=not message.retained)
         self._decoder.take(message.topic, message.payload, message.retained, now_s)
         self._busy_s += time.monotonic() - now_s
 
@@ -56,12 +61,13 @@ class Reader:
         decoder, session = self._decoder, self._session
         began_s = settled_s = measured_s = trio.current_time()
         try:
-            for pattern in discovery.FILTERS if may_subscribe else ():
+            for pattern in (*discovery.FILTERS, *self._requests.related) if may_subscribe else ():
                 if not compile_filter(self._pattern).fullmatch(pattern):
                     await session.subscribe(pattern)
             while True:
                 retained = self._retained
                 await trio.sleep(SETTLE_S)
+                decoder.advance(time.monotonic())
                 now_s, is_new = trio.current_time(), may_subscribe and await self._relate()
                 is_quiet = retained == self._retained and not is_new and not session.is_waiting
                 if is_quiet or now_s - settled_s > SETTLE_MAX_S:

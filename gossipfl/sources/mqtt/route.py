@@ -3,14 +3,13 @@
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import Factory, frozen
 
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.sources.live.driver import Value
+from gossipfl.sources.mqtt.templates import JsonPath, Template
 
 Levels = Sequence[str]
-# The keys and list indices that lead to a value in a document.
-JsonPath = tuple[str | int, ...]
 
 COMMAND: Final = "a command"
 EVENT: Final = "an event"
@@ -26,6 +25,10 @@ class Trait:
 
     reason: why it is no reading.
     factor: from the number in a message to that in `unit`.
+    formula: the same as a template. It replaces the factor.
+    reset: the template for `Sensor.cycle`.
+    off_s: seconds after which a switch is off without a message.
+    valid_s, sense: see `Sensor`.
     words: payloads in lower case that mean on, off or missing.
     has_modes: `off` is one of several words, and no switch.
     sleeps: its device disconnects between two readings, so "offline" is no failure.
@@ -41,6 +44,11 @@ class Trait:
     sleeps: bool = False
     places: tuple[str, ...] = ()
     scopes: tuple[str, ...] = ()
+    formula: Template | None = None
+    reset: Template | None = None
+    off_s: float | None = None
+    valid_s: float | None = None
+    sense: str = ""
 
 
 DIAGNOSTIC: Final = Trait(kind="diagnostic")
@@ -66,12 +74,16 @@ def table(*entries: tuple[str, Trait | str]) -> dict[str, Trait]:
 
 @frozen
 class Availability:
-    """A topic whose payloads say whether a device is online. They are in lower case."""
+    """A topic whose payloads say whether a device is online. They are in lower case.
+
+    has_values: it also carries the readings.
+    """
 
     topic: str
     online: str = "online"
     offline: str = "offline"
-    path: JsonPath = ()
+    template: Template = Factory(Template)
+    has_values: bool = False
 
 
 @frozen
@@ -79,6 +91,8 @@ class Description:
     """What a message, such as one of discovery, says about a value in another topic.
 
     exists: the column is shown before its first value.
+    mode: how several entries of `availability` combine: `all`, `any` or `latest`.
+    doubts: what is not supported, and the consequence.
     """
 
     topic: str
@@ -86,6 +100,8 @@ class Description:
     trait: Trait
     exists: bool = False
     availability: tuple[Availability, ...] = ()
+    mode: str = "all"
+    doubts: tuple[str, ...] = ()
 
 
 # Takes the name of a column, its first value, and the keys of that message. None: general rules.

@@ -1,58 +1,131 @@
-"""Recognises simple value templates of Home Assistant. Nothing in them is evaluated."""
+"""Home Assistant's value templates, as far as they turn one value of a message into another."""
 
 import re
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
 from attrs import frozen
 
+from gossipfl.data.cells.words import MISSING_NUMBERS
 from gossipfl.data.records.documents.layouts import LIST_MAX
-from gossipfl.data.records.documents.loading import DEPTH_MAX
-from gossipfl.sources.mqtt.route import JsonPath
+from gossipfl.data.records.documents.loading import DEPTH_MAX, load_json
+from gossipfl.data.records.values import read_value
+from gossipfl.sources.mqtt.jinja.evaluation import UNDEFINED, check, evaluate, nodes_of
+from gossipfl.sources.mqtt.jinja.parser import LENGTH_MAX, Node, Unsupported, parse
 
-_STEP: Final = re.compile(
-    r"""\.get\(['"]([^'"]+)['"](?:,[^()]*)?\)|\.(\w+)|\[\s*['"]([^'"]+)['"]\s*\]|\[([0-9]{1,2})\]"""
-)
-# Guards against missing keys, which leave the value as it is.
-_GUARDED: Final = re.compile(
-    r"\{%-? ?if [^%<>]*%\} ?(\{\{.*?\}\}) ?(?:\{%-? ?else ?-?%\}.*)?\{%-? ?endif ?-?%\}"
-)
-_EXPRESSION: Final = re.compile(r"\{\{[ (]*(?:(?:float|int)\()?(value_json|value)\b(.*?)\}\}")
-_IF_DEFINED: Final = re.compile(r" if [^<>=]* is (?:defined|not none|number)\b.*")
-_NEUTRAL: Final = re.compile(
-    r"\| ?(?:float|int|round|default|is_defined|trim|string|lower|upper)\b(?: ?\([^()]*\))?|[ ()]"
-)
-_SCALING: Final = re.compile(r"(?:([*/]|\|multiply)(-?[0-9]{1,12}(?:\.[0-9]{0,12})?))?")
+# The keys and list indices that lead to a value in a document.
+JsonPath = tuple[str | int, ...]
+
+# They leave a value as it is, apart from its type and case.
+_NEUTRAL: Final = ("|float", "|default", "|is_defined", "|string", "|trim", "|lower", "|upper")
+_MENTION: Final = re.compile(r"""value_json(?:\.\w+\b(?!\()|\[(?:'[^']+'|"[^"]+"|[0-9]+)\])*""")
+_MENTIONS_MAX: Final = 8
+_WHOLE: Final = Node("leaf", ("value",))
 
 
 @frozen
 class Template:
-    """The value is at `path` of the payload, and is multiplied by `factor`."""
+    """path: of its value in the payload.
+
+    tree: what it computes from that, or None if it only picks it.
+    is_json: whether the payload is read as JSON, and not as a text.
+    """
 
     path: JsonPath = ()
-    factor: float = 1.0
+    tree: Node | None = None
+    is_json: bool = False
+
+    @property
+    def makes_words(self) -> bool:
+        """Whether an output can be a word or a truth value that the message does not have."""
+        return self.tree is not None and _makes_words(self.tree)
+
+    @property
+    def keeps_scale(self) -> bool:
+        """Whether it at most rounds, so that the value keeps its unit."""
+        *filters, last = _filters(self.tree or _WHOLE)
+        return last.kind == "leaf" and all(map(_only_rounds, filters))
+
+    def apply(self, leaf: object) -> object:
+        """The output for the value at `path`. None if there is none."""
+        if self.is_json and not self.path and isinstance(leaf, str):
+            leaf = load_json(leaf)
+        if self.tree is not None:
+            return evaluate(self.tree, leaf)
+        return None if leaf is UNDEFINED else leaf
+
+    def render(self, payload: str) -> str:
+        """The output for a whole payload, or ""."""
+        found: Any = load_json(payload) if self.path else payload
+        for step in self.path:
+            within = dict(enumerate(found)) if isinstance(found, list) else found
+            found = within.get(step, UNDEFINED) if isinstance(within, dict) else UNDEFINED
+        output = self.apply(found)
+        return str(output).strip()[:100] if isinstance(output, str | int | float) else ""
 
 
 @lru_cache(256)
-def read_template(text: str) -> Template | None:
-    """None if a template does more than to pick a value and to scale it."""
-    text = " ".join(text.split())
-    if not text:
-        return Template()
-    guarded = _GUARDED.fullmatch(text)
-    found = _EXPRESSION.fullmatch(guarded[1] if guarded else text)
-    if found is None:
-        return None
-    rest, path = found[2], list[str | int]()
-    while found[1] == "value_json" and (step := _STEP.match(rest)):
-        key = step[1] or step[2] or step[3]
-        path.append(key or int(step[4]))
-        rest = rest[step.end() :]
-    scaling = _SCALING.fullmatch(_NEUTRAL.sub("", _IF_DEFINED.sub("", rest)))
-    is_beyond = len(path) > DEPTH_MAX or any(
-        type(each) is int and each >= LIST_MAX for each in path
+def read_template(text: str) -> Template | str:
+    """The template, or else the part of it that is not supported."""
+    try:
+        tree = _unguarded(parse(text)) if text.strip() else _WHOLE
+        check(tree)
+    except Unsupported as error:
+        return str(error)[:40]
+    leaves = {each.parts for each in nodes_of(tree) if each.kind == "leaf"}
+    if len(leaves) != 1:
+        return "several values" if leaves else "no value"
+    ((start, *path),) = leaves
+    if len(path) > DEPTH_MAX or any(type(each) is int and each >= LIST_MAX for each in path):
+        return "a value that is nested too deeply"
+    *filters, last = _filters(tree)
+    is_plain = last.kind == "leaf" and all(each.kind in _NEUTRAL for each in filters)
+    return Template(tuple(path), None if is_plain else tree, start == "value_json")
+
+
+def mentioned(text: str) -> list[JsonPath]:
+    """The paths of the values in a template that is not supported."""
+    found = map(read_template, (f"{{{{{each}}}}}" for each in _MENTION.findall(text[:LENGTH_MAX])))
+    paths = dict.fromkeys(each.path for each in found if isinstance(each, Template) and each.path)
+    return list(paths)[:_MENTIONS_MAX] or [()]
+
+
+def _filters(tree: Node) -> list[Node]:
+    """The filters from the last to the first, and then what they are applied to."""
+    is_filter = tree.kind.startswith("|") and tree.parts
+    return [tree, *_filters(tree.parts[0])] if is_filter else [tree]
+
+
+def _only_rounds(node: Node) -> bool:
+    has_base = len(node.parts) > 2 or node.parts[-1].kind == "base="
+    return node.kind in (*_NEUTRAL, "|round") or (node.kind == "|int" and not has_base)
+
+
+def _unguarded(tree: Node) -> Node:
+    """Without the conditions that only ask whether keys exist. A missing key is no reading."""
+    while tree.kind == "if" and _is_guard(tree.parts[0]):
+        if not any(each.kind == "leaf" for each in nodes_of(tree.parts[1])):
+            break  # as in: 'online' if value_json.t is defined else 'offline'
+        tree = tree.parts[1]
+    return tree
+
+
+def _is_guard(node: Node) -> bool:
+    if node.kind == "and":
+        return all(map(_is_guard, node.parts))
+    is_present = node.kind == "not" and node.parts[0].kind in ("is none", "is undefined")
+    return (
+        is_present or node.kind in ("is defined", "is number") or node == ("leaf", ("value_json",))
     )
-    number = float(scaling[2] or 1) if scaling else 0.0
-    if scaling is None or is_beyond or not number:
-        return None
-    return Template(tuple(path), 1 / number if scaling[1] == "/" else number)
+
+
+def _makes_words(node: Node) -> bool:
+    kind, parts = node
+    if kind == "constant":
+        text = str(parts[0]).lower()
+        return text not in MISSING_NUMBERS and not isinstance(read_value(text)[0], float)
+    if kind in ("if", "and", "or"):
+        return any(map(_makes_words, parts[kind == "if" :]))
+    if kind in _NEUTRAL[1:]:
+        return _makes_words(parts[0])
+    return kind.startswith(("is ", "not", "|is_number", "=", "!", "<", ">"))

@@ -3,7 +3,6 @@
 import pytest
 
 from gossipfl.fleet.home_assistant import Topics
-from gossipfl.sources.mqtt.templates import Template, read_template
 from tests.sources.mqtt.replay import Replay, message, same
 
 
@@ -16,35 +15,12 @@ def exposing(*exposes):
     return message("zigbee2mqtt/bridge/devices", devices)
 
 
-@pytest.mark.parametrize(
-    ("text", "expected"),
-    [
-        ("", Template()),
-        ("{{ value | float(0) | round(1) }}", Template()),
-        ("{{value_json.a['b c'][1]}}", Template(("a", "b c", 1))),
-        ("{{ value_json.get('a', 0) | is_defined }}", Template(("a",))),
-        ("{{ (value_json.a | float / 10) | round(1) }}", Template(("a",), 0.1)),
-        ("{{ float(value) * 1000 }}", Template((), 1000)),
-        ("{{ value | multiply(0.5) }}", Template((), 0.5)),
-        ("{{value_json['a'] if value_json['a'] is defined else 0}}", Template(("a",))),
-        ("{% if value_json.a is defined %}\n {{ value_json.a }} {% endif %}", Template(("a",))),
-        ("{{ value_json.a * 1.8 + 32 }}", None),
-        ("{{ value_json.a * value_json.b }}", None),
-        ("{{ 'ON' if value_json.a > 5 else 'OFF' }}", None),
-        ("{{ value / 0 }}", None),
-        ("{{ value.split(',')[0] }}", None),
-    ],
-)
-def test_only_simple_templates_are_understood(text, expected):
-    assert read_template(text) == expected
-
-
 DESCRIBED = [
     (config(stat_t="~/t", unit_of_meas="°C", **{"~": "a"}), "a/t 2", {"a.t": (2, "°C")}),
     (config(state_topic="a", value_template="{{ value_json.x / 10 }}", unit_of_measurement="V"),
      'a {"x": 23, "y": 1}', {"a.x": (2.3, "V"), "a.y": 1}),
     (config(stat_t="a", val_tpl="{{ value_json.x + 1 }}", unit_of_meas="V"),
-     'a {"x": 23}', {"a.x": 23}),
+     'a {"x": 23}', {"a.x": (24, "V")}),
     (config(stat_t="a", val_tpl="{{ value_json.x[1] }}", unit_of_meas="V"),
      'a {"x": [1, 2]}', {"a.x.1": 1, "a.x.2": (2, "V")}),
     (config(stat_t="a", val_tpl="{{ value_json.time }}", unit_of_meas="s"),
@@ -86,7 +62,6 @@ def test_a_description_reveals_a_column_with_its_kind_and_places():
         (config("number", stat_t="a"), "a 5"),
         (config("switch", stat_t="a", ent_cat="config"), "a ON"),
         (config("switch", cmd_t="a"), "a ON"),
-        (config("binary_sensor", stat_t="a", off_dly=5), "a ON"),
         (exposing({"property": "delay", "access": 7}), 'zigbee2mqtt/a/b {"delay": 5}'),
     ],
 )

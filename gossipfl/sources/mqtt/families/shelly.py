@@ -77,7 +77,12 @@ _MEASURING: Final = re.compile(
     r"e?meters|relays|rollers|thermostats|adcs|tmp|hum|lux|sensor|flood|concentration|total_power"
 )
 # The unit of their temperature is a setting, and is in no topic.
-_FIRST_SENSORS: Final = table(("humidity", "%"), ("lux", "lx"), ("battery error", DIAGNOSTIC))
+_FIRST_SENSORS: Final = table(
+    ("humidity", "%"),
+    ("lux", "lx"),
+    ("battery error", DIAGNOSTIC),
+    ("state", Trait(sense="opening")),
+)
 
 
 def route(levels: Levels) -> Route | None:
@@ -138,7 +143,8 @@ def _describe(name: str, *_: object) -> Trait | None:
     if kind in _SENSORS:
         return Trait(_SENSORS[kind], sleeps=kind == key)
     if parent.startswith(("smoke", "flood")):
-        return Trait(sleeps=True)
+        sense = "smoke" if parent.startswith("smoke") else "moisture"
+        return Trait(sleeps=True, sense=sense if key == "alarm" else "")
     without_phase = re.sub(r"^(?:[abcn]_)?(?:total_)?", "", key)
     return _TRAITS.get(f"{parent}.{key}") or _TRAITS.get(without_phase)
 

@@ -53,6 +53,7 @@ _OTHERS: Final = table(
     ("Illuminance", "lx"),
     ("CarbonDioxide eCO2", "ppm"),
     ("TVOC", "ppb"),
+    ("Water", Trait(sense="moisture")),
     ("Total_in Total_out total_in total_out E_in E_out total_kwh", _METER),
     ("Power_curr power_curr Power_p1 Power_p2 Power_p3 ActivePower", "W"),
     ("Volt_p1 Volt_p2 Volt_p3 RMSVoltage", "V"),

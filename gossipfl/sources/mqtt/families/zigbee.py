@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from functools import partial
 from typing import Any, Final
 
+from gossipfl.data.cells.senses import sense_of_class
 from gossipfl.data.records.documents.leaves import VALUES_MAX
 from gossipfl.data.records.values import canonical_unit
 from gossipfl.sources.live.driver import Value
@@ -51,6 +52,7 @@ _TRAITS: Final = table(
     ("battery", Trait("%", "diagnostic")),
     ("device_temperature", Trait("°C", "diagnostic")),
     ("linkquality battery_low battery_state power_outage_count tamper trigger_count", DIAGNOSTIC),
+    ("contact", Trait(sense=sense_of_class("door", is_inverse=True))),
     ("running_state", Trait(has_modes=True)),
     ("update_available elapsed", left_out(ABOUT_DEVICE)),
 )
@@ -198,9 +200,11 @@ def _trait(expose: dict[str, Any], key: str, is_setting: bool) -> Trait:
     is_diagnostic = category == "diagnostic" or (key == "voltage" and unit == "mV")
     on, off = expose.get("value_on"), expose.get("value_off")
     has_words = isinstance(on, str) and isinstance(off, str) and on.lower() != "off"
+    is_shut = key.startswith("contact") and on is False
     return Trait(
         unit=unit,
         kind="diagnostic" if is_diagnostic else None,
         words=((str(on).lower(), True), (str(off).lower(), False)) if has_words else (),
+        sense=sense_of_class("opening", is_inverse=True) if is_shut else "",
         has_modes=expose.get("type") == "enum",
     )

@@ -1,0 +1,58 @@
+"""What the two states of a switch mean.
+
+A sense is a device class of Home Assistant's binary sensors, such as "door", whose 1 is open. With
+`INVERSE` before it, 0 and 1 change places. Values are recorded as they are sent, in any case.
+"""
+
+from typing import Final
+
+INVERSE: Final = "not "
+_DETECTED: Final = ("clear", "detected")
+# Sense -> the words for 0 and for 1, separated by commas. The first ones are shown.
+_WORDS: Final = {
+    **dict.fromkeys(("door", "garage_door", "opening", "window"), ("closed,shut", "open,opened")),
+    **dict.fromkeys(("carbon_monoxide", "gas", "glass_break", "smoke", "sound"), _DETECTED),
+    **dict.fromkeys(("motion", "tamper", "vibration"), _DETECTED),
+    "battery": ("normal", "low"),
+    "battery_charging": ("not charging", "charging"),
+    "cold": ("normal", "cold"),
+    "connectivity": ("disconnected", "connected"),
+    "heat": ("normal", "hot"),
+    "light": ("dark,clear", "bright,detected"),
+    "lock": ("locked,closed", "unlocked,open"),
+    "moisture": ("dry", "wet"),
+    "moving": ("not moving,stopped", "moving"),
+    "occupancy": ("clear,vacant,unoccupied", "occupied,detected"),
+    "plug": ("unplugged", "plugged in,plugged"),
+    "power": ("unpowered", "powered"),
+    "presence": ("away,absent,clear,vacant", "present,home,detected,occupied"),
+    "problem": ("ok", "problem"),
+    "running": ("not running,stopped", "running"),
+    "safety": ("safe", "unsafe"),
+    "update": ("up-to-date", "available"),
+}
+# Keys that name what they detect. `contact` can be 1 for closed or for open.
+_OF_KEYS: Final = {
+    **dict.fromkeys(("leak", "water_leak", "flood"), "moisture"),
+    **dict.fromkeys(("open", "window_open", "door_open"), "opening"),
+    **{key: key for key in ("occupancy", "presence", "motion", "smoke", "vibration", "tamper")},
+    **{"gas": "gas", "carbon_monoxide": "carbon_monoxide", "battery_low": "battery"},
+}
+
+
+def sense_of_class(device_class: str, *, is_inverse: bool = False) -> str:
+    """The sense of a binary sensor, or "" for an unknown device class."""
+    return INVERSE * is_inverse + device_class if device_class in _WORDS else ""
+
+
+def sense_of_name(name: str) -> str:
+    """The sense that the last part of a switch's name shows, or ""."""
+    return _OF_KEYS.get(name.rpartition(".")[2].lower(), "")
+
+
+def words_of(sense: str) -> tuple[list[str], ...]:
+    """The words for 0 and the words for 1. Both lists are empty for an unknown sense."""
+    sides = _WORDS.get(sense.removeprefix(INVERSE))
+    if sides is None:
+        return [], []
+    return tuple(side.split(",") for side in sides[:: -1 if sense.startswith(INVERSE) else 1])

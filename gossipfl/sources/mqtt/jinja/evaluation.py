@@ -1,0 +1,151 @@
+"""Computes the tree of a template for one value, as Home Assistant does.
+
+One difference is intended: the default of a filter never replaces a failed reading.
+`float(0)` would turn a dead sensor into 0.
+"""
+
+import inspect
+import math
+import operator
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from gossipfl.sources.mqtt.jinja.parser import Node, Unsupported
+
+# Stands for a key that a message lacks.
+UNDEFINED: Final = object()
+_TEXT_MAX: Final = 200
+_ROUNDINGS: Final = {"ceil": math.ceil, "floor": math.floor}
+_Number = int | float
+
+
+def _number(value: object) -> _Number:
+    """A bounded number, also from a text, which `*` would repeat. Raises ValueError."""
+    value = float(value) if isinstance(value, str) else value
+    if not isinstance(value, int | float) or not abs(value) < 1e100:
+        raise ValueError("no number")
+    return value
+
+
+def _float(value: Any, default: object = None) -> float:
+    return _number(float(value))
+
+
+def _int(value: Any, default: object = None, base: int = 10) -> int:
+    if isinstance(value, str) and base != 10:
+        return int(value[:_TEXT_MAX], base)
+    return value if type(value) is int else int(_float(value))
+
+
+def _round(value: Any, precision: int = 0, method: str = "common", default: object = 0) -> _Number:
+    number, digits = _float(value), max(-20, min(int(precision), 20))
+    if method in _ROUNDINGS:
+        number = _ROUNDINGS[method](number * 10.0**digits) / 10.0**digits
+    else:
+        number = round(number * 2) / 2 if method == "half" else round(number, digits)
+    return number if digits else int(number)
+
+
+def _is_number(value: Any) -> bool:
+    try:
+        return math.isfinite(float(value))
+    except (ValueError, TypeError, OverflowError):
+        return False
+
+
+def _text(value: object) -> str:
+    if value is UNDEFINED or isinstance(value, dict | list):
+        raise ValueError("no text")
+    return str(value)[:_TEXT_MAX]
+
+
+def _arithmetic(operation: Callable[[Any, Any], Any]) -> Callable[[object, object], object]:
+    return lambda left, right: _number(operation(_number(left), _number(right)))
+
+
+_SIGNS: Final[dict[str, Callable[[Any, Any], Any]]] = {
+    **{"+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv},
+    **{"//": operator.floordiv, "%": operator.mod, "**": math.pow},
+}
+_OPERATIONS: Final[dict[str, Callable[..., object]]] = {
+    **{sign: _arithmetic(operation) for sign, operation in _SIGNS.items()},
+    **{"==": operator.eq, "!=": operator.ne, "<": operator.lt, "<=": operator.le},
+    **{">": operator.gt, ">=": operator.ge},
+    "not": lambda value: not _is_true(value),
+    "is defined": lambda value: value is not UNDEFINED,
+    "is undefined": lambda value: value is UNDEFINED,
+    "is none": lambda value: value is None,
+    "is number": lambda value: isinstance(value, int | float),
+    "is is_number": _is_number,
+    "|is_number": _is_number,
+    "|float": _float,
+    "|int": _int,
+    "|round": _round,
+    "|abs": lambda value: abs(_number(value)),
+    "|multiply": lambda value, amount, default=None: _float(value) * _number(amount),
+    "|add": lambda value, amount, default=None: _float(value) + _number(amount),
+    "|bitwise_and": lambda value, mask: _number(value) & _number(mask),  # type: ignore[operator]
+    "|bitwise_or": lambda value, mask: _number(value) | _number(mask),  # type: ignore[operator]
+    "|default": lambda value, default_value="", boolean=False: value,
+    "|is_defined": lambda value: value,
+    "|string": _text,
+    "|trim": lambda value: _text(value).strip(),
+    "|lower": lambda value: _text(value).lower(),
+    "|upper": lambda value: _text(value).upper(),
+}
+_LAZY: Final = ("constant", "leaf", "if", "and", "or")
+
+
+def nodes_of(tree: Node) -> Iterator[Node]:
+    yield tree
+    for part in tree.parts if tree.kind not in ("constant", "leaf") else ():
+        yield from nodes_of(part)
+
+
+def check(tree: Node) -> None:
+    """Raises Unsupported for an unknown filter or test, and for wrong arguments."""
+    for node in nodes_of(tree):
+        if node.kind in _LAZY or _is_named(node):
+            continue
+        try:
+            plain, named = _arguments(node, lambda _: None)
+            inspect.signature(_OPERATIONS[node.kind]).bind(*plain, **named)
+        except (KeyError, TypeError):
+            raise Unsupported(node.kind.lstrip("|")) from None
+
+
+def evaluate(tree: Node, leaf: object) -> object:
+    """The output of a checked tree whose leaves are all the same value. None if it fails."""
+    try:
+        found = _value(tree, leaf)
+    except (ValueError, TypeError, ArithmeticError):
+        return None
+    return None if found is UNDEFINED else found
+
+
+def _value(node: Node, leaf: object) -> object:
+    kind, parts = node
+    if kind in ("constant", "leaf"):
+        return leaf if kind == "leaf" else parts[0]
+    if kind == "if":
+        return _value(parts[1 if _is_true(_value(parts[0], leaf)) else 2], leaf)
+    if kind in ("and", "or"):
+        first = _value(parts[0], leaf)
+        return _value(parts[1], leaf) if _is_true(first) == (kind == "and") else first
+    plain, named = _arguments(node, lambda part: _value(part, leaf))
+    return _OPERATIONS[kind](*plain, **named)
+
+
+def _arguments(
+    node: Node, value_of: Callable[[Node], object]
+) -> tuple[list[object], dict[str, object]]:
+    named = {each.kind[:-1]: value_of(each.parts[0]) for each in node.parts if _is_named(each)}
+    return [value_of(each) for each in node.parts if not _is_named(each)], named
+
+
+def _is_named(node: Node) -> bool:
+    return node.kind.endswith("=") and node.kind not in _OPERATIONS
+
+
+def _is_true(value: object) -> bool:
+    return value is not UNDEFINED and bool(value)
