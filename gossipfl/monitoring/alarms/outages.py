@@ -38,7 +38,7 @@ class Outages:
             present, failures, *more = stored
             self._failures = {name: Rhythm(each, of_failures=True) for name, each in failures}
             names = {*listener.table.tracks, *(each.address.place for each in listener.feeds)}
-            names |= {"", *map(_device, listener.table)}
+            names |= {"", *map(device_of, listener.table)}
             known = (Silence(Silent(kind), *rest) for kind, *rest in present)
             self.present = tuple(each for each in known if each.column in names)
             out = more[0] if more else ()
@@ -81,7 +81,7 @@ class Outages:
                 for track in feed.tracks:
                     found += [
                         known[each]
-                        for each in (track.name, _device(track))
+                        for each in (track.name, device_of(track))
                         if each and each in known
                     ]
         self.present = self._as_one(tuple(dict.fromkeys(found)), known, wall_s)
@@ -125,15 +125,10 @@ class Outages:
             if track.value_at(wall_s) is not None:
                 self._note_return(name)
                 continue
-            # After an outage of their address, sensors can report as rarely as they like.
-            is_awaited = track.until_s < wall_s and track.value is not None and not track.holds
             since_s, out_s = self._count(name, wall_s)
-            least_s = self._after_s or LEAST_S
-            if is_awaited:
-                valid_s = track.pace.valid_s(track.recent, is_state=not track.is_number)
-                least_s = max(least_s, valid_s)
+            least_s = max(self._after_s or LEAST_S, awaited_s(track, wall_s))
             rhythm = self._failures.get(name) or Rhythm(of_failures=True)
-            is_known = name in known or (_device(track) or name) in known
+            is_known = name in known or (device_of(track) or name) in known
             if is_known or rhythm.is_unusual(since_s, since_s + out_s, least_s):
                 last_s = since_s if track.value is None else min(since_s, track.at_s or since_s)
                 yield known.get(name) or Silence(Silent.SENSOR, last_s, name)
@@ -146,11 +141,18 @@ class Outages:
             rhythm.add(np.array([since_s]), np.array([since_s + out_s]))
 
 
+def awaited_s(track: Track, wall_s: float) -> float:
+    """After an outage of their address, sensors can report as rarely as they like."""
+    if track.until_s >= wall_s or track.value is None or track.holds:
+        return 0.0
+    return track.pace.valid_s(track.recent, is_state=not track.is_number)
+
+
 def _is_watched(track: Track) -> bool:
     return track.in_rows and bool(track.is_number or track.is_switch or track.words)
 
 
-def _device(track: Track) -> str:
+def device_of(track: Track) -> str:
     """What the values of one message have in common, such as `plug.*` for `plug.power`."""
     head = track.origin[1].rpartition(".")[0]
     return f"{head}.*" if head else ""
@@ -160,7 +162,7 @@ def _by_device(feed: Feed, silent: list[Silence], known: dict[str, Silence]) -> 
     """One silence for a device whose values have all stopped together."""
     found, devices = {each.column: each for each in silent}, defaultdict[str, list[str]](list)
     for track in filter(_is_watched, feed.tracks) if silent else ():
-        devices[_device(track)].append(track.name)
+        devices[device_of(track)].append(track.name)
     for device, names in devices.items():
         if device and len(names) > 1 and all(x in found and x not in known for x in names):
             since_s = max(found.pop(name).since_s for name in names)

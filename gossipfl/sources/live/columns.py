@@ -1,6 +1,6 @@
 """The columns of a recording. They outlast restarts, and keep their first unit."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -62,6 +62,11 @@ class Columns:
                 is_same = settings in (None, before)
                 self._known[column.name] = column if is_same else evolve(column, day=0)
         self._renew()
+
+    @property
+    def known(self) -> Mapping[str, RecordedColumn]:
+        """By their names, also those that are gone."""
+        return self._known
 
     def encode(self) -> bytes:
         known = [attrs.asdict(each) for each in self._known.values()]

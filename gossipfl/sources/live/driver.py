@@ -37,6 +37,10 @@ COMMON_OPTIONS: Final = {
 }
 
 
+class Backlog(str):
+    """A warning that readings are late or lost. The owner of a limit gets it as a message."""
+
+
 class Sink(Readings, Protocol):
     """Takes what one driver receives. It bounds and cleans names, units and words."""
 

@@ -2,7 +2,7 @@
 
 import math
 import shlex
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Final, Literal, Protocol
 
 import trio
@@ -13,7 +13,7 @@ from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.errors import PeerError, Untrusted, first_error
 from gossipfl.sources.live.calibration import Calibration
-from gossipfl.sources.live.driver import Driver, History, Sensor, Value
+from gossipfl.sources.live.driver import Backlog, Driver, History, Sensor, Value
 from gossipfl.sources.live.drivers import run_driver
 from gossipfl.sources.live.expiry import VALID_MIN_S
 from gossipfl.sources.live.fanout import Fanout
@@ -65,6 +65,7 @@ class Hub(Protocol):
     table: Table
     row_s: float
     missing: Sequence[tuple[str, str]]
+    others: Sequence[str]
     subscribers: list[Callable[[Track], None]]
     past_subscribers: list[Callable[[Track], None]]
     on_notice: Callable[[Notice], None]
@@ -80,6 +81,7 @@ class Feed:
     problem: why it is not connected, or None.
     messages: number of readings, also of those that are not used.
     message_s: Unix time of the latest one.
+    backlog: why its readings have been late or lost in this run, or "".
     has_ended: whether its input has ended.
     candidate: a machine that is selected as soon as a sensor has its name.
     group: the feeds with this connection, which the first one makes.
@@ -96,7 +98,7 @@ class Feed:
         self.missing_since_s: float | None = None
         self.problem: str | None = None
         self.messages = self.connections = 0
-        self.has_ended = False
+        self.has_ended, self.backlog = False, ""
         self.warnings: list[str] = []
         self._found: dict[str, tuple[Sensor, tuple[Track, Scale] | None]] = {}
         self._attempt = trio.CancelScope()
@@ -167,6 +169,8 @@ class Feed:
         self.messages += 1
         found = self._find(sensor, value)
         if found is None:
+            if stranger := self._hub.table.strangers.get((self._number, sensor.name)):
+                stranger.put(self.calibration.apply(sensor, value)[1], now_s)
             return
         track, scale = found
         track.put(self.calibration.apply(sensor, value)[1], now_s, scale)
@@ -202,6 +206,7 @@ class Feed:
         self._hub.table.leave_out(name, reason, sample)
 
     def warn(self, sentence: str, *, is_common: bool = False) -> None:
+        self.backlog = str(sentence) if isinstance(sentence, Backlog) else self.backlog
         sentence = printable(sentence, SENTENCE_LENGTH_MAX)
         if sentence not in self.warnings and len(self.warnings) < WARNINGS_MAX:
             self.warnings.append(sentence)
@@ -354,6 +359,17 @@ class Feed:
             self._hub.table.remove(track)
             self.leave_out(track.name, OTHER_MACHINE)
 
+    def find_anew(self, successors: Iterable[str]) -> None:
+        """The sensors with these whole names continue columns from now on."""
+        self.selection.borrow(successors)
+        self._found.clear()
+
+    def _is_of_no_machine(self, sensor: Sensor, name: str) -> bool:
+        machine = self.selection.machine
+        if machine is None or is_of_sibling(name, machine):
+            return False
+        return not any(belongs(name, each, sensor.places) for each in self._hub.others)
+
     def _find(self, sensor: Sensor, value: Value) -> tuple[Track, Scale] | None:
         known = self._found.get(sensor.name)
         if known is not None and (known[0] is sensor or known[0] == sensor):
@@ -373,6 +389,9 @@ class Feed:
                 found[0].own_codes = self._own_codes(found[0])
         else:
             self.leave_out(name, reason)
+            if reason == OTHER_MACHINE and self._is_of_no_machine(sensor, name):
+                stated = self.calibration.apply(sensor, None)[0]
+                self._hub.table.note_stranger(self._number, stated, self.selection)
         if len(self._found) >= 3 * SENSORS_MAX:
             self._found.clear()
         # The kind can depend on the first value.

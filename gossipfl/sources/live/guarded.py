@@ -13,13 +13,15 @@ import trio
 
 from gossipfl.common.plugins import package_of, place_in_plugin
 from gossipfl.errors import PeerError, Unreachable, first_error
-from gossipfl.sources.live.driver import Driver, Sink
+from gossipfl.sources.live.driver import Backlog, Driver, Sink
 
 # Calls from other threads that can wait for the event loop.
 WAITING_MAX: Final = 10_000
 # A driver is named after this many seconds without a turn of the event loop, or without stopping.
 BLOCKED_S: Final = 3.0
-TOO_FAST: Final = "its threads report faster than the node can read, so readings are dropped"
+TOO_FAST: Final = Backlog(
+    "its threads report faster than the node can read, so readings are dropped"
+)
 # Trio's streams and timeouts raise the last two where sockets raise the first.
 _LOST: Final = (OSError, trio.BrokenResourceError, trio.TooSlowError)
 

@@ -21,7 +21,7 @@ from gossipfl.sources.live.feed import GRACE_S, Feed, Notice
 from gossipfl.sources.live.rows import CLOCK_SET_S, Row, RowMaker, time_text
 from gossipfl.sources.live.selection import Selection
 from gossipfl.sources.live.state import TrackEncoder, decode_track
-from gossipfl.sources.live.table import SENSORS_MAX, Table
+from gossipfl.sources.live.table import SENSORS_MAX, SPARE_MAX, Table
 from gossipfl.sources.live.tracks import Track
 
 ROW_MIN_S, ROW_MAX_S = 0.01, 86_400.0
@@ -164,7 +164,7 @@ class Listener:
         try:
             state = json.loads(encoded)
             seen_s, began_s = map(float, state["times"])
-            tracks = [decode_track(each) for each in state["tracks"][:SENSORS_MAX]]
+            tracks = [decode_track(each) for each in state["tracks"][: SENSORS_MAX + SPARE_MAX]]
             machines = list(zip(self.feeds, state["machines"], strict=True))
             if state["settings"] != self._settings or not 0 <= began_s <= seen_s < 1e11:
                 return False

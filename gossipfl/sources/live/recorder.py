@@ -2,7 +2,7 @@
 
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -39,6 +39,7 @@ from gossipfl.sources.live.recording import (
     find_place,
     read_note,
 )
+from gossipfl.sources.live.replacing import Replacements
 from gossipfl.sources.live.rows import Row
 from gossipfl.sources.live.selection import OTHER_MACHINE
 from gossipfl.sources.live.table import RENAMED
@@ -142,6 +143,12 @@ class Recorder:
         self._save_s = self._urgent_s = -math.inf
         self._first_saved_s = self._note_saved_s = math.inf
         self._restore()
+        self.replacements = Replacements(self, self._observer, run_blocking, clock())
+
+    @property
+    def known_columns(self) -> Mapping[str, RecordedColumn]:
+        """By their names, also those that are gone."""
+        return self._columns.known
 
     @property
     def columns(self) -> tuple[RecordedColumn, ...]:
@@ -193,6 +200,16 @@ class Recorder:
         """Save the present rows, and the unfinished one when it ends."""
         self._urgent_s = trio.current_time() + self.row_s + 1
         self._has_rows.set()
+
+    async def keep(self, name: str, content: bytes) -> None:
+        """Store a note on the card at once. Raises StateError."""
+        await self._run_blocking(self._recording.save_note, name, content)
+
+    async def complete(self, lines: list[Line]) -> None:
+        """Fill cells of earlier rows that are empty."""
+        await self._add(lines, is_history=True)
+        if lines:
+            await self._store()
 
     async def run(self) -> None:
         """Record until cancelled, and then save everything. Call it once."""

@@ -1,7 +1,7 @@
 """Decides which sensors of an address are used, and how their columns are named."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
@@ -51,6 +51,10 @@ class Selection:
             self._prefix += "."
         self.only, self._without = _patterns(address, "only"), _patterns(address, "without")
         self._undecided: set[int] = set()
+
+    def borrow(self, names: Iterable[str]) -> None:
+        """Select the sensors with these whole names, although they lack the machine's."""
+        self._borrowed |= {*map(loose, names)}
 
     def full_name(self, name: str) -> str:
         return printable(self._prefix + name, NAME_LENGTH_MAX) or UNNAMED

@@ -82,6 +82,7 @@ def decode_track(plain: dict[str, Any]) -> Track:
     )
     for flag in ("holds", "in_rows", "is_number", "is_switch", "has_levels"):
         setattr(track, flag, bool(plain[flag]))
+    track.first_s, track.last_s = _optional(plain.get("first_s")), _optional(plain.get("last_s"))
     track.recent = deque(map(_number, plain["recent"]), track.recent.maxlen)
     return track
 

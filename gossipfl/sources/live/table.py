@@ -2,17 +2,21 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
-from gossipfl.data.cells.words import name_key
+from gossipfl.data.cells.words import name_key, name_words
 from gossipfl.data.readers.recorded import TIME
 from gossipfl.data.records.values import scale_between
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.selection import NAME_LENGTH_MAX, Selection, kind_of
+from gossipfl.sources.live.successors import Successors
 from gossipfl.sources.live.tracks import Track, printable
 
 SENSORS_MAX: Final = 2000
+# Further ones that a rule or a column waits for, so that a flood of names locks none of them out.
+SPARE_MAX: Final = 64
+STRANGERS_MAX: Final = 500
 # Names that are kept for each reason to leave something out, and the number of reasons.
 LEFT_OUT_MAX, REASONS_MAX = 200, 50
 UNIT_LENGTH_MAX: Final = 20
@@ -29,12 +33,17 @@ class Table:
     """tracks: name of the column -> its sensor, in the order of arrival.
 
     left_out: reason -> the first names -> a sample of each, or "".
+    strangers: by their origin, the latest sensors that have the name of no machine.
+    awaited: the words of the rules that have no sensor.
     Diagnostics are among the tracks.
     """
 
     def __init__(self) -> None:
         self.tracks: dict[str, Track] = {}
         self.left_out: dict[str, dict[str, str]] = {}
+        self.strangers: dict[tuple[int, str], Track] = {}
+        self.successors = Successors()
+        self.awaited: tuple[str, ...] = ()
         self._origins: dict[tuple[int, str], list[Track]] = {}
         self._keys = Counter([TIME])
 
@@ -62,6 +71,19 @@ class Table:
         """Whether this sensor of an address has a track."""
         return bool(self._origins.get((place, name)))
 
+    def of_sensor(self, origin: tuple[int, str]) -> Sequence[Track]:
+        """One track for each unit that the sensor has had."""
+        return self._origins.get(origin, ())
+
+    def note_stranger(self, place: int, sensor: Sensor, selection: Selection) -> None:
+        """It is in no row, but the owner can make it the successor of a column."""
+        origin = (place, sensor.name[: 4 * NAME_LENGTH_MAX])
+        track = self.strangers.setdefault(origin, Track(selection.full_name(sensor.name), origin))
+        track.unit = _unit_of(sensor)
+        _describe(track, sensor, None, selection)
+        if len(self.strangers) > STRANGERS_MAX:
+            del self.strangers[next(iter(self.strangers))]
+
     def add(self, track: Track) -> None:
         self.tracks[track.name] = track
         self._origins.setdefault(track.origin, []).append(track)
@@ -85,8 +107,7 @@ class Table:
         place: of the sensor's address.
         """
         origin = (place, sensor.name[: 4 * NAME_LENGTH_MAX])
-        unit = printable(sensor.unit, UNIT_LENGTH_MAX).replace("[", "(").replace("]", ")")
-        earlier = self._origins.get(origin, [])
+        unit, earlier = _unit_of(sensor), self._origins.get(origin, [])
         for track in earlier:
             scale = scale_between(unit, track.unit)
             if scale is not None:
@@ -94,11 +115,12 @@ class Table:
                 _describe(track, sensor, value, selection)
                 _end(each for each in earlier if each is not track)
                 return track, None if scale == (1.0, 0.0) else scale
-        if len(self.tracks) >= SENSORS_MAX:
-            self.leave_out(selection.full_name(sensor.name), TOO_MANY)
+        full = selection.full_name(sensor.name)
+        if not self._has_room(full):
+            self.leave_out(full, TOO_MANY)
             warn(f"more than {SENSORS_MAX} sensors; select some with --machine NAME or ?only=NAMES")
             return None
-        wanted = selection.column(sensor.name)
+        wanted = self.successors.column_of(full, selection.column(sensor.name))
         track = Track(self._free(wanted), origin, unit)
         _describe(track, sensor, value, selection)
         if earlier:
@@ -115,12 +137,22 @@ class Table:
         self.add(track)
         return track, None
 
+    def _has_room(self, name: str) -> bool:
+        if not SENSORS_MAX <= len(self.tracks) < SENSORS_MAX + SPARE_MAX:
+            return len(self.tracks) < SENSORS_MAX
+        words = f" {name_words(name)} " if self.awaited else ""
+        return name in self.successors.columns or any(f" {x} " in words for x in self.awaited)
+
     def _free(self, wanted: str) -> str:
         name, number = wanted, 1
         while self._keys[name_key(name)]:
             number += 1
             name = f"{wanted}_{number}"
         return name
+
+
+def _unit_of(sensor: Sensor) -> str:
+    return printable(sensor.unit, UNIT_LENGTH_MAX).replace("[", "(").replace("]", ")")
 
 
 def _end(tracks: Iterable[Track]) -> None:

@@ -47,6 +47,7 @@ class Track:
     valid_s, sense, cycle: see `Sensor`.
     value: the latest reading, which may have expired; see `value_at`.
     at_s: when it arrived, or None before the first one.
+    first_s, last_s: when the first and the latest reading with a value arrived.
     until_s: when it ends at the latest, because its address is not connected.
     stale: a value of unknown age, to show only.
     code: the error code that the sensor sends now.
@@ -83,6 +84,8 @@ class Track:
     sense: str = ""
     cycle: str = ""
     cycles: Cycles = field(factory=Cycles)
+    first_s: float | None = None
+    last_s: float | None = None
 
     @property
     def is_text(self) -> bool:
@@ -104,6 +107,8 @@ class Track:
             self._count(value)
         self.value, self.at_s, self.until_s = value, now_s, math.inf
         self.readings += 1
+        if value is not None:
+            self.first_s, self.last_s = self.first_s or now_s, now_s
 
     def close(self, now_s: float, mean_over_s: float | None) -> float | str | None:
         """The cell of the row that ends now.  mean_over_s: its length, if levels are averaged."""
@@ -128,6 +133,7 @@ class Track:
     def shift(self, by_s: float) -> None:
         """The clock was set back."""
         self.at_s = None if self.at_s is None else self.at_s + by_s
+        self.first_s, self.last_s = (x and x + by_s for x in (self.first_s, self.last_s))
         self.until_s, self.summed_s = self.until_s + by_s, self.summed_s + by_s
         self.pace.report_s = None
 

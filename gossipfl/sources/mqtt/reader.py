@@ -8,6 +8,7 @@ import trio
 from gossipfl.errors import Unreachable, Untrusted
 from gossipfl.protocol.devices.mqtt import Published
 from gossipfl.runtime.mqtt.session import BrokerSession
+from gossipfl.sources.live.driver import Backlog
 from gossipfl.sources.mqtt import discovery
 from gossipfl.sources.mqtt.decoder import Decoder
 from gossipfl.sources.mqtt.requests import Requests
@@ -22,7 +23,7 @@ SILENT_S: Final = 5.0
 SUBSCRIBE_S: Final = 15.0
 # The rate is reported if decoding takes more than this share of a span of seconds.
 BUSY_SHARE, BUSY_S = 0.5, 10.0
-_TOO_FAST: Final = (
+_TOO_FAST: Final = Backlog(
     "messages arrive about as fast as this device can read them, and the broker drops those that "
     "wait too long; give a narrower filter"
 )

@@ -1,0 +1,170 @@
+"""Finds the sensors that have probably taken the place of one that has stopped."""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from attrs import frozen
+
+from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.cells.senses import words_of
+from gossipfl.data.cells.words import name_words
+from gossipfl.data.records.values import scale_between
+from gossipfl.sources.live.columns import RecordedColumn
+from gossipfl.sources.live.expiry import FIRST_S, PAUSES, VALID_MIN_S
+from gossipfl.sources.live.listener import Listener
+from gossipfl.sources.live.tracks import Track
+
+# Seconds for which the old sensor can go on beside the new one, while the owner exchanges them.
+OVERLAP_S: Final = 3600.0
+# Numbers without a unit are alike if they differ by at most this share.
+ALIKE: Final = 0.2
+# The latest losses, and the first sensors after each, that are compared.
+COMPARED_MAX: Final = 32
+CANDIDATES_MAX: Final = 3
+
+
+@frozen
+class Life:
+    """first_s, last_s: Unix times of a sensor's first and latest reading."""
+
+    track: Track
+    first_s: float
+    last_s: float
+
+
+@frozen
+class Census:
+    """recorded: all columns that the recording knows.  started_s: Unix time of the node's start."""
+
+    listener: Listener
+    recorded: Mapping[str, RecordedColumn]
+    started_s: float
+
+    def columns(self) -> dict[str, Track]:
+        """With stand-ins for the recorded columns whose sensors are forgotten."""
+        tracks = self.listener.table.tracks
+        gone = (x for x in self.recorded.values() if x.has_readings and x.name not in tracks)
+        return {each.name: self._stand_in(each) for each in gone} | tracks
+
+    def _stand_in(self, column: RecordedColumn) -> Track:
+        track = Track(column.name, (0, ""), column.unit, has_levels=bool(column.unit))
+        track.is_switch = column.kind == "state" and not column.unit
+        track.last_s = column.day * DAY_S or self.started_s
+        return track
+
+    def lives(self, now_s: float) -> tuple[list[Life], list[Life]]:
+        """The columns whose sensors have stopped, and the sensors that are free to continue one."""
+        stopped, living, table = list[Life](), list[Life](), self.listener.table
+        taken = {*table.successors.columns.values()}
+        for track in self.columns().values():
+            connected_s = self.listener.feeds[track.origin[0]].connected_s
+            last_s = track.last_s or track.at_s  # earlier releases have stored only the latter
+            if connected_s is None or last_s is None or not track.in_rows:
+                continue
+            column = self.recorded.get(track.name)
+            first_s = min(track.first_s or last_s, column.first_seen_s if column else math.inf)
+            if track.value_at(now_s) is not None and track.name not in taken:
+                living.append(Life(track, first_s, last_s))
+            if _has_stopped(track, connected_s, now_s):
+                stopped.append(Life(track, first_s, last_s))
+        return stopped, living
+
+    def strangers(self, now_s: float) -> list[Life]:
+        """The sensors without the name of any machine, as they come from the factory."""
+        found = (x for x in self.listener.table.strangers.values() if x.value_at(now_s) is not None)
+        return [Life(x, x.first_s or now_s, now_s) for x in found if x.in_rows]
+
+
+def _has_stopped(track: Track, connected_s: float, now_s: float) -> bool:
+    """connected_s: since when its address is connected. No reading could arrive before."""
+    if track.at_s is None:  # a stand-in
+        return now_s - connected_s > FIRST_S
+    if track.value is None:
+        return True
+    silent_s = now_s - max(track.at_s, connected_s)
+    if track.value_at(now_s) is None and (track.holds or track.at_s >= connected_s):
+        return silent_s > VALID_MIN_S or track.at_s >= connected_s
+    if track.holds:
+        return False
+    # A switch never expires, but a day shows its usual pauses.
+    pace, valid_s = track.pace, track.pace.valid_s(track.recent, is_state=not track.is_number)
+    if math.isinf(valid_s) and pace.observed_s >= DAY_S:
+        valid_s = PAUSES * max(pace.pauses.values(), default=DAY_S)
+    return silent_s > min(valid_s, 2 * DAY_S)
+
+
+def misfit(old: Track, new: Track) -> str:
+    """Why the readings of one sensor cannot continue those of another one, or ""."""
+    scale = scale_between(new.unit, old.unit)
+    # Only the recording remembers a first unit, to which readings are converted.
+    if scale is None or (scale != (1.0, 0.0) and not old.in_rows):
+        return f"it measures in {new.unit}, and the column is in {old.unit}"
+    before, after = _sort(old), _sort(new)
+    if before and after and before != after:
+        return f"it sends {after}, and the column has {before}"
+    ones = [words_of(each.sense)[1][:1] for each in (new, old)]
+    if all(ones) and ones[0] != ones[1]:
+        return f"its 1 means {ones[0][0]}, and that of the column {ones[1][0]}"
+    return ""
+
+
+def _sort(track: Track) -> str:
+    """Nothing shows whether a sensor that has only sent 0 and 1 is a switch."""
+    if track.is_switch:
+        return "on and off"
+    return "numbers" if track.has_levels else "words" if track.words else ""
+
+
+def likely_pairs(census: Census, now_s: float) -> Iterator[tuple[Track, Track]]:
+    """(old, new): the latest loss first, and its likeliest successor first."""
+    stopped, living = census.lives(now_s)
+    strangers = census.strangers(now_s) if stopped else []
+    for old in sorted(stopped, key=lambda each: -each.last_s)[:COMPARED_MAX]:
+        # Nothing remembers strangers, so all seem new after a start.
+        foreign = (each for each in strangers if each.first_s > old.last_s > census.started_s)
+        later = [each for each in (*living, *foreign) if _follows(old, each)]
+        later.sort(key=lambda each: each.first_s)
+        found = [x.track for x in later[:COMPARED_MAX] if _resembles(old.track, x.track)]
+        found.sort(key=partial(_distance, old.track))
+        yield from ((old.track, each) for each in found[:CANDIDATES_MAX])
+
+
+def _follows(old: Life, new: Life) -> bool:
+    """Sensors that have begun together, as at the first start, are no successors."""
+    alone_s = new.first_s - old.first_s
+    return alone_s > 0 and old.last_s - new.first_s <= min(OVERLAP_S, alone_s / 2)
+
+
+def _resembles(old: Track, new: Track) -> bool:
+    if misfit(old, new) or old.origin[1] == new.origin[1]:
+        return False
+    if (old.unit and new.unit) or _sort(old) == _sort(new) == "on and off":
+        return True
+    words = _words(old.name), _words(new.name)
+    if "." in old.name and "." in new.name:  # such as `air.temperature` and `probe.humidity`
+        return _key(old) == _key(new)
+    return bool({*words[0]} & {*words[1]} or {*old.words} & {*new.words}) or _gap(old, new) <= ALIKE
+
+
+def _distance(old: Track, new: Track) -> tuple[bool, int, float]:
+    common = {*_words(old.name)} & {*_words(new.name)}
+    return _key(old) != _key(new), -len(common), _gap(old, new)
+
+
+def _gap(old: Track, new: Track) -> float:
+    """The difference of their latest numbers, as a share of the larger one."""
+    if not (old.has_levels and old.recent and isinstance(new.value, float)):
+        return math.inf
+    factor, offset = scale_between(new.unit, old.unit) or (1.0, 0.0)
+    before, after = old.recent[-1], new.value * factor + offset
+    return abs(after - before) / max(abs(before), abs(after), 1e-9)
+
+
+def _key(track: Track) -> str:
+    return track.name.rpartition(".")[2].casefold()
+
+
+def _words(name: str) -> Sequence[str]:
+    return [each for each in name_words(name).split() if not each.isdigit()]
