@@ -72,7 +72,7 @@ class Census:
 
     group: its id.  edition: the newest that it has contributed to, or whose totals it knows.
     samples, seen: see `Summary`, at that time.  numbers: its contribution, without masks.
-    totals: the newest, encoded.
+    totals: the newest, encoded.  added: its numbers in the newest sum that it knows, of any group.
     """
 
     group: bytes
@@ -81,6 +81,7 @@ class Census:
     seen: int = 0
     numbers: bytes = b""
     totals: bytes = b""
+    added: bytes = b""
 
     def offer(self, seen: int) -> int:
         """The edition that the seat can contribute to, or 0."""
@@ -93,6 +94,8 @@ class Census:
         """With the numbers for this edition, which must be on offer."""
         if self.numbers:
             return self
+        if self.added and not self.edition:  # or a change of groups would show one seat's new rows
+            return attrs.evolve(self, edition=edition, numbers=self.added)
         own = rows.moments
         values: list[Fraction | int] = [rows.samples]
         if own is not None:
@@ -103,7 +106,9 @@ class Census:
             values += [own.count, *(own.count * each for each in (*means, *squares))]
         formats = _formats(0 if own is None else len(own.mean))
         numbers = _joined(map(_fixed, values, formats), formats)
-        return Census(self.group, edition, rows.samples, rows.seen, numbers, self.totals)
+        return Census(
+            self.group, edition, rows.samples, rows.seen, numbers, self.totals, self.added
+        )
 
     def knowing(self, totals: Totals, rows: Summary) -> "Census":
         """With these totals, unless it has newer ones."""
@@ -113,8 +118,10 @@ class Census:
             samples = self.samples or rows.samples  # a host must not change the weight of one seat
             # Rows that arrive now can be those that it has contributed and forgotten.
             seen = max(rows.seen, totals.samples)
-            return Census(self.group, totals.edition, samples, seen, b"", totals.encode())
-        return attrs.evolve(self, numbers=b"", totals=totals.encode())
+            known = attrs.evolve(self, edition=totals.edition, samples=samples, seen=seen)
+        else:
+            known = attrs.evolve(self, added=self.numbers or self.added)
+        return attrs.evolve(known, numbers=b"", totals=totals.encode())
 
     def masked(self, masks: Masks, use: bytes, inputs: int) -> bytes:
         formats = _formats(inputs)
@@ -125,8 +132,15 @@ class Census:
 
 
 def restore_census(stored: Any, group: bytes) -> Census:
-    """What the store has as `attrs.astuple(census)`, if it is for this group."""
-    return Census(*stored) if stored and stored[0] == group else Census(group)
+    """What the store has as `attrs.astuple(census)`. Another group only inherits `added`."""
+    found = Census(*stored) if stored else Census(group)
+    if found.group == group:
+        return found
+    return (
+        Census(group, 0, found.samples, found.seen, added=found.added)
+        if found.added
+        else Census(group)
+    )
 
 
 def census_bytes(inputs: int) -> int:

@@ -7,6 +7,7 @@ of two sums, is that of one device because the others had nothing to add.
 | --- | --- |
 | it has too few labelled rows, or cannot train | It sends no share: `has_enough`. |
 | its summed rows are those of the last edition | It offers no next one: `has_grown`. |
+| it has no new rows since its former group | All repeat their numbers: `Census.added`. |
 | its private steps are used up, or have not begun | No seat makes a step: `joint`. |
 | its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
 

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.protocol.groups.census import Totals
 from gossipfl.protocol.groups.host import Host
-from gossipfl.protocol.groups.masks import Masks
-from gossipfl.protocol.wire.groups import NONCE_BYTES, GroupBegin, GroupJoin, GroupShare
+from gossipfl.protocol.groups.masks import Masks, hashed
+from gossipfl.protocol.wire.groups import NONCE_BYTES, GroupBegin, GroupJoin, GroupShare, GroupSum
 from tests.protocol.groups.group import STATISTICS, Group, make_terms, summary
 
 PLACES = st.integers(0, 2)
@@ -92,6 +92,25 @@ def test_all_seats_forget_what_is_unsent_if_one_restarts():
     group.updates[:] = 0
     before = group.replica.parameters.copy()
     assert np.array_equal(group.train(3).replica.parameters, before)
+
+
+def test_an_idle_group_goes_on_although_its_calls_repeat(monkeypatch):
+    """Four tags instead of 65,536."""
+
+    def digest(data, key=b""):
+        found = hashed(data, key)
+        return bytes([0, found[1] % 4]) + found[2:]
+
+    monkeypatch.setattr("gossipfl.protocol.groups.session.hashed", digest)
+    group, calls = Group(), []
+    group.updates[:] = 0
+    for _ in range(60):
+        calls.append(group.call())
+        for place in group.host.missing:
+            group.host.take(place, group.answer(place, calls[-1]))
+        group.host.finish(group.replica, 0.0)
+    assert any(isinstance(x, GroupSum) and x in calls[at - 2 : at] for at, x in enumerate(calls))
+    assert group.train(3).host.sums > 20
 
 
 def reached(steps: int) -> Group:

@@ -13,6 +13,7 @@ from gossipfl.protocol.groups.census import (
     oversized,
     restore_census,
 )
+from gossipfl.protocol.groups.host import Host
 from gossipfl.protocol.wire.groups import EDITION_MAX, NONCE_BYTES, GroupBegin, GroupJoin
 from tests.protocol.groups.group import INPUTS, Group, make_terms, summary
 
@@ -120,4 +121,25 @@ def test_there_is_no_edition_after_the_last_one():
 def test_a_stored_census_counts_only_for_its_group():
     census = Group().train().seats[0].census
     assert restore_census(attrs.astuple(census), census.group) == census
-    assert restore_census(attrs.astuple(census), b"another") == Census(b"another")
+    moved = restore_census(attrs.astuple(census), b"another")
+    assert (moved.group, moved.edition, moved.totals, moved.offer(0)) == (b"another", 0, b"", 1)
+    assert restore_census(attrs.astuple(census)[:6], b"another") == Census(b"another")  # of 0.4
+
+
+def test_the_first_edition_of_another_group_has_no_new_rows():
+    group = Group().train()
+    before = [each.census.added for each in group.seats]
+    grow(group, 0, 50, 0, 0).host = Host(group.terms, group.id, group.size)
+    for place, seat in enumerate(group.seats):
+        stored = attrs.astuple(attrs.evolve(seat.census, group=b"former"))
+        group.seats[place] = group.open_seat(place, restore_census(stored, group.id))
+    assert group.train().host.totals.samples == 140
+    assert [each.census.added for each in group.seats] == before
+
+
+def test_rows_that_a_reset_seat_gets_back_are_not_new():
+    group = Group().train()
+    group.seats[3], group.rows[3] = group.open_seat(3, Census(group.id)), summary(10)
+    grow(group.train(), 20, 20, 20, 40).train(3)
+    assert group.host.totals.edition == 1
+    assert grow(group, 0, 0, 0, 120).train(3).host.totals.edition == 2
