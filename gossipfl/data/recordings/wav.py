@@ -18,14 +18,16 @@ HEADER_BYTES_MAX: Final = 16 * 2**20
 CHANNELS_MAX: Final = 128
 EXTENSIBLE: Final = 0xFFFE
 ENCODINGS: Final[dict[int, Encoding]] = {1: "signed", 3: "float", 6: "a-law", 7: "mu-law"}
+CODECS: Final = {2: "Microsoft ADPCM", 0x11: "IMA ADPCM", 0x31: "GSM", 0x50: "MP2", 0x55: "MP3"}
 SIZES: Final = {
-    "signed": (1, 2, 3, 4),
+    "signed": (1, 2, 3, 4, 8),
     "unsigned": (1,),
     "float": (4, 8),
     "mu-law": (1,),
     "a-law": (1,),
 }
 # Lengths that programs write if they cannot seek back: ffmpeg, arecord, sox and GStreamer.
+# Some round them down to whole rows.
 UNSET: Final = (0, 0xFFFFFFFF, 0x80000000, 0x7FFFFFFF, 0x7FFFF000, 0x7FFF0000)
 
 
@@ -91,6 +93,11 @@ class WavHeader:
     length: int | None
     end: int
 
+    @property
+    def has_trailer(self) -> bool:
+        """Whether the header counts chunks that follow the samples."""
+        return self.length is not None and self.end >= self.start + self.length + 8
+
 
 def is_wav(data: bytes) -> bool:
     """Whether a WAV file begins with these bytes. It takes 12 to tell."""
@@ -117,7 +124,8 @@ def parse_header(data: bytes) -> WavHeader | None:
         if name == b"data":
             if found is None:
                 raise DataError("has no format before its samples")
-            length = long_length or (None if size in UNSET else size)
+            is_unset = any(0 <= each - size < found.row_bytes for each in UNSET)
+            length = long_length or (None if is_unset else size)
             return WavHeader(found, place, length, total + 8)
         if not name.isascii() or min(name) < ord(" ") or place + size > HEADER_BYTES_MAX:
             raise DataError("has a damaged header")
@@ -136,9 +144,13 @@ def _format(chunk: bytes, order: str) -> SampleFormat:
         raise DataError("has a damaged header")
     tag, channels, rate_hz, _, row_bytes, bits = struct.unpack_from(f"{order}HHIIHH", chunk)
     if tag == EXTENSIBLE and len(chunk) >= 28:
-        tag = struct.unpack_from(f"{order}I", chunk, 24)[0] & 0xFFFF
+        # The tag is the first field of a GUID. In RIFX, sox writes it into the other half.
+        tag = max(struct.unpack_from(f"{order}HH", chunk, 24))
     if tag not in ENCODINGS:
-        raise CompressedWav(f"is compressed with codec {tag:#x}")
+        raise CompressedWav(
+            f"is compressed with {CODECS.get(tag, f'codec {tag:#x}')}; put "
+            "`ffmpeg -i - -f wav -` into the pipe"
+        )
     size = -(-bits // 8)
     # Firmware often has a wrong row length. It only counts for 24 bits in 4 bytes, as in
     # `arecord -f S24_LE`, which uses the lower three. Files that use the upper three say 32 bits.

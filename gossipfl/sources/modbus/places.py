@@ -16,7 +16,9 @@ class Ambiguous(ConfigError):
 
 
 def parse_table(text: str) -> Table:
-    """Takes names as in manuals, such as "Holding Registers", and function codes."""
+    """Takes names as in manuals, such as "Holding Registers" or 4x, and function codes."""
+    if found := re.fullmatch(r"([0134])x+", text.lower()):
+        return _PREFIXES[found[1]]
     noise = r"(?<=discrete).+|[ _-]|modbus|registers?|s$|^(fc|0x)?0?"
     name = re.sub(noise, "", text.lower().removeprefix("modbus"))
     for table in Table:
@@ -44,15 +46,37 @@ def other_numberings(numbering: str | None) -> list[str]:
     return [each for each in (*near, "modicon", "0", "1", "modicon0", "-1") if each != numbering]
 
 
-def parse_place(text: str, table: Table | None, numbering: str | None) -> tuple[Table, int]:
+def has_prefix(text: str) -> bool:
+    """Whether an address names its table as 4x0001 does."""
+    return bool(re.fullmatch(r"(?i)[134]x[0-9]+", text))
+
+
+def parse_place(
+    text: str,
+    table: Table | None,
+    numbering: str | None,
+    *,
+    can_be_bit: bool = True,
+    among_prefixes: bool = False,
+) -> tuple[Table, int]:
     """The table and the address on the wire. Raises ConfigError, also if there are two meanings.
 
     table, numbering: None if the user has not stated them.
+    can_be_bit: False if the type needs a register.  among_prefixes: another address `has_prefix`.
     """
     text, first = text.lower(), _first(numbering)
     named: Table | None = None
     bare = "?" if numbering == "hex" else ""
-    if found := re.fullmatch(rf"0x([0-9a-f]{{1,4}})|([0-9a-f]{{1,4}})h{bare}", text):
+    # 0x begins a hexadecimal number, but also a coil in Modicon's notation.
+    coil = can_be_bit and table in (None, Table.coil) and re.fullmatch(r"0x([0-9]{1,5})", text)
+    if coil and numbering is None and among_prefixes:
+        raise Ambiguous(
+            f"{text} can be a coil or a hexadecimal address. Add numbering=modicon to the "
+            "modbus:// address for the coil, or numbering=0"
+        )
+    if coil and numbering in ("modicon", "modicon0"):
+        named, address = Table.coil, int(coil[1]) - (numbering == "modicon")
+    elif found := re.fullmatch(rf"0x([0-9a-f]{{1,4}})|([0-9a-f]{{1,4}})h{bare}", text):
         address = int(found[1] or found[2], 16) - first
     elif bare:
         raise ConfigError(f"{text[:20]!r} is no hexadecimal address; correct it or numbering=hex")

@@ -19,7 +19,7 @@ from gossipfl.data.readers.text.encoding import encoding_of
 from gossipfl.data.records.keys import unit_of_key
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.sources.live.driver import Sensor
-from gossipfl.sources.modbus.places import Ambiguous, parse_place, parse_table
+from gossipfl.sources.modbus.places import Ambiguous, has_prefix, parse_place, parse_table
 from gossipfl.sources.modbus.registers import FLOATS, ORDERS, TYPES, Register, Span, Table
 
 BYTES_MAX: Final = 512 * 1024
@@ -73,11 +73,15 @@ _NUMBER: Final = re.compile(
 
 @frozen
 class Notation:
-    """What the options say about a whole file. `table` and `order` apply to lines without one."""
+    """What the options say about a whole file. `table` and `order` apply to lines without one.
+
+    has_prefixes: whether the file has an address such as 4x0001.
+    """
 
     numbering: str | None = None
     table: Table | None = None
     order: str | None = None
+    has_prefixes: bool = False
 
 
 class RegisterFile:
@@ -148,6 +152,8 @@ class RegisterFile:
         found: list[Register] = []
         faults = list(self._faults)
         sensors: dict[str, Sensor] = {}
+        has_prefixes = any(has_prefix(line["address"]) for line in self._lines.values())
+        notation = evolve(notation, has_prefixes=has_prefixes)
         for number, line in self._lines.items():
             try:
                 register = _register(line | dict.fromkeys(without, ""), self._unit_id, notation)
@@ -247,7 +253,7 @@ def _named(header: list[str], cells: list[str]) -> dict[str, str]:
 def _as_titled(line: dict[str, str], titles: dict[str, str]) -> dict[str, str]:
     """Applies "(hex)" in a title, and a size to "Signed". The size stays only if it is used."""
     if "hex" in titles["address"].lower() and re.fullmatch(r"(?i)[\da-f]{1,4}", line["address"]):
-        line["address"] = f"0x{line['address']}"
+        line["address"] = f"{line['address']}h"
     size, line["size"] = line["size"], ""
     form = re.fullmatch(r"(?i)(?:(u)n)?signed(?: int(?:eger)?)?|(u?)int(?:eger)?", line["type"])
     if form and re.fullmatch(r"[1-8]", size):
@@ -262,7 +268,8 @@ def _register(line: dict[str, str], unit_id: int, notation: Notation) -> Registe
     if line["unit"].isdecimal():
         raise ConfigError("unit is for text such as °C; a device's number belongs into unit_id")
     stated = parse_table(line["table"]) if line["table"] else None
-    table, start = _place(line["address"], stated, notation)
+    can_be_bit = not line["bits"] and (not line["type"] or _type(line["type"])[0] == "bool")
+    table, start = _place(line["address"], stated, notation, can_be_bit=can_be_bit)
     type, byte = _type(line["type"] or ("bool" if table.has_bits else ""))
     if table.has_bits and (type != "bool" or line["bits"]):
         raise ConfigError(f"{table.name} {start} is a single bit; write the type bool without bits")
@@ -307,8 +314,11 @@ def parse_unit_id(text: str) -> int:
     return int(text)
 
 
-def _place(text: str, stated: Table | None, notation: Notation) -> tuple[Table, int]:
-    table, start = parse_place(text, stated, notation.numbering)
+def _place(
+    text: str, stated: Table | None, notation: Notation, *, can_be_bit: bool = False
+) -> tuple[Table, int]:
+    numbering, among = notation.numbering, notation.has_prefixes
+    table, start = parse_place(text, stated, numbering, can_be_bit=can_be_bit, among_prefixes=among)
     return (table if stated or table.has_bits else notation.table or table), start
 
 

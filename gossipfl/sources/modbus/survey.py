@@ -59,7 +59,8 @@ def spans_to_survey(address: Address, settings: Settings) -> list[Span]:
         table, first = parse_place(start, stated, numbering)
         last = parse_place(end, table, numbering)[1] if end else first + COUNT - 1
         is_modicon = "modicon" in (numbering or "") or len(start) == 6 or start[1:2] == "x"
-        stated = table if is_modicon and not start.startswith("0x") else stated
+        is_hex = start.startswith("0x") and not table.has_bits
+        stated = table if is_modicon and not is_hex else stated
     if not 0 <= last - first < COUNT_MAX:
         raise ConfigError(f"write a range such as 100-119, with at most {COUNT_MAX} addresses")
     tables = [table] if stated else [Table.holding, Table.input]

@@ -15,6 +15,7 @@ from gossipfl.sources.live.driver import Sink
 from gossipfl.sources.opcua.loop import Refused
 from gossipfl.sources.opcua.session import CHILDREN_MAX, Session, id_of, value_of
 from gossipfl.sources.opcua.settings import NamedNode
+from gossipfl.sources.opcua.units import PROPERTIES, SHARED_PROPERTIES, unit_in
 
 NODES_MAX: Final = 10_000
 DEPTH_MAX: Final = 12
@@ -182,8 +183,12 @@ def _children(
 def _unit_nodes(
     variable: ua.NodeId, references: Sequence[ua.ReferenceDescription]
 ) -> dict[ua.NodeId, ua.NodeId]:
-    found = next((each for each in references if _name(each) == "EngineeringUnits"), None)
-    return {} if found is None else {variable: id_of(found)}
+    """The property with the unit, for the variable and for the parts that share it."""
+    found = next((each for each in references if _name(each) in PROPERTIES), None)
+    if found is None:
+        return {}
+    parts = [id_of(each) for each in references if each.ReferenceTypeId != _PROPERTY]
+    return dict.fromkeys([variable, *parts * (_name(found) in SHARED_PROPERTIES)], id_of(found))
 
 
 def _distinct(variables: Sequence[Variable], sink: Sink) -> list[Variable]:
@@ -196,11 +201,8 @@ def _distinct(variables: Sequence[Variable], sink: Sink) -> list[Variable]:
 async def _described(
     session: Session, variables: Sequence[Variable], units: dict[ua.NodeId, ua.NodeId]
 ) -> list[Variable]:
-    texts = {}
-    for variable, found in zip(units, await session.read(list(units.values())), strict=True):
-        value = value_of(found)
-        value = value.DisplayName if isinstance(value, ua.EUInformation) else value
-        texts[variable] = value.Text if isinstance(value, ua.LocalizedText) else value
+    stated = map(value_of, await session.read(list(units.values())))
+    texts = dict(zip(units, map(unit_in, stated), strict=True))
     types = await session.read([each.id for each in variables], ua.AttributeIds.DataType)
     return [
         evolve(

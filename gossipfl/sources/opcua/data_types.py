@@ -1,15 +1,18 @@
 """Learns a server's enumerations and structures, and decodes their values.
 
 asyncua would generate and run Python code from the server's definitions, so it is not used for it.
+It has classes for the structures of the standard, such as 3DVector, and decodes those itself.
 """
 
+import dataclasses
 import struct
 from collections.abc import Iterable, Iterator
+from enum import Enum
 from typing import Any, Final
 
 from asyncua import ua
 from asyncua.common.utils import Buffer
-from asyncua.ua.ua_binary import unpack_uatype
+from asyncua.ua.ua_binary import from_binary, unpack_uatype
 
 from gossipfl.sources.opcua.session import Session, id_of, value_of
 
@@ -25,6 +28,9 @@ _BUILT_IN: Final = {
     **{ua.NodeId(at): _TYPE.Variant for at in (26, 27, 28)},
     ua.NodeId(29): _TYPE.Int32,
 }
+# They describe other values, as an EURange does.
+DESCRIPTIONS: Final = (ua.EUInformation, ua.AxisInformation, ua.EnumValueType, ua.Argument)
+_NO_FIELDS: Final = (ua.ExtensionObject, ua.DataValue, ua.DiagnosticInfo)
 _ERRORS: Final = (ua.UaError, struct.error, ValueError, KeyError, OverflowError, RecursionError)
 # A name's ending such as ".motor.speed", the value, and its type.
 Leaf = tuple[str, Any, ua.VariantType]
@@ -32,7 +38,7 @@ Leaf = tuple[str, Any, ua.VariantType]
 
 class Types:
     def __init__(self) -> None:
-        self._known: dict[ua.NodeId, Any] = dict(_BUILT_IN)  # or a definition, or a supertype
+        self._known: dict[ua.NodeId, Any] = dict(_BUILT_IN)  # or a definition, class or supertype
         self._encodings: dict[ua.NodeId, ua.NodeId] = {}
         self._left = 0
 
@@ -43,7 +49,9 @@ class Types:
             answers = await session.read(new, ua.AttributeIds.DataTypeDefinition)
             for id, answer in zip(new, answers, strict=True):
                 found = value_of(answer)
-                if isinstance(found, ua.StructureDefinition):
+                if standard := _standard_class(id):
+                    found = standard
+                elif isinstance(found, ua.StructureDefinition):
                     self._encodings[found.DefaultEncodingId] = id
                     ids += [each.DataType for each in found.Fields or ()]
                 else:
@@ -65,15 +73,44 @@ class Types:
         return f"{next(names, None) or f'state {value}'}", _TYPE.LocalizedText
 
     def fields(self, id: ua.NodeId | None, value: Any) -> list[Leaf] | None:
-        """None if the structure does not fit a definition of the server."""
-        if not isinstance(value, ua.ExtensionObject) or value.Body is None:
-            return None
-        data, self._left = Buffer(value.Body), FIELDS_MAX
+        """None if the structure does not fit a definition of the server or the standard."""
+        self._left = FIELDS_MAX
         try:
-            leaves = list(self._decode("", self._encodings.get(value.TypeId, id), data, 0))
+            return list(self._unpack("", id, value, 0))
         except _ERRORS:
             return None
-        return None if len(data) else leaves
+
+    def _unpack(self, name: str, id: ua.NodeId | None, value: Any, depth: int) -> Iterator[Leaf]:
+        if not isinstance(value, ua.ExtensionObject):
+            yield from self._walk(name, value, _TYPE.ExtensionObject, depth)
+            return
+        if value.Body is None:
+            raise ValueError
+        data = Buffer(value.Body)
+        yield from self._decode(name, self._encodings.get(value.TypeId, id), data, depth)
+        if len(data):
+            raise ValueError
+
+    def _walk(self, name: str, value: Any, type: ua.VariantType, depth: int) -> Iterator[Leaf]:
+        """The leaves of what asyncua has decoded."""
+        self._left -= 1
+        if depth > DEPTH_MAX or self._left < 0:
+            raise ValueError
+        if isinstance(value, ua.Variant):
+            yield from self._walk(name, value.Value, value.VariantType, depth + 1)
+        elif isinstance(value, list):
+            for at, each in enumerate(value):
+                yield from self._walk(f"{name}.{at}", each, type, depth + 1)
+        elif isinstance(value, Enum):
+            yield name, value.name, _TYPE.LocalizedText
+        elif isinstance(value, ua.ExtensionObject) and value.TypeId in self._encodings:
+            yield from self._unpack(name, None, value, depth + 1)
+        elif hasattr(value, "data_type") and not isinstance(value, (*DESCRIPTIONS, *_NO_FIELDS)):
+            for field in dataclasses.fields(value):
+                part = getattr(value, field.name)
+                yield from self._walk(f"{name}.{field.name}", part, _type_of(field), depth + 1)
+        else:
+            yield name, value, type
 
     def _decode(self, name: str, id: Any, data: Buffer, depth: int) -> Iterator[Leaf]:
         kind, self._left = self._known.get(id), self._left - 1
@@ -92,11 +129,22 @@ class Types:
                 for at in range(count):
                     part = f"{own}.{at}" if field.ValueRank == 1 else own
                     yield from self._decode(part, field.DataType, data, depth + 1)
+        elif isinstance(kind, _TYPE):
+            yield from self._walk(name, unpack_uatype(kind, data), kind, depth)
         else:
-            value = unpack_uatype(kind, data)
-            if kind == _TYPE.Variant:
-                value, kind = value.Value, value.VariantType
-            yield name, value, kind
+            yield from self._walk(name, from_binary(kind, data), _TYPE.ExtensionObject, depth)
+
+
+def _standard_class(id: ua.NodeId) -> type | None:
+    """Abstract types, such as Vector, have no fields. Their values name a subtype."""
+    found = ua.extension_objects_by_datatype.get(id) if id.NamespaceIndex == 0 else None
+    return found if found and dataclasses.fields(found) else None
+
+
+def _type_of(field: "dataclasses.Field[Any]") -> ua.VariantType:
+    """asyncua annotates fields with texts such as "list[ua.Double]"."""
+    name = str(field.type).rpartition(".")[2].rstrip("]'>")
+    return _TYPE.__members__.get(name, _TYPE.ExtensionObject)
 
 
 def _present(definition: ua.StructureDefinition, data: Buffer) -> list[ua.StructureField]:

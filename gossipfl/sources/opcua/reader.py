@@ -21,7 +21,7 @@ from gossipfl.sources.opcua.data_types import Types
 from gossipfl.sources.opcua.loop import Refused
 from gossipfl.sources.opcua.session import Session
 from gossipfl.sources.opcua.settings import Settings
-from gossipfl.sources.opcua.values import Reading, readings_of, status_of
+from gossipfl.sources.opcua.values import Reading, has_new_meaning, readings_of, status_of
 
 VARIABLES_MAX: Final = 2000
 # A subscription is replaced after this time without changes and keep-alives.
@@ -46,11 +46,15 @@ async def read_server(
 
 
 class Changes:
-    """The newest value of each variable of one subscription, on its way between the threads."""
+    """The newest value of each variable of one subscription, on its way between the threads.
+
+    is_outdated: a unit or a structure has changed, so the variables must be described again.
+    """
 
     def __init__(self, variables: Sequence[Variable]) -> None:
         self.variables = variables
         self.id: int | None = None
+        self.is_outdated = False
         self.heard_s = trio.current_time()
         self.arrived = trio.Event()
         self._token = trio.lowlevel.current_trio_token()
@@ -63,6 +67,7 @@ class Changes:
                 for item in getattr(notification, "MonitoredItems", None) or ():
                     if item.ClientHandle < len(self.variables):
                         self._newest[item.ClientHandle] = item.Value
+                        self.is_outdated |= has_new_meaning(item.Value)
         with suppress(trio.RunFinishedError):
             self._token.run_sync_soon(self._wake, idempotent=True)
 
@@ -108,10 +113,13 @@ class Reader:
                 while True:
                     await self._changes.arrived.wait()
                     for variable, value in self._changes.take():
-                        self._report(variable, value)
+                        if not self._changes.is_outdated:
+                            self._report(variable, value)
             pause_s = max(BROWSE_FIRST_S, (self._browsed_s - self._began_s) / 2)
             pause_s = min(pause_s, BROWSE_LOST_S if self._has_lost else BROWSE_S)
-            if trio.current_time() >= self._browsed_s + max(pause_s, self._rest_s):
+            is_due = trio.current_time() >= self._browsed_s + max(pause_s, self._rest_s)
+            if is_due or self._changes.is_outdated:
+                self._changes.is_outdated = False
                 await self._browse()
 
     async def _browse(self) -> None:

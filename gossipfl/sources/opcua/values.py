@@ -11,7 +11,7 @@ from gossipfl.data.cells.words import name_words
 from gossipfl.data.records.values import LeftOut, Quantity, read_value
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.opcua.browsing import Variable
-from gossipfl.sources.opcua.data_types import Leaf, Types
+from gossipfl.sources.opcua.data_types import DESCRIPTIONS, Leaf, Types
 
 # Readings of one structure, unless `elements` allows more.
 FIELDS_MAX: Final = 256
@@ -27,6 +27,8 @@ _NUMBERS: Final = (
     *(_TYPE.Int64, _TYPE.UInt64, _TYPE.Float, _TYPE.Double),
 )
 _TEXTS: Final = (_TYPE.String, _TYPE.LocalizedText)
+# The bits of a status with its name, and StructureChanged and SemanticsChanged (OPC 10000-4).
+_CODE_BITS, _CHANGE_BITS = 0xFFFF0000, 0xC000
 Reading = Value | Quantity | LeftOut
 
 
@@ -42,7 +44,9 @@ def readings_of(
         return {}
     value, type = variant.Value, variant.VariantType
     is_structure = type == _TYPE.ExtensionObject
-    if type in _TEXTS and variable.is_property:
+    first = value[0] if isinstance(value, list) and value else value
+    is_limit = variable.is_property and isinstance(first, ua.Range)
+    if (type in _TEXTS and variable.is_property) or is_limit or isinstance(first, DESCRIPTIONS):
         return "describes its object"
     if type not in (*_NUMBERS, *_TEXTS, _TYPE.Boolean, _TYPE.ExtensionObject):
         return f"no number, but {type.name}"
@@ -64,8 +68,18 @@ def readings_of(
 
 
 def status_of(found: ua.DataValue) -> str:
-    """The name of a status that is not good, or ""."""
-    return "" if found.StatusCode is None or found.StatusCode.is_good() else found.StatusCode.name
+    """The name of a status without a valid value, or ""."""
+    status = ua.StatusCode(_status(found) & _CODE_BITS)
+    return "" if status.is_good() and status.name != "GoodNoData" else status.name
+
+
+def has_new_meaning(found: ua.DataValue) -> bool:
+    """Whether the server says that the variable's unit or structure has changed."""
+    return bool(_status(found) & _CHANGE_BITS)
+
+
+def _status(found: ua.DataValue) -> int:
+    return 0 if found.StatusCode is None else int(found.StatusCode.value)
 
 
 def _elements(name: str, value: Any) -> Iterator[tuple[str, Any]]:

@@ -8,12 +8,14 @@ from urllib.parse import quote
 import trio
 
 from gossipfl.common.addresses import Address
-from gossipfl.data.records.lines.framing import decode, find_mark
+from gossipfl.data.records.lines.framing import decode, find_mark, is_overlong
+from gossipfl.data.records.lines.noise import Sieve
 from gossipfl.data.records.lines.reader import OPTIONS, LineReader
 from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.runtime.terminals import speed_of
 from gossipfl.sources.live.driver import Details, Driver, Sink
 from gossipfl.sources.serial.binary import Layout
+from gossipfl.sources.serial.marks import DAMAGED, Marks
 from gossipfl.sources.serial.port import (
     PARITIES,
     Settings,
@@ -66,6 +68,7 @@ class SerialDriver(Driver):
             bits=int(self._choice("bits", "8", "7")),
             parity=self._choice("parity", *PARITIES),
             dtr=self._choice("dtr", "on", "off") == "on",
+            is_binary=address.option("binary") is not None,
         )
         self._reader = LineReader(address, lossy=True, clock=time.time)
         layout = address.option("binary")
@@ -117,7 +120,7 @@ class Stream:
     def __init__(
         self, reader: LineReader, sink: Sink, baud: str, now_s: float, layout: Layout | None = None
     ) -> None:
-        self._layout, self._rest = layout, b""
+        self._layout, self._rest, self._marks, self._sieve = layout, b"", Marks(), Sieve()
         self._reader, self._sink, self._baud = reader, sink, baud
         self._framer, self._opened_s = reader.framer(), now_s
         self._is_first, self._was_quiet, self._has_bytes = True, False, False
@@ -130,17 +133,18 @@ class Stream:
         self._warnings: set[str] = set()
 
     def take(self, content: bytes, now_s: float) -> None:
-        """content: b"" after a pause."""
+        """content: as the port gives it, or b"" after a pause."""
         before = self._readings
         if content:
             self._sample_s = self._sample_s if self._sample else now_s
-            self._sample = (self._sample + content)[-SAMPLE_BYTES:]
+            runs = self._marks.split(content)
+            self._sample = (self._sample + DAMAGED.join(runs))[-SAMPLE_BYTES:]
             self._has_bytes = True
-            lines = self._feed(content, now_s)
+            lines = self._sieve.sift(self._feed(runs, now_s))
         else:
             # A line that begins after a silence is whole.
             self._was_quiet |= not self._has_bytes and now_s - self._opened_s >= QUIET_S
-            lines = self._pause()
+            lines = self._sieve.release() + self._pause()
         self._is_paused = not content
         for line in lines:
             self._read(line)
@@ -154,12 +158,14 @@ class Stream:
     def _readings(self) -> int:
         return self._layout.frames if self._layout else self._reader.readings
 
-    def _feed(self, content: bytes, now_s: float) -> list[bytes]:
+    def _feed(self, runs: list[bytes], now_s: float) -> list[bytes]:
         if self._layout:
-            self._rest = self._layout.read(self._rest + content, self._sink)
+            # No frame spans a damaged byte.
+            for run in (self._rest + runs[0], *runs[1:]):
+                self._rest = self._layout.read(run, self._sink)
             return []
         is_new = not self._framer.rest
-        lines = self._framer.feed(content)
+        lines = self._framer.feed(DAMAGED.join(runs))
         if lines or is_new:
             self._line_s = now_s
         elif now_s - self._line_s >= SENSELESS_S and not (self._has_read or self._reader.mark):
@@ -186,6 +192,9 @@ class Stream:
 
     def _read(self, line: bytes) -> None:
         is_first, self._is_first = self._is_first, False
+        if is_overlong(line):
+            self._reader.read(line, self._sink)
+            return
         text = decode(line)
         if text == "":
             return

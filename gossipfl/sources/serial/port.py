@@ -24,16 +24,21 @@ OTHER_NAMES: Final = ("/dev/ttyUSB*", "/dev/ttyACM*", "/dev/ttyAMA*", "/dev/cu.u
 NAMED_MAX: Final = 6
 _BITS: Final = {7: termios.CS7, 8: termios.CS8}
 PARITIES: Final = {"none": 0, "even": termios.PARENB, "odd": termios.PARENB | termios.PARODD}
+_FORMAT: Final = termios.CSIZE | termios.PARENB | termios.PARODD
 
 
 @frozen(kw_only=True)
 class Settings:
-    """speed: a constant of termios.  dtr: whether the lines DTR and RTS stay on."""
+    """speed: a constant of termios.  dtr: whether the lines DTR and RTS stay on.
+
+    is_binary: whether each byte is part of a value, and not of a text.
+    """
 
     speed: int
     bits: int
     parity: str
     dtr: bool
+    is_binary: bool = False
 
 
 def find_port(pattern: str) -> str:
@@ -106,10 +111,15 @@ def opened(path: str, settings: Settings) -> Iterator[int]:
 def _configure(port: int, settings: Settings, *, is_real: bool) -> None:
     """Without HUPCL, DTR stays on after closing, so opening the port again resets no Arduino."""
     control = _BITS[settings.bits] | PARITIES[settings.parity] if is_real else termios.CS8
-    # A damaged byte arrives behind 0xFF 0x00, which makes its line noise.
+    # Each reader has to remove the marks; see marks.py. All other flags are cleared.
     marks = termios.INPCK | termios.PARMRK | (termios.ISTRIP if settings.bits == 7 else 0)
     found = termios.tcgetattr(port)
     termios.tcsetattr(port, termios.TCSANOW, raw_settings(found, settings.speed, control, marks))
+    # The call also succeeds if the adapter has taken only some of the settings.
+    if termios.tcgetattr(port)[2] & _FORMAT != control:
+        raise termios.error
+    if settings.is_binary:  # The former flags have changed the bytes that wait.
+        termios.tcflush(port, termios.TCIFLUSH)
     if is_real:
         fcntl.ioctl(port, termios.TIOCEXCL)
     if not settings.dtr:

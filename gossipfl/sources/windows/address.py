@@ -77,13 +77,15 @@ def parse_stream(address: Address, given: FileFormat, others: Sequence[str] = ()
     rate_hz = number_of(address, "rate", given.rate or 0, 0, RATE_MAX_HZ)
     listed = address.option("names")
     names = tuple(each.strip() for each in listed.split(",")) if listed else ()
+    pcm = _pcm(address, rate_hz, names)
+    port = SerialDriver(evolve(address, options=own)).settings if is_serial else None
     return StreamAddress(
         place=address.place if is_serial or is_topic else "standard input",
         path=address.path,
-        port=SerialDriver(evolve(address, options=own)).settings if is_serial else None,
+        port=port and evolve(port, is_binary=pcm is not None),
         topic=_topic(evolve(address, options=own)) if is_topic else None,
         rate_hz=rate_hz,
-        pcm=_pcm(address, rate_hz, names),
+        pcm=pcm,
         names=names,
     )
 

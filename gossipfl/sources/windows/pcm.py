@@ -74,7 +74,7 @@ class WavDecoder:
         self._rest = b""
         self._form: SampleFormat | None = None
         self._left: int | None = None  # bytes that the header announces
-        self._is_tag = False
+        self._is_tag = self._has_trailer = False
 
     def feed(self, content: bytes) -> Iterator[Block | Gap]:
         self._rest += content
@@ -85,7 +85,7 @@ class WavDecoder:
                 if self._form is not None:
                     yield Gap(is_end=self._left == 0)
                 self._form, self._left, self._is_tag = header.format, header.length, False
-                self._rest = self._rest[header.start :]
+                self._rest, self._has_trailer = self._rest[header.start :], header.has_trailer
             following = _HEADER.search(self._rest)
             end = following.start() if following else len(self._rest)
             if content and not following:  # the last bytes can begin a header
@@ -98,13 +98,16 @@ class WavDecoder:
         if not content and self._left == 0:
             yield Gap(is_end=True)
 
+    def _is_chunk(self, name: bytes) -> bool:
+        return self._has_trailer and name[:4].replace(b" ", b"").isalnum()
+
     def _samples(self, form: SampleFormat, end: int, *, is_last: bool) -> Iterator[Block | Gap]:
         while end > 0 and not self._is_tag:
             if self._left == 0:
                 if end < 5 and not is_last:
                     return
                 name = self._rest[:5].removeprefix(b"\0").upper()
-                self._is_tag = end < 5 or name.startswith(_TAGS)
+                self._is_tag = end < 5 or name.startswith(_TAGS) or self._is_chunk(name)
                 # Python's `wave` announces only the first samples that it writes to a pipe.
                 self._left = 0 if self._is_tag else None
                 continue

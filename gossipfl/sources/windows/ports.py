@@ -3,7 +3,6 @@
 import fcntl
 import os
 import queue
-import re
 import select
 import threading
 import time
@@ -15,6 +14,7 @@ import trio
 
 from gossipfl.errors import PeerError, Unreachable
 from gossipfl.sources.serial.driver import UNPLUGGED
+from gossipfl.sources.serial.marks import DAMAGED, Marks
 from gossipfl.sources.serial.port import Settings, find_port, is_same_port, opened
 from gossipfl.sources.windows.address import StreamAddress
 from gossipfl.sources.windows.pcm import Gap
@@ -30,8 +30,6 @@ WAIT_S: Final = 0.5
 PIPE_BYTES: Final = 60 * 1024
 # A file is played back if it brings this many bytes in the first seconds.
 FIRST_S, FIRST_BYTES = 0.3, 2**19
-# The port repeats each byte 0xFF, and marks a damaged byte with 0xFF 0x00.
-_MARKED: Final = re.compile(rb"\xff(\xff|\0.|\0?\Z)", re.DOTALL)
 # Bytes, a gap, or None after a wait without any.
 Chunks = Iterator[bytes | Gap | None]
 
@@ -117,7 +115,7 @@ def _read_topic(address: StreamAddress, stop: threading.Event) -> Chunks:
 
 def read_port(pattern: str, settings: Settings, stop: threading.Event) -> Chunks:
     """The bytes of one connection. Raises Unreachable."""
-    path, rest = find_port(pattern), b""
+    path, marks = find_port(pattern), Marks()
     with opened(path, settings) as port:
         while not stop.is_set():
             content = _read(port)
@@ -126,18 +124,10 @@ def read_port(pattern: str, settings: Settings, stop: threading.Event) -> Chunks
             if content is None:
                 yield None
                 continue
-            *parts, last = _MARKED.split(rest + content)
-            found, rest = [], b""
-            for plain, mark in zip(parts[::2], parts[1::2], strict=True):
-                found.append(plain)
-                if mark == b"\xff":
-                    found.append(mark)
-                elif len(mark) < 2:
-                    rest = b"\xff" + mark
-                else:
-                    yield from (b"".join([*found, b"\xff"]), Gap("damaged bytes"))
-                    found = []
-            yield b"".join([*found, last]) or None
+            *damaged, last = marks.split(content)
+            for run in damaged:
+                yield from (run + DAMAGED, Gap("damaged bytes"))
+            yield last or None
             time.sleep(0.01)  # otherwise each byte would be a read
 
 

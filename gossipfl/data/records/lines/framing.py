@@ -129,6 +129,13 @@ def _bounded(line: bytes) -> bytes:
     return line if len(line) <= LINE_BYTES_MAX else line[:LINE_BYTES_MAX] + b"\xff"
 
 
+def is_overlong(line: bytes) -> bool:
+    """Whether a `Framer` has cut this line of text."""
+    if len(line) <= LINE_BYTES_MAX:
+        return False
+    return decode(line.decode(errors="ignore").encode()) is not None
+
+
 def decode(line: bytes) -> str | None:
     """The text without colours, or None for noise."""
     plain = _COLOURS.sub(b"", line).strip(b"\0")
