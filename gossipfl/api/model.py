@@ -50,7 +50,7 @@ class NumberedNames(np.ndarray[Any, np.dtype[Any]]):
     def __eq__(self, other: object) -> Any:
         own = np.asarray(self)
         if own.dtype.kind == "U" and (numbers := np.asarray(other)).dtype.kind in "iuf":
-            return own.astype(np.float64) == numbers
+            return np.where(own == "", "nan", own).astype(np.float64) == numbers
         return own == other
 
     def __ne__(self, other: object) -> Any:
@@ -133,7 +133,7 @@ class Model:
         an array of integers, and `.astype(int)` converts it.
 
         A model that reads windows predicts for each row at which a complete window ends; see
-        `rows`.
+        `rows`. For other models, a row without any reading keeps its place, as NaN or the class "".
 
         readings: a file or recording that `gossipfl data show` reads, a data frame, or an array
             [n, inputs]. Windows can also have the shape [n, rows, columns], or be one signal

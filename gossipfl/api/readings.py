@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
+from attrs import evolve
 from numpy.typing import ArrayLike
 
 from gossipfl.api.data import is_frame, write_frame
@@ -30,7 +31,7 @@ from gossipfl.data.preprocessing.arrays import (
     wrong_shape,
 )
 from gossipfl.data.preprocessing.features import find_columns
-from gossipfl.data.preprocessing.inputs import Inputs, of_examples
+from gossipfl.data.preprocessing.inputs import Inputs, of_examples, without_readings
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import spread_over
 from gossipfl.data.table import Table, number_column
@@ -91,6 +92,10 @@ def read_readings(
         examples = np.empty((0, schema.inputs), np.float32)
     inputs = of_examples(source, flat_features(source, examples, schema, scale))
     warn_caller(_other_unit(examples, schema))
+    if examples.size and examples.dtype.kind == "f":
+        empty = np.asarray(np.isnan(examples.reshape(len(examples), -1)).all(1))
+        inputs = evolve(inputs, empty=empty) if empty.any() else inputs
+        warn_caller(without_readings(int(empty.sum())))
     if not is_long:
         return inputs
     windowing = windowing_of(schema)
@@ -98,7 +103,7 @@ def read_readings(
         warn_caller([f"the signal is {CUT.format(windowing.length)}"])
     rows = inputs.rows * windowing.stride + windowing.length - 1
     table = Table(source=source, columns=(), lines=np.arange(rows.max(initial=0) + 1))
-    return Inputs(table, rows, inputs.values)
+    return evolve(inputs, table=table, rows=rows)
 
 
 def _has_only_channels(frame: Any, schema: Schema) -> bool:

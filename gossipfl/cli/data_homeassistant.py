@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from gossipfl.cli.options.shared import CSV_OUTPUT
-from gossipfl.cli.output.plain import write_text
+from gossipfl.cli.output.plain import check_text_ending, write_text
 from gossipfl.data.cells.words import clean_text
 from gossipfl.runtime.outfile import check_place
 
@@ -71,6 +71,7 @@ def command(
         return
     signals = wanted_signals(climate, entities)
     check_place(output)
+    check_text_ending(output)
     changes, until_s = read_export(file, signals), time.time() if until_now else None
     table = make_table(changes, every, until_s, resample=resample)
     if not resample and (summed := summed_signals(changes)):

@@ -13,7 +13,7 @@ import click
 
 from gossipfl.cli.options.sensors import MACHINE, SECONDS, missing_pairs
 from gossipfl.cli.options.shared import file_or_addresses, path_option
-from gossipfl.cli.output.plain import print_note
+from gossipfl.cli.output.plain import check_text_ending, print_note
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.listing import first_names
 from gossipfl.common.machine_names import ONLY
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
 @path_option(
     "-o",
     "--output",
-    help="CSV file to which the rows are added, or a folder for several machines.  [default: "
-    "print them]",
+    help="CSV file to which the rows are added, or a folder for several machines. With --every 0, "
+    "a new .csv or .wav file.  [default: print them]",
 )
 @MACHINE
 @click.option(
@@ -99,6 +99,8 @@ def command(
             )
         record_lines(addresses, output, seconds)
         return
+    if output is not None and not output.exists():  # Earlier recordings are continued.
+        check_text_ending(output, others=", or record a fast signal as .wav with --every 0")
     latest = {}
 
     def tell(notice: "Notice") -> None:

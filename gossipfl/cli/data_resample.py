@@ -7,7 +7,7 @@ import click
 
 from gossipfl.cli.options.fields import takes
 from gossipfl.cli.options.shared import CSV_OUTPUT
-from gossipfl.cli.output.plain import print_note, write_text
+from gossipfl.cli.output.plain import check_text_ending, print_note, write_text
 from gossipfl.cli.support.addressed import Addressed
 from gossipfl.data.format import FileFormat
 from gossipfl.runtime.outfile import check_place
@@ -56,6 +56,7 @@ def command(
     from gossipfl.standalone.resampled import resample_file, write_intervals
 
     check_place(output)
+    check_text_ending(output)
     rows = resample_file(file, every, kinds_of(kind), given)
     for note in rows.notes:
         print_note(note)

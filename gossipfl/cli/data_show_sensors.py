@@ -14,11 +14,12 @@ from rich.text import Text
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.output.sensors import render
 from gossipfl.cli.output.terminal import make_console
-from gossipfl.common.addresses import Addresses
+from gossipfl.common.addresses import BROKERS, STREAMS, Address, Addresses
 from gossipfl.common.machine_names import ONLY
 from gossipfl.config import NodeConfig
 from gossipfl.errors import DataError, Unreachable
 from gossipfl.sources.live.capture import check_connected, listen
+from gossipfl.sources.live.driver import Driver
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.live.listener import Listener, selecting, share_connections
 from gossipfl.sources.live.overview import overview
@@ -42,7 +43,7 @@ def show_sensors(
     config, listeners = NodeConfig(data=addresses, machine=machines, missing=tuple(missing)), {}
     for machine, own in config.machines.items():
         assert isinstance(own.data, Addresses)
-        drivers = [open_driver(each, explores=True) for each in own.data]
+        drivers = [*map(_open, own.data)]
         listeners[machine] = Listener(drivers, **selecting(config, machine))
     share_connections(listeners.values())
     is_live = sys.stdout.isatty() and not as_json
@@ -66,6 +67,17 @@ def show_sensors(
             _check_readings(listener, seen[machine])
         except DataError as error:
             raise DataError(f"{machine}: {error}" if machine else str(error)) from None
+
+
+def _open(address: Address) -> Driver:
+    """Also takes the addresses that a node reads as windows of a fast signal."""
+    options = {name for name, _ in address.options}
+    own = {"pcm", "rate", "channels", *["names"] * (address.scheme in BROKERS)}
+    if address.scheme in (*STREAMS, *BROKERS) and options & own and "front_end" not in options:
+        from gossipfl.sources.windows.survey import SurveyDriver
+
+        return SurveyDriver(address)
+    return open_driver(address, explores=True)
 
 
 def _render_all(seen: Mapping[str, dict[str, Any]], *height: int) -> RenderableType:

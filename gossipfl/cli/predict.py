@@ -13,13 +13,14 @@ import click
 from gossipfl.cli.options.fields import FORMAT_SECTION, takes
 from gossipfl.cli.options.model_choice import ModelForm
 from gossipfl.cli.options.shared import all_files, path_option, refuse_tables
-from gossipfl.cli.output.plain import print_note, write_text
+from gossipfl.cli.output.plain import check_text_ending, print_note, write_text
 from gossipfl.cli.support.addressed import SectionedAddressed, listening, record, tell
 from gossipfl.cli.support.interrupts import treat_signals_as_ctrl_c
 from gossipfl.common.addresses import Address
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import NOTHING_KNOWN
 from gossipfl.data.matching import read_matched
+from gossipfl.data.readers.endings import JSON
 from gossipfl.data.recordings.folder import can_be_recordings, has_recordings
 from gossipfl.errors import ConfigError
 from gossipfl.runtime.outfile import check_place
@@ -127,6 +128,8 @@ def command(
     from gossipfl.tasks.output import Output
 
     check_place(output)
+    as_json |= output is not None and output.suffix.lower() in JSON
+    check_text_ending(output, as_json=as_json)
     if output is not None and output.exists() and file.exists() and output.samefile(file):
         raise ConfigError(f"{output} has the readings: choose another file for --output")
     trained = chosen.prepared()

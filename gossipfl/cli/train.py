@@ -98,6 +98,7 @@ def command(
                 f"{count:,} recordings of --test are also trained on; a list named test.txt in "
                 "their folder keeps them out"
             )
+    hints = [each for each in hints if not any(each in x for x in outcome.warnings)]
     for warning in (*outcome.warnings, *hints):
         click.echo(f"warning: {warning}", err=True)
     if output is not None:

@@ -35,6 +35,7 @@ from gossipfl.data.preprocessing.inputs import (
     cut_examples,
     of_examples,
     row_by_row,
+    without_readings,
 )
 from gossipfl.data.preprocessing.stretches import beside_signal, signal_timeline
 from gossipfl.data.readers.endings import is_npz
@@ -272,8 +273,10 @@ class ExampleBuilder:
         notes = [note for note in table.notes if "left out" in note or isinstance(note, Doubt)]
         if schema.windowing.length == 1:
             features = row_by_row(table, schema, given, scale)
-            values = schema.features_of(features.values)
-            return Inputs(table, np.arange(len(table)), values, (*notes, *features.notes))
+            values, empty = schema.features_of(features.values), features.empty_rows(schema)
+            notes += (*features.notes, *without_readings(int(empty.sum())))
+            rows = np.arange(len(table))
+            return Inputs(table, rows, values, tuple(notes), empty=empty if empty.any() else None)
         ordered, places = self._ordered(table, given)
         timeline, kept = self.kept_rows(ordered, given)
         places = np.append(np.where(kept, np.cumsum(kept) - 1, -1), -1)[places]

@@ -18,6 +18,7 @@ NAMES_MAX: Final = 4096
 # Headers of different logs in one folder.
 HEADERS_MAX: Final = 16
 STEPS_MAX: Final = 256
+SOURCES_MAX: Final = 8
 
 
 class Doubt(str):
@@ -70,6 +71,7 @@ class KnownFormat:
     units: pairs of a column and the unit of its numbers.
     codes: pairs of a column and a number that stands for its missing readings.
     steps: are subtracted from the inputs of the model.
+    sources: words in the paths of all recordings of the training, such as Accelerometer.
     """
 
     decimal: Literal[".", ","] | None = None
@@ -80,6 +82,7 @@ class KnownFormat:
     codes: tuple[tuple[str, float], ...] = attrs.field(default=(), validator=max_len(NAMES_MAX))
     headers: tuple[Header, ...] = attrs.field(default=(), validator=max_len(HEADERS_MAX))
     steps: tuple[Step, ...] = attrs.field(default=(), validator=max_len(STEPS_MAX))
+    sources: tuple[str, ...] = attrs.field(default=(), validator=max_len(SOURCES_MAX))
 
     def then(self, later: "KnownFormat") -> "KnownFormat":
         """These facts, and those that only a later file has shown."""
@@ -94,6 +97,7 @@ class KnownFormat:
             codes=tuple(dict.fromkeys((*self.codes, *later.codes)))[:NAMES_MAX],
             headers=(*headers, *later.headers)[-HEADERS_MAX:],  # the latest one is the last
             steps=tuple(dict.fromkeys((*self.steps, *later.steps)))[:STEPS_MAX],
+            sources=self.sources or later.sources,
         )
 
     def encode(self) -> bytes:

@@ -242,6 +242,12 @@ def read_for_training(
     """
     if task.schema.front_end and (isinstance(data, Arrays) or is_npz(data)):
         return _with_groups(data, task, given), NOTHING_KNOWN, None
+    if isinstance(data, Path) and has_recordings(data, task.schema):
+        from gossipfl.data.recordings.selection import select
+        from gossipfl.data.recordings.sensors import shared_words
+
+        sources = shared_words(select(data, given, task.schema).fields, given)
+        return task.builder.read(data, given), KnownFormat(sources=sources), None
     if isinstance(data, Arrays) or has_examples(data, task.schema):
         return task.builder.read(data, given), NOTHING_KNOWN, None
     examples = task.builder.read_examples(data, given=given, to_learn=True)

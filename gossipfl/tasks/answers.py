@@ -38,11 +38,14 @@ class Answers:
         return ()
 
     def outputs(self, readings: Any) -> NDArray[np.float32]:
-        """f32[n, outputs] of the network."""
-        examples = self.read(readings).values
-        if not len(examples):
+        """f32[n, outputs] of the network. They are NaN for a row without any reading."""
+        inputs = self.read(readings)
+        if not len(inputs.values):
             return np.empty((0, self.model.manifest.model().outputs), np.float32)
-        return self.model.outputs(examples)
+        outputs = self.model.outputs(inputs.values)
+        if inputs.empty is None:
+            return outputs
+        return np.where(inputs.empty[:, None], np.float32(np.nan), outputs)
 
     def predict(self, readings: Any) -> NDArray[Any]:
         """One prediction for each of `rows`."""

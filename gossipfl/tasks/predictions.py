@@ -8,13 +8,13 @@ from attrs import field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Floats, Indices
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import Inputs
 from gossipfl.data.streaming.stream import stream_rows, stream_windows
-from gossipfl.data.table import Column
+from gossipfl.data.table import Column, Table
 from gossipfl.tasks.out_of_range import RangeCheck
 
 BATCH: Final = 4096
@@ -51,7 +51,11 @@ def predict_inputs(model: UsableModel, inputs: Inputs) -> Iterator[PredictedBatc
     """The answers for these examples, in batches."""
     lines, times, check = inputs.lines, inputs.times, RangeCheck(model)
     for start in range(0, len(lines), BATCH):
-        part = slice(start, start + BATCH)
+        part: slice | Indices = slice(start, start + BATCH)
+        if inputs.empty is not None:
+            part = start + np.flatnonzero(~inputs.empty[part])
+            if not len(part):
+                continue
         clock = None if times is None else times.take(part)
         values = inputs.values[part]
         yield PredictedBatch(lines[part], clock, model.outputs(values), check.find(values), values)
@@ -66,15 +70,25 @@ def predict_stream(
     """
     schema, check = model.manifest.schema, RangeCheck(model)
     reading = given, model.row_scale, stream.ready, note
+    empty: Table | None = None  # the latest row without any reading
+
+    def skip(row: Table) -> None:
+        nonlocal empty
+        if empty is None:
+            note("rows without any reading get no prediction")
+        empty = row
+
     if schema.is_signal and schema.windowing.length > 1:
         windows = stream_windows(stream.lines, stream.name, ExampleBuilder(schema), *reading)
     else:
-        rows = stream_rows(stream.lines, stream.name, schema, *reading)
+        rows = stream_rows(stream.lines, stream.name, schema, *reading, on_empty=skip)
         rolled = schema.windowing.roll((row, values.tolist()) for row, values in rows)
         windows = (
             (row, schema.features_of(np.array([each], np.float32))[0]) for row, each in rolled
         )
     for row, features in windows:
+        if row is empty:
+            continue
         values = features[None]
         yield PredictedBatch(
             row.lines, join_clock(row)[1], model.outputs(values), check.find(values), values

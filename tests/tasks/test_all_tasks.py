@@ -3,10 +3,12 @@
 A task's options and expected results are in `sample.py` in the folder of its tests.
 """
 
+import io
 import json
 import shutil
 import subprocess
 import sys
+import warnings
 from importlib import import_module
 from pathlib import Path
 
@@ -17,6 +19,7 @@ import trio
 import trio.testing
 
 import gossipfl
+from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.errors import ConfigError
@@ -24,7 +27,9 @@ from gossipfl.jobs.opening import open_job
 from gossipfl.runtime.observer import Observer
 from gossipfl.tasks.live.live_task import LiveTask
 from gossipfl.tasks.live.registry import live_class
-from gossipfl.tasks.registry import TASKS, chosen_task, task_class, task_name
+from gossipfl.tasks.output import Output
+from gossipfl.tasks.predictions import Stream
+from gossipfl.tasks.registry import TASKS, chosen_task, task_class, task_name, task_of
 from gossipfl.tasks.task import Task
 from tests.simulation.cluster import Cluster
 from tests.simulation.device import START_S
@@ -83,6 +88,13 @@ def test_a_task_trains_predicts_evaluates_simulates_exports_and_runs(name, run, 
     assert head == sample.COLUMNS
     assert len(lines) == len([*map(json.loads, records)]) == len(loaded.predict(test)) > 0
 
+    if write is write_house:
+        rows = Path(test).read_text().splitlines()
+        for at in 300, HOURS:
+            rows[at] = rows[at].partition(",")[0] + ",,,,,"
+        (sparse := tmp_path / "sparse.csv").write_text("\n".join(rows) + "\n")
+        check_empty_rows(run, model, sparse, {"301", f"{HOURS + 1}"})
+
     simulated = ok("simulate", "3", "--data", data, *options, "--test", test, "--rounds", "40")
     assert "worst node" in simulated
 
@@ -94,6 +106,28 @@ def test_a_task_trains_predicts_evaluates_simulates_exports_and_runs(name, run, 
     clock = trio.testing.MockClock(autojump_threshold=0)
     clock.jump(START_S)
     trio.run(run_nodes, tmp_path, manifest, (data, test), clock=clock)
+
+
+def check_empty_rows(run, model: str, path: Path, empty: set[str]) -> None:
+    """A row without any reading gets no prediction: of a file, of a pipe, or in Python."""
+    head, *lines = run("predict", str(path), "--model", model)[1].splitlines()
+    loaded = gossipfl.load(model)
+    if not head.startswith("line,"):  # A forecast begins at the newest reading.
+        path.write_text("\n".join(path.read_text().splitlines()[:-1]) + "\n")
+        assert lines == run("predict", str(path), "--model", model)[1].splitlines()[1:]
+        return
+    output = Output(file=io.StringIO(), note=lambda _: None, now_s=0.0)
+    stream = Stream(iter(path.read_text().splitlines(True)[:320]), "pipe", 9)
+    task_of(loaded.trained.manifest.schema).printer(loaded.trained, output).predict_stream(
+        stream, FileFormat(time_zone="UTC")
+    )
+    for each in lines, output.file.getvalue().splitlines():
+        numbers = {line.partition(",")[0] for line in each}
+        assert ("300" in numbers, numbers & empty) == (True, set())
+    with warnings.catch_warnings(action="ignore"):
+        found = dict(zip(loaded.rows(path).tolist(), map(str, loaded.predict(path)), strict=True))
+    assert found.get(299, "") in ("", "nan")
+    assert found[298] not in ("", "nan")
 
 
 def read_files(folder: Path, manifest, files: tuple[str, ...]) -> Cluster:

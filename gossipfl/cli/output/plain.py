@@ -9,6 +9,7 @@ from typing import Any, TextIO
 import attrs
 import click
 
+from gossipfl.errors import ConfigError
 from gossipfl.runtime.outfile import write_whole
 
 
@@ -20,6 +21,21 @@ def print_note(note: str) -> None:
 def print_json(value: Any) -> None:
     """Print plain values, and instances of attrs classes among them."""
     click.echo(json.dumps(value, indent=2, default=attrs.asdict))
+
+
+def check_text_ending(output: Path | None, *, as_json: bool = False, others: str = "") -> None:
+    """Raises ConfigError if the name promises another format than CSV, or than JSON lines.
+
+    others: further endings that the command writes, for the message.
+    """
+    from gossipfl.data.readers.endings import names_other_format
+
+    if output is not None and names_other_format(output, as_json=as_json):
+        what, ending = ("JSON lines", ".jsonl") if as_json else ("CSV", ".csv")
+        raise ConfigError(
+            f"{output}: the command writes {what}, not {output.suffix}; end the name with "
+            f"{ending}{others}"
+        )
 
 
 def write_text(output: Path | None, write: Callable[[TextIO], object]) -> None:

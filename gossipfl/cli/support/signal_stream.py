@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from gossipfl.cli.output.plain import print_note
+from gossipfl.cli.output.plain import check_text_ending, print_note
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.addresses import BROKERS, STREAMS, Address, Addresses
 from gossipfl.common.listing import join_names
@@ -21,6 +21,7 @@ from gossipfl.sources.serial.port import find_port
 from gossipfl.sources.windows import ports
 from gossipfl.sources.windows.address import parse_stream
 from gossipfl.sources.windows.capture import LineCapture
+from gossipfl.sources.windows.outputs import WAV_ENDINGS, CsvRows, Rows, WavRows
 from gossipfl.sources.windows.problems import Problem, Problems
 from gossipfl.sources.windows.stream import Stream
 from gossipfl.standalone.textinput import Start
@@ -92,6 +93,18 @@ def _stop_after(seconds: float | None, stop: threading.Event) -> None:
         timer.start()
 
 
+def _open_rows(output: Path | None, stack: ExitStack) -> Rows:
+    """The ending decides on the format. Raises ConfigError and OSError."""
+    if output is None:
+        return CsvRows(sys.stdout)
+    if output.suffix.lower() not in WAV_ENDINGS:
+        check_text_ending(output, others=" or .wav")
+        return CsvRows(stack.enter_context(output.open("x", encoding="utf-8")))
+    rows = WavRows(stack.enter_context(output.open("xb")))
+    stack.callback(rows.finish)
+    return rows
+
+
 def record_lines(addresses: Addresses, output: Path | None, seconds: float | None) -> None:
     """Until the input ends, a signal, or for these seconds. Raises GossipFLError."""
     if len(addresses) != 1 or addresses[0].scheme not in (*STREAMS, *BROKERS):
@@ -102,29 +115,19 @@ def record_lines(addresses: Addresses, output: Path | None, seconds: float | Non
         raise ConfigError(f"{output} exists, and a recording is not continued: name a new file")
     try:
         with ExitStack() as stack:
-            file = stack.enter_context(output.open("x", encoding="utf-8")) if output else sys.stdout
-            capture = LineCapture(address, file)
+            capture = LineCapture(address, _open_rows(output, stack))
             if output is not None:
                 stack.callback(lambda: None if capture.rows else output.unlink())
             stack.callback(capture.flush)
             for number in (signal.SIGINT, signal.SIGTERM):
                 stack.callback(signal.signal, number, signal.signal(number, lambda *_: stop.set()))
             _stop_after(seconds, stop)
-            if not address.is_input:
-                chunks = ports.connect(address, stop)
-            else:
-                while not (stop.is_set() or ports.has_input(ports.WAIT_S)):
-                    pass
-                start = Start(b"", True) if stop.is_set() else ports.begin_input()
-                capture.pace.is_replay, chunks = (
-                    ports.is_replay(start),
-                    ports.read_input(start, stop),
-                )
-            for chunk in chunks:
+            for chunk in ports.read_stream(address, stop, capture.pace):
                 if isinstance(chunk, bytes):
                     capture.take(chunk)
                 elif chunk is not None and chunk.cause == "lost lines":
                     raise DataError(f"{address.place} is faster than this device can record")
+            capture.take(b"")
     except OSError as error:
         raise ConfigError(f"cannot write {output or 'the rows'}: {error.strerror}") from None
     if not capture.rows:
@@ -133,6 +136,8 @@ def record_lines(addresses: Addresses, output: Path | None, seconds: float | Non
         )
     others = f", and left out {capture.skipped:,} of another form" * bool(capture.skipped)
     print_note(f"recorded {capture.rows:,} lines at {capture.rate_hz:,g} Hz{others}")
+    if output is not None and output.suffix.lower() in WAV_ENDINGS and address.pcm is None:
+        print_note("a WAV file has neither the names of the columns nor the length of pauses")
     without = f"; not recorded: {join_names([*capture.left_out])}" if capture.left_out else ""
     print_note(f"the columns are {join_names(capture.columns)}{without}")
     if capture.is_wide:

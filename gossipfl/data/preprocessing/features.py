@@ -42,6 +42,11 @@ class Features:
     notes: tuple[str, ...] = ()
     gaps: Mapping[str, Flags] = attrs.field(factory=dict)
 
+    def empty_rows(self, schema: Schema) -> Flags:
+        """bool[n]: the rows without any reading. Their inputs are all replacements."""
+        columns = sum(rule.kind != "clock" for rule in schema.rules)
+        return self.missing >= max(1, columns)
+
 
 def find_columns(names: Sequence[str], schema: Schema, given: FileFormat) -> dict[str, str | None]:
     """The cluster's name of each column to read -> its name in the file.

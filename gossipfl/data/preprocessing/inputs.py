@@ -5,7 +5,7 @@ from typing import Final, Protocol, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Flags, Floats, Indices
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import Timeline, filled, join_clock, order_all
 from gossipfl.data.format import FileFormat
@@ -46,6 +46,8 @@ class Inputs:
     notes: what a user has to know about the results.
     places: i64[n], the place of each of these rows in the order of time. Repeated rows share one.
     before: number of the table's first rows that belong to an earlier part of the file.
+    empty: bool[n], the examples that get no prediction, because they have no reading. They keep
+        their places for programs that expect a result for each row. None if there are none.
     Without windows, `places` and `observed` are None.
     """
 
@@ -56,6 +58,7 @@ class Inputs:
     places: Indices | None = None
     observed: Observed | None = None
     before: int = 0
+    empty: Flags | None = None
 
     @property
     def lines(self) -> Indices:
@@ -73,6 +76,11 @@ def of_examples(source: str, values: Floats) -> Inputs:
     """Rows that are examples already."""
     rows = np.arange(len(values))
     return Inputs(Table(source=source, columns=(), lines=rows), rows, values)
+
+
+def without_readings(count: int) -> tuple[str, ...]:
+    """The note on this many rows."""
+    return (f"no prediction for {count_rows(count)} without any reading",) * bool(count)
 
 
 def row_by_row(table: Table, schema: Schema, given: FileFormat, scale: Scale | None) -> Features:
@@ -120,12 +128,25 @@ def cut_examples(timeline: Timeline, features: Features, schema: Schema, most: i
         later = count_rows(len(features.values) - end)
         note = f"no forecast from the last {later}, which have no {schema.target[0]}"
         features = attrs.evolve(features, notes=(*features.notes, note))
+    if (
+        is_empty := _are_empty(features.empty_rows(schema), firsts, windowing.length, schema)
+    ).any():
+        firsts, notes = firsts[~is_empty], without_readings(int(is_empty.sum()))
+        features = attrs.evolve(features, notes=(*features.notes, *notes))
     if most is not None and schema.front_end and len(firsts):
         firsts = _apart(firsts, timeline, schema)[-most:]
     elif most is not None and len(firsts) > most:
         firsts = firsts[:: len(firsts) // -most][::-1]
     values = windows_at(features.values, firsts, schema, timeline.speed)
     return firsts + windowing.length - 1, attrs.evolve(features, values=values), None
+
+
+def _are_empty(rows: Flags, firsts: Indices, length: int, schema: Schema) -> Flags:
+    """Whether the last row of each window is empty. A fast signal can lack single samples."""
+    if not schema.is_signal:
+        return rows[firsts + length - 1]
+    counts = np.append(0, np.cumsum(rows))
+    return np.asarray(counts[firsts + length] - counts[firsts] == length)
 
 
 def _apart(firsts: Indices, timeline: Timeline, schema: Schema) -> Indices:

@@ -60,6 +60,8 @@ KINDS: Final = (
 SUFFIXES: Final = tuple(ending for kind in KINDS if kind.in_folders for ending in kind.endings)
 # Read in a folder that has none of those. Beside tables, they are usually settings or reports.
 EXPORTS: Final = (".json", ".xlsx", ".ods")
+JSON: Final = (".json", ".jsonl", ".ndjson")
+_BINARY: Final = (".npy", ".mat", ".xls", ".h5", ".feather", ".db", ".sqlite", ".raw", ".pcm")
 # The name of a temporary folder with numbered links to several files begins with this.
 LINKS: Final = "gossipfl-files-"
 
@@ -82,3 +84,9 @@ def is_audio(path: Path) -> bool:
 def is_text(path: Path) -> bool:
     """Whether a file is plain text, so that rows can be appended to it."""
     return kind_of(path) is TEXT
+
+
+def names_other_format(path: Path, *, as_json: bool = False) -> bool:
+    """Whether other programs would not read a file of this name as CSV, or as JSON lines."""
+    ending = path.suffix.lower()
+    return not is_text(path) or ending in _BINARY or (not as_json and ending in (*JSON, ".tsv"))

@@ -68,7 +68,7 @@ class Collection:
     """The recordings of a file or folder.
 
     target, group: the fields with labels and groups, if there are any.
-    example: the fields of the first recording.  columns: those that are from tables.
+    fields: of each file.  example: those of the first.  columns: those that are from tables.
     given, hints: see `Selected`.
     """
 
@@ -76,6 +76,7 @@ class Collection:
     clips: Sequence[Clip]
     target: tuple[str, ...]
     group: tuple[str, ...]
+    fields: Sequence[Fields]
     example: Fields
     columns: Sequence[str]
     given: FileFormat
@@ -116,6 +117,7 @@ def find_recordings(
         clips=(),
         target=chosen,
         group=group,
+        fields=fields,
         example={**fields[0]},
         columns=columns,
         given=selected.given,

@@ -30,6 +30,7 @@ from gossipfl.data.recordings.folder import (
 )
 from gossipfl.data.recordings.index import indexed
 from gossipfl.data.recordings.lists import is_named, root_of
+from gossipfl.data.recordings.sensors import chooses_sensor, like_training, several_sensors
 from gossipfl.data.recordings.spans import Span
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
@@ -46,8 +47,8 @@ class Selected:
     columns: the fields that are from tables.
     spans: the labelled parts of each file.
     given: the format of the files, without the part of `where` that has selected them.
-    unused: a remark on options without an effect, if there are any.
-    hints: that and others on what is probably not meant.
+    unused: remarks on options without an effect, and on files of other sensors.
+    hints: those and others on what is probably not meant.
     """
 
     files: Sequence[Path]
@@ -90,6 +91,11 @@ def select(
         if not places:
             raise where.no_rows(str(path), [*cells.values()])
     unused = (*_without_effect(given, files[places[0]]),)
+    if given.known.sources and not chooses_sensor(own):
+        places, notes = like_training({i: fields[i] for i in places}, given.known.sources)
+        unused += (*notes,)
+    if schema is not None and schema.captures:
+        unused += (*several_sensors([fields[i] for i in places], schema.target),)
     mixed = _mixed_parts(listed, {*places}, [rows[i] for i in places])
     return Selected(
         files=[files[i] for i in places],

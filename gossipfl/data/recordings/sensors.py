@@ -28,6 +28,11 @@ def shared_words(files: Sequence[Fields], given: FileFormat) -> tuple[str, ...]:
     return tuple(dict.fromkeys(found))[:SOURCES_MAX]
 
 
+def chooses_sensor(where: Sequence[tuple[str, str]]) -> bool:
+    """Whether the user has said which sensor's files count."""
+    return any(_SENSOR.search(text) for _, text in where)
+
+
 def like_training(files: Mapping[int, Fields], words: Sequence[str]) -> tuple[list[int], list[str]]:
     """The files for a model that has learnt from those with these `shared_words`, and notes.
 

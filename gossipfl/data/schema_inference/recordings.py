@@ -25,6 +25,7 @@ from gossipfl.data.recordings.examples import number_of, targets_of
 from gossipfl.data.recordings.index import ONE_HOT
 from gossipfl.data.recordings.parts import likely_labels
 from gossipfl.data.recordings.recording import Recording
+from gossipfl.data.recordings.sensors import several_sensors
 from gossipfl.data.recordings.windows import timed_windows
 from gossipfl.data.schema import COLUMNS_MAX, Schema, infer_classes
 from gossipfl.data.schema_inference.choices import Choices
@@ -43,7 +44,6 @@ SECONDS_MIN: Final = 500
 # Whole numbers with more different values are no classes.
 CLASSES_USUAL: Final = 50
 SEVERAL: Final = "give --target for each, and say --loss-function binary"
-_SENSOR: Final = re.compile(r"(?i)(?<![a-z])(acc(?=el|[^a-z]|$)|gyr|magnet|gravity|orientation)")
 
 
 @attrs.frozen(eq=False)
@@ -333,14 +333,8 @@ def _other_labels(found: Collection, schema: Schema, choices: Choices) -> list[s
 
 def _by_names(found: Collection, schema: Schema) -> Iterator[str]:
     """Hints at files of several sensors, and at classes that are the takes of fewer ones."""
-    files = [*dict.fromkeys(clip.path.stem for clip in found.clips)] * schema.captures
-    sensors = {each[0].lower() for each in map(_SENSOR.search, files) if each}
-    fields = [x for x, text in found.example.items() if x[:4] == "name" and _SENSOR.match(text)]
-    if len(sensors) > 1 and fields and fields[0] not in found.target:
-        yield (
-            "the names of the files show several sensors, but each file counts as a recording of "
-            f'one; --where "{fields[0]}={found.example[fields[0]]}" takes only that sensor'
-        )
+    if schema.captures:
+        yield from several_sensors(found.fields, found.target)
     stem = "".join(found.target).replace("folder", "stem")
     stems = {re.sub(r"[_ -]*\d+$", "", name) for name in schema.classes}
     if stem.startswith("stem") and stem in found.example and 1 < len(stems) < len(schema.classes):

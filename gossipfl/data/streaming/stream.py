@@ -18,7 +18,7 @@ from gossipfl.data.cleaning.measures import remembered, with_units
 from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Doubt, doubts
-from gossipfl.data.preprocessing.features import make_features
+from gossipfl.data.preprocessing.features import Features, make_features
 from gossipfl.data.preprocessing.stretches import beside_signal
 from gossipfl.data.readers.text.builder import Builder, Wanted
 from gossipfl.data.readers.text.layout import Cells, is_blank
@@ -51,6 +51,7 @@ def stream_rows(
     report: Callable[[str], None] = lambda _: None,
     *,
     exact_increases: bool = False,
+    on_empty: Callable[[Table], None] = lambda _: None,
 ) -> Iterator[tuple[Table, Floats]]:
     """Each row as soon as it arrives: a table that has only this row, and f32[width].
 
@@ -59,6 +60,7 @@ def stream_rows(
     ready: number of lines that are already available; the layout is derived from them.
     report: is called with notes on guesses, and on rows that differ from earlier files.
     exact_increases: see `ExampleBuilder`.
+    on_empty: is called with a row without any reading, before it is yielded.
     Raises DataError if the header lacks columns.
     """
     names = tuple(filter(None, given.own(schema.row_columns, schema)))
@@ -68,7 +70,10 @@ def stream_rows(
         cells = rows.find_cells(number, line)
         row = None if cells is None else rows.read([number], [cells])
         if row is not None:
-            yield rows.complete(row)
+            row, features = rows.complete(row)
+            if features.empty_rows(schema)[0]:
+                on_empty(row)
+            yield row, features.values[0]
 
 
 def stream_windows(
@@ -178,8 +183,8 @@ class _Rows:
         self._report(remembered(read, measured, given))
         return Table(source=self._name, columns=measured, lines=numbers, header=layout.names)
 
-    def complete(self, row: Table) -> tuple[Table, Floats]:
-        """The row with what earlier ones say about it, and the inputs f32[width] of a model."""
+    def complete(self, row: Table) -> tuple[Table, Features]:
+        """The row with what earlier ones say about it, and its inputs."""
         given = self._given
         unsettled = remove_settled(row.columns, given.codes(row.names))
         if not self._schema.independent:
@@ -189,7 +194,7 @@ class _Rows:
         timeline = Timeline(row, times, clock is not None and clock.utc, START)
         features = make_features(timeline, self._schema, given, self._scale)
         self._report(features.notes)
-        return row, features.values[0]
+        return row, features
 
     def _plan(self, rows: Sequence[Cells]) -> Sequence[Wanted]:
         """What to read from each row, from the cells of the first ones."""

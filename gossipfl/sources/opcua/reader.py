@@ -179,7 +179,8 @@ class Reader:
         self._changes.take()  # They are older than what is read now, and their ids can be old.
         self._end_all_but(wanted)
         for variable, value in zip(wanted, await self._session.read(ids), strict=False):
-            self._report(variable, value)
+            if not self._changes.is_outdated:
+                self._report(variable, value)
         wanted = [each for each in wanted if each.name not in self._left_out]
         old = self._changes
         if wanted != old.variables or trio.current_time() > old.heard_s + SILENCE_S:

@@ -10,8 +10,10 @@ import trio
 
 from gossipfl.common.addresses import Address
 from gossipfl.data.cells.times import parse_times
-from gossipfl.data.recordings.wav import is_wav
+from gossipfl.data.recordings.wav import MARKS, is_wav
+from gossipfl.data.records.lines.framing import is_overlong
 from gossipfl.data.records.lines.logs import EPOCH
+from gossipfl.data.records.lines.noise import Sieve
 from gossipfl.data.records.lines.reader import OPTIONS, LineReader
 from gossipfl.errors import ConfigError, DataError, Unreachable
 from gossipfl.sources.live.driver import Details, Driver, Sink
@@ -22,6 +24,16 @@ READ_BYTES: Final = 16_384
 # Age from which a line is no reading. A time without a zone can be of any zone.
 OLD_S, OLD_WITHOUT_ZONE_S = 900.0, 13 * 3600.0
 STANDARD_INPUT: Final = 0
+# Bytes that show whether a stream is WAV.
+WAV_BYTES: Final = 12
+_FOR_SIGNALS: Final = (
+    "a fast signal needs a model of windows, from `gossipfl cluster create NAME --like "
+    "RECORDING.wav`, or a front end, as in 'stdin://?front_end=bands'"
+)
+_BINARY: Final = (
+    "bytes that are no text are left out. Describe raw samples as in "
+    f"'stdin://?pcm=s16le&rate=16000'; {_FOR_SIGNALS}"
+)
 
 
 class InputDriver(Driver):
@@ -32,31 +44,57 @@ class InputDriver(Driver):
         if address.host or address.path or address.option("time") not in (None, "ignore"):
             raise ConfigError("write - or stdin://, with options as in stdin://?time=ignore")
         self._reader = LineReader(address, lossy=False, is_old=self._is_old, clock=time.time)
-        self._has_old_lines = False
+        self._has_old_lines, self._details = False, self._reader.details
 
     def details(self) -> Details | None:
-        return self._reader.details()
+        return self._details()
 
     async def run(self, sink: Sink) -> None:
         sink.connected()
         if os.isatty(STANDARD_INPUT):
             sink.warn("reading from the keyboard; type lines such as air:3.1, or use a pipe")
-        framer, content = self._reader.framer(), b"-"
+        content = await _read()
+        while 0 < len(content) < WAV_BYTES and content[:4] in MARKS and (more := await _read()):
+            content += more
+        await (self._read_sound if is_wav(content) else self._read_lines)(content, sink)
+        sink.warn("the input has ended, so no more readings come from it")
+
+    async def _read_sound(self, content: bytes, sink: Sink) -> None:
+        """Without `explores`, it only empties the pipe, whose writer would otherwise block."""
+        if self.explores:
+            from gossipfl.sources.windows.address import StreamAddress
+            from gossipfl.sources.windows.survey import Survey
+
+            survey = Survey(StreamAddress(place="standard input"), sink)
+            self._details = survey.details
+            try:
+                while content:
+                    survey.take(content)
+                    content = await _read()
+                survey.take(b"")
+            except DataError as error:
+                sink.warn(str(error))
+        else:
+            sink.warn(f"this is sound, which is left out; {_FOR_SIGNALS}")
         while content:
             content = await _read()
-            if is_wav(content):
-                sink.warn(
-                    "this is sound, which needs a model of windows; create its cluster with "
-                    "`gossipfl cluster create NAME --like RECORDING.wav`"
-                )
-            for line in framer.feed(content) if content else framer.flush():
+
+    async def _read_lines(self, content: bytes, sink: Sink) -> None:
+        framer, sieve = self._reader.framer(), Sieve()
+        while True:
+            for line in sieve.sift(framer.feed(content) if content else framer.flush()):
                 self._reader.read(line, sink)
+            if is_overlong(framer.rest):  # Its end may never come.
+                self._reader.read(framer.rest, sink)
+            (sink.warn if sieve.is_binary else sink.withdraw)(_BINARY)
             if self._has_old_lines:
                 sink.warn(
                     "lines whose own time is long ago are left out; give a log as a file, or "
                     "write stdin://?time=ignore to take them as new readings"
                 )
-        sink.warn("the input has ended, so no more readings come from it")
+            if not content:
+                return
+            content = await _read()
 
     def _is_old(self, text: str) -> bool:
         if self.address.option("time"):

@@ -1,15 +1,16 @@
-"""Writes the rows of a stream to a CSV file, with the times that its rate gives them."""
+"""Records the rows of a stream with the times that its rate gives them."""
 
-import csv
+import io
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, TextIO
+from typing import NamedTuple, TextIO, cast
 
 import numpy as np
 
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.recordings.wav import MARKS
+from gossipfl.data.recordings.captures import channel_names
+from gossipfl.data.recordings.wav import MARKS, SampleFormat
 from gossipfl.data.records.samples import (
     MESSAGE_BYTES_MAX,
     SAME_ROWS,
@@ -19,8 +20,9 @@ from gossipfl.data.records.samples import (
 )
 from gossipfl.errors import DataError
 from gossipfl.sources.windows.address import RAW_EXAMPLE, StreamAddress
+from gossipfl.sources.windows.outputs import CsvRows, Rows
 from gossipfl.sources.windows.pace import FIRST_S, LATER_S, Pace
-from gossipfl.sources.windows.pcm import Gap, RawDecoder
+from gossipfl.sources.windows.pcm import Gap, RawDecoder, WavDecoder
 
 # Seconds and lines for which rows wait, until their rate and their usual form are known.
 WAITING_S, WAITING_LINES = FIRST_S + LATER_S + 1, 200_000
@@ -41,10 +43,13 @@ class LineCapture:
     """
 
     def __init__(
-        self, address: StreamAddress, file: TextIO, clock: Callable[[], float] = time.monotonic
+        self,
+        address: StreamAddress,
+        file: TextIO | Rows,
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._address, self._clock = address, clock
-        self._writer = csv.writer(file, lineterminator="\n")
+        self._writer = CsvRows(file) if isinstance(file, io.TextIOBase) else cast(Rows, file)
         self.pace, self.rate_hz, self.rows, self.skipped = Pace(), address.rate_hz, 0, 0
         # A port can be opened in the middle of a line.
         self._rest = b"" if address.port is None else b"\xff"
@@ -56,9 +61,16 @@ class LineCapture:
         self.columns, self.left_out = list[str](), dict[str, None]()
         self._damaged, self._fault, self._is_stated = 0, "", bool(address.rate_hz)
         self._is_first, self.is_wide = True, False
-        self._raw = address.pcm and RawDecoder(
-            address.pcm, is_lossy=address.port is not None, places=kept_places(address.names)
-        )
+        self._raw: RawDecoder | WavDecoder | None = None
+        if address.pcm is not None:
+            places = kept_places(address.names)
+            self._raw = RawDecoder(address.pcm, is_lossy=address.port is not None, places=places)
+        self._format: SampleFormat | None = address.pcm
+
+    @property
+    def has_rows(self) -> bool:
+        """Whether any have arrived."""
+        return bool(self.rows or self._waiting)
 
     def _lines(self, content: bytes) -> Iterator[tuple[_Form, list[str]]]:
         *lines, rest = (self._rest + content).replace(b"\r", b"\n").split(b"\n")
@@ -116,6 +128,22 @@ class LineCapture:
             form = _Form((), (True,) * block.rows.shape[1])
             yield from ((form, cells) for cells in block.rows.astype(str).tolist())
 
+    def _sound(self, wav: WavDecoder, content: bytes) -> Iterator[tuple[_Form, list[str]]]:
+        try:
+            blocks = [each for each in wav.feed(content) if not isinstance(each, Gap)]
+        except DataError as error:
+            raise DataError(f"{self._address.place} {error}") from None
+        for block in blocks:
+            if self._is_stated and block.rate_hz != self.rate_hz:
+                raise DataError(
+                    f"{self._address.place} has {block.rate_hz:g} Hz, not {self.rate_hz:g}; leave "
+                    "out rate=, or record each rate into a file of its own"
+                )
+            self.rate_hz, self._is_stated, self._format = block.rate_hz, True, wav.format
+            rows = block.rows
+            form = _Form(channel_names(rows.shape[1]), (True,) * rows.shape[1])
+            yield from ((form, cells) for cells in rows.astype(str).tolist())
+
     def _check_text(self) -> None:
         if self._form is None and self._damaged > len(self._waiting):
             self._waiting, self._damaged, address = [], 0, self._address
@@ -128,10 +156,13 @@ class LineCapture:
             raise DataError(f"{address.place} sends {(self._fault or binary).rstrip('.')}")
 
     def take(self, content: bytes) -> None:
-        """Raises DataError."""
+        """content: b"" at the end. Raises DataError."""
         if not (self._first_s or self._damaged) and content[:4] in MARKS and b"WAVE" in content:
-            raise DataError(f"{self._address.place} is WAV; save it as it is, as with `> a.wav`")
-        found = [*(self._samples(self._raw, content) if self._raw else self._lines(content))]
+            self._raw = WavDecoder()
+        if isinstance(self._raw, WavDecoder):
+            found = [*self._sound(self._raw, content)]
+        else:
+            found = [*(self._samples(self._raw, content) if self._raw else self._lines(content))]
         if self._damaged >= DAMAGED_MAX:
             self._check_text()
         if not found:
@@ -159,7 +190,7 @@ class LineCapture:
                 continue
             self._steps, self.rows = self._steps + 1, self.rows + 1
             time_s = round(self._steps / self.rate_hz, 9)
-            self._writer.writerow([time_s, *(cells[place] for place in self._places)])
+            self._writer.write(time_s, [cells[place] for place in self._places])
 
     def _begin(self, form: _Form) -> None:
         measured_hz = 0.0 if self.pace.is_replay else float(f"{self.pace.measured_hz:.3g}")
@@ -170,7 +201,7 @@ class LineCapture:
                 "at least 3 s, or add ?rate=HZ to the address"
             )
         given = self._address.names
-        if self._raw:
+        if isinstance(self._raw, RawDecoder):
             given = tuple(given[place] for place in kept_places(given))
         names = given or form.names or self._headers.get(count)
         self.is_wide = not (names or self._raw) and count > VECTOR_MAX
@@ -190,4 +221,4 @@ class LineCapture:
         unnamed = "" if given else "a value without a name"
         others = (unnamed if name == "-" else name for name in names if name not in self.columns)
         self.left_out |= dict.fromkeys(filter(None, others))
-        self._writer.writerow(["time [s]", *self.columns])
+        self._writer.begin(self.columns, self.rate_hz, self._format)

@@ -16,7 +16,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recordings.windows import SAMPLE_MAX, window_shape
-from gossipfl.data.records.lines.framing import LINE_BYTES_MAX
+from gossipfl.data.records.lines.framing import LINE_BYTES_MAX, is_overlong
 from gossipfl.data.records.samples import (
     MESSAGE_BYTES_MAX,
     is_counter,
@@ -80,7 +80,7 @@ class LineDecoder:
         *lines, rest = (self._rest + (content or b"\n")).replace(b"\r", b"\n").split(b"\n")
         self._rest = rest if self._fits(rest) else b"\xff"
         if not self._fits(rest):
-            self.unread = "are no text"
+            self.unread = self._why_damaged(rest)
         rows, labels = list[list[float]](), list[str]()
         for found in self._read_lines(lines):
             if isinstance(found, float):
@@ -114,13 +114,20 @@ class LineDecoder:
         is_json = line.startswith((b"{", b"["))
         return len(line) <= max(self._bytes_max, MESSAGE_BYTES_MAX * is_json)
 
+    def _why_damaged(self, line: bytes) -> str:
+        if not self._fits(line) and is_overlong(line.removeprefix(b"\xff")):
+            most = max(self._bytes_max, MESSAGE_BYTES_MAX * line.startswith((b"{", b"[")))
+            return f"are longer than {most // 1024} kB"
+        is_tail = line.startswith(b"\xff") and self.unread.startswith("are longer")
+        return self.unread if is_tail else "are no text"
+
     def _read_lines(self, lines: list[bytes]) -> Iterator[Row | Block | float | None]:
         """A float is the rate that a message states for the rows that follow."""
         for line in filter(None, lines):
             text = line.decode(errors="replace") if self._fits(line) else "\0"
             if "\ufffd" in text or "\0" in text:
                 is_skipped, self._is_first = self._is_first, False
-                self.unread = "" if is_skipped else "are no text"
+                self.unread = "" if is_skipped else self._why_damaged(line)
                 yield "damaged lines", [], ""
                 continue
             try:

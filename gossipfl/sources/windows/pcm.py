@@ -76,6 +76,11 @@ class WavDecoder:
         self._left: int | None = None  # bytes that the header announces
         self._is_tag = self._has_trailer = False
 
+    @property
+    def format(self) -> SampleFormat | None:
+        """According to the latest header."""
+        return self._form
+
     def feed(self, content: bytes) -> Iterator[Block | Gap]:
         self._rest += content
         while True:

@@ -17,6 +17,7 @@ from gossipfl.sources.serial.driver import UNPLUGGED
 from gossipfl.sources.serial.marks import DAMAGED, Marks
 from gossipfl.sources.serial.port import Settings, find_port, is_same_port, opened
 from gossipfl.sources.windows.address import StreamAddress
+from gossipfl.sources.windows.pace import Pace
 from gossipfl.sources.windows.pcm import Gap
 from gossipfl.standalone.textinput import Start, read_start
 
@@ -65,6 +66,18 @@ def read_input(start: Start, stop: threading.Event) -> Chunks:
         if content == b"":
             return
         yield content
+
+
+def read_stream(address: StreamAddress, stop: threading.Event, pace: Pace) -> Chunks:
+    """The bytes of any address, until they end or `stop` is set. Raises Unreachable."""
+    if not address.is_input:
+        yield from connect(address, stop)
+        return
+    while not (stop.is_set() or has_input(WAIT_S)):
+        yield None
+    start = Start(b"", True) if stop.is_set() else begin_input()
+    pace.is_replay = is_replay(start)
+    yield from read_input(start, stop)
 
 
 def connect(address: StreamAddress, stop: threading.Event) -> Chunks:

@@ -126,7 +126,9 @@ class Receiver:
         is_lossy = address.port is not None
         if first[:4] in MARKS:  # arecord writes a header unless it is told not to
             return WavDecoder()
-        if first.startswith((b"fLaC", b"OggS", b"ID3\3", b"ID3\4", b"FORM\0", b".snd")):
+        if first.startswith(
+            (b"fLaC", b"OggS", b"ID3\3", b"ID3\4", b"FORM\0", b".snd", b"riff", b"caff")
+        ):
             raise DataError("is audio, but no WAV; put `ffmpeg -i - -f wav -` into the pipe")
         if address.pcm is not None:
             find, schema = Names(address.names).find, self._schema
@@ -186,6 +188,8 @@ class Receiver:
             advice = f"Name the values as in '{scheme}?names=time,x,y,z,label'; - skips one."
             if is_wide:
                 advice = "Send one row or one whole window in each line."
+            elif unread.startswith("are longer"):
+                advice = "Send less in each."
             elif unread.startswith(("have arrays", "have an array")):
                 advice = SAME_ROWS
         if not self._is_explained:  # each line would be another wording

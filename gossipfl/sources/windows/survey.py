@@ -88,7 +88,7 @@ class SurveyDriver(Driver):
         self._survey: Survey | None = None
 
     def details(self) -> Details | None:
-        return self._survey and self._survey.details()
+        return self._survey.details() if self._survey else None
 
     async def run(self, sink: Sink) -> None:
         self._survey = survey = Survey(self._stream, sink)

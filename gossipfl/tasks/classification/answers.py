@@ -11,7 +11,7 @@ from gossipfl.tasks.answers import SURE, Answers
 
 
 class ClassAnswers(Answers):
-    """Predictions are the names of classes."""
+    """Predictions are the names of classes, or "" for a row without any reading."""
 
     def predict(self, readings: Any) -> NDArray[Any]:
         return self._likeliest(readings)[0]
@@ -21,12 +21,14 @@ class ClassAnswers(Answers):
             raise ConfigError(SURE)
         names, shares = self._likeliest(readings)
         names = names.astype(object)
-        names[shares < percent / 100] = None
+        names[~(shares >= percent / 100)] = None
         return names
 
     def _likeliest(self, readings: Any) -> tuple[NDArray[Any], NDArray[np.float64]]:
         shares = probabilities(self.outputs(readings))
-        return np.array(self.model.manifest.schema.classes)[shares.argmax(1)], shares.max(1)
+        names, best = np.array(self.model.manifest.schema.classes)[shares.argmax(1)], shares.max(1)
+        names[np.isnan(best)] = ""
+        return names, best
 
     def _aim(self) -> str:
         return f"{len(self.model.manifest.schema.classes)} classes"

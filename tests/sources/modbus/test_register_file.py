@@ -126,6 +126,10 @@ def test_a_german_spreadsheet_is_read(read, encoding):
         ("30775", "holding", None, ("holding", 30775)),
         ("300011", None, None, ("input", 10)),
         ("4x0001", None, None, ("holding", 0)),
+        ("0x0010", None, "modicon", ("coil", 9)),
+        ("0x00010", "0x", "modicon0", ("coil", 10)),
+        ("0x0010", "4x", "modicon", ("holding", 16)),
+        ("0x0010", "coil", None, ("coil", 16)),
         ("10002", None, "modicon", ("discrete", 1)),
         ("30000", None, "modicon0", ("input", 0)),
         ("400000", None, "modicon0", ("holding", 0)),
@@ -147,6 +151,9 @@ def test_each_notation_of_an_address_has_one_meaning(text, table, numbering, pla
         ("type,table", "30001,int16,input", "numbering=0"),
         ("type", "0100,int16", "write 0x0100 or 100"),
         ("type,table", "400001,int16,input", "not input"),
+        ("type", "0x0010,bool\nair,4x0001,int16", "a coil or a hexadecimal"),
+        ("type", "%MW100,int16", "is no address"),
+        ("type", "40001.3,bool", "is no address"),
         ("type", "70000,int16", "0 to 65535"),
         ("type", "65535,int32", "after the last"),
         ("type", "0,int", "one of int16"),
@@ -209,3 +216,9 @@ def test_all_faults_of_a_file_are_named_at_once(read):
 def test_a_wrong_file_gets_a_remedy(read, content, remedy):
     with pytest.raises(ConfigError, match=remedy):
         read(content)
+
+
+def test_only_a_bit_can_be_a_coil_of_modicon(tmp_path):
+    (path := tmp_path / "r.csv").write_text("name,address,type\nfan,0x0010,bool\nair,0x0010,int16")
+    spans = [each.span for each in RegisterFile(path, 1).registers(Notation("modicon"))]
+    assert [(each.table, each.start) for each in spans] == [(Table.coil, 9), (Table.holding, 16)]

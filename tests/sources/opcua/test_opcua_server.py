@@ -220,6 +220,33 @@ async def test_structures_enumerations_matrices_and_texts_become_readings(plc):
     )
 
 
+async def test_structures_of_the_standard_are_read_within_others_and_have_units(plc):
+    def unit(code):
+        return ua.EUInformation(UnitId=int.from_bytes(code))
+
+    async def create():
+        field = new_struct_field("at", ua.NodeId(ua.ObjectIds.ThreeDVector))
+        arm, (encoding,) = await new_struct(plc.server, plc.namespace, "Arm", [field])
+        value = ua.Variant(ua.ExtensionObject(encoding.nodeid, struct.pack("<3d", 4, 5, 6)))
+        await plc.nodes["Robot"].add_variable(plc.namespace, "arm", value, datatype=arm.nodeid)
+        await plc.nodes["Robot/force"].add_property(0, "VectorUnit", unit(b"NEW"))
+        await plc.nodes["Robot/force"].add_variable(0, "X", 1.0)
+        return await plc.nodes["Robot/air"].add_property(0, "EngineeringUnits", unit(b"CEL"))
+
+    plc.set("Robot/force", ua.ThreeDVector(1.0, 2.0, 3.0))
+    plc.set("Robot/air", 20.0)
+    stated = plc.call(create())
+    async with connected(f"{plc.address}/Robot?poll=0.2") as sink:
+        await sink.until(lambda: len(sink.readings) > 12)
+        assert sink.latest == {"arm.at.X": 4, "arm.at.Y": 5, "arm.at.Z": 6, "force.X": 1, "air": 20}
+        assert (sink.sensors["force.X"].unit, sink.sensors["air"].unit) == ("N", "°C")
+        plc.call(stated.write_value(unit(b"FAH")))
+        plc.set("Robot/air", ua.DataValue(ua.Variant(68.0), ua.StatusCode(0x4000)))
+        await sink.until(lambda: sink.latest["air"] == 68)
+        assert sink.sensors["air"].unit == "°F"  # The status says that the semantics have changed.
+    plc.call(plc.server.delete_nodes([plc.nodes["Robot"]], recursive=True))
+
+
 async def test_requests_shrink_to_what_the_server_takes(plc, monkeypatch):
     read = InternalSession.read
 

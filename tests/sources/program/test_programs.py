@@ -1,6 +1,7 @@
 """Other programs hand readings over, through standard input or from Python."""
 
 import os
+import re
 import threading
 import time
 
@@ -14,6 +15,7 @@ from gossipfl.errors import ConfigError, DataError
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.program import driver
 from gossipfl.sources.program.inbox import WAITING_MAX, with_inbox
+from tests.data.recordings.files import tone, wav_bytes
 from tests.sources.live.sink import ListSink, connected
 
 
@@ -25,7 +27,7 @@ def piped(request, monkeypatch, tmp_path):
         else:
             end = os.open(tmp_path / "input", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
             source = os.open(tmp_path / "input", os.O_RDONLY)
-        os.write(end, text.encode())
+        os.write(end, text.encode() if isinstance(text, str) else text)
         os.close(end)
         monkeypatch.setattr(driver, "STANDARD_INPUT", source)
         sink = ListSink()
@@ -57,6 +59,29 @@ def test_a_line_with_an_old_time_of_its_own_is_no_reading(piped, form):
     assert sink.readings == [("air", 2)]
     assert "time=ignore" in sink.warnings[0]
     assert piped(text, "time=ignore").readings == [("air", 1), ("air", 2)]
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("wet:2," * 2000, "longer than 8 kB"),
+        ('{"a":' * 30 + "1" + "}" * 30, "nested deeper"),
+    ],
+    ids=["long", "deep"],
+)
+def test_a_line_beyond_a_limit_gets_the_warning_of_mqtt(piped, line, reason):
+    sink = piped(f"air:1\n{line}\nair:3\n")
+    assert sink.readings == [("air", 1), ("air", 3)]
+    assert re.fullmatch(f".* is left out: {reason}.*; send less in it", sink.warnings[0])
+
+
+def test_sound_gives_no_readings_but_lines_after_noise_do(piped):
+    samples = (tone(120, 7) * 32768).astype("<i2").tobytes()
+    samples = samples[:9000] + b"\nq:7\n" + samples[9000:]
+    for content, remedy in (wav_bytes(samples), "--like"), (samples, "pcm=s16le"):
+        sink = piped(content)
+        assert (sink.readings, remedy in sink.warnings[0]) == ([], True)
+    assert piped(samples[:5000] + b"\0\1\n" + b"air:3.5\n" * 9).readings == [("air", 3.5)] * 9
 
 
 async def test_threads_put_readings_before_and_while_the_node_runs():

@@ -209,6 +209,12 @@ def _number(raw: object) -> float:
     return float(raw) if abs(raw) < 1e300 else float("nan")
 
 
+def report_limit(sink: Readings, name: str, limit: LeftOut, sample: str = "") -> None:
+    """Something is too large to be read. It can have had readings, so that is a warning."""
+    sink.leave_out(name, limit.reason, sample)
+    sink.warn(f"{name} is left out: {limit.reason}; send less in it")
+
+
 def report_document(sink: Readings, document: object, name: str, now_s: float) -> None:
     """Report each value of a document as a reading, or as left out.  name: before all names."""
     leaves = flatten(document, name)
@@ -216,7 +222,9 @@ def report_document(sink: Readings, document: object, name: str, now_s: float) -
         own = joined(name, key) or "value"
         value, unit = read_value(raw)
         reason = why_no_reading(own, value, now_s)
-        if isinstance(value, LeftOut):
+        if isinstance(value, LeftOut) and value in (TOO_DEEP, TOO_MANY):
+            report_limit(sink, own, value)
+        elif isinstance(value, LeftOut):
             sink.leave_out(own, reason or value.reason)
         elif reason:
             sink.leave_out(own, reason)

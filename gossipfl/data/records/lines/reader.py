@@ -8,11 +8,18 @@ from functools import lru_cache, partial
 from typing import Final
 
 from gossipfl.common.addresses import Address
-from gossipfl.data.records.documents.leaves import joined, report_document
-from gossipfl.data.records.documents.loading import INVALID, load_json
+from gossipfl.data.records.documents.leaves import joined, report_document, report_limit
+from gossipfl.data.records.documents.loading import INVALID, TOO_DEEP, load_json
 from gossipfl.data.records.keys import unit_of_key, why_no_reading
 from gossipfl.data.records.lines.columns import TOO_WIDE, Columns, Miscounted
-from gossipfl.data.records.lines.framing import CORRUPT, VICTRON, Framer, decode
+from gossipfl.data.records.lines.framing import (
+    CORRUPT,
+    LINE_BYTES_MAX,
+    VICTRON,
+    Framer,
+    decode,
+    is_overlong,
+)
 from gossipfl.data.records.lines.influx import INTEGER, split_protocol
 from gossipfl.data.records.lines.instruments import VICTRON_UNITS, parse_instrument
 from gossipfl.data.records.lines.logs import EPOCH, names_setting, names_time, strip_prefixes
@@ -54,6 +61,8 @@ _WRONG_CHECKSUM: Final = (
     "the port's settings, or add ?checksum=ignore"
 )
 _unit_of_key: Final = lru_cache(1024)(unit_of_key)
+_LONG_LINE: Final = LeftOut(f"longer than {LINE_BYTES_MAX // 1024} kB")
+_LONG_DOCUMENT: Final = LeftOut(f"longer than {DOCUMENT_CHARS_MAX // 1024} kB")
 _TORN: Final = "a torn line"
 # Lines that are left out for these reasons need no pattern.
 _MEANT: Final = (_TORN, "an old line", "a message of the board", "a line of a meter", "a wrong or")
@@ -130,6 +139,9 @@ class LineReader:
             sink.leave_out("frames", "a wrong checksum")
             if not self.readings:
                 sink.warn(_WRONG_CHECKSUM)
+        elif is_overlong(line):
+            self._document = ""
+            report_limit(sink, "a line", _LONG_LINE, line[:SHOWN_CHARS].decode(errors="ignore"))
         elif text is None:
             self._document = ""
             sink.leave_out(repr(line[:16])[2:-1], "no text")
@@ -314,9 +326,12 @@ class LineReader:
         if is_open and ("\n" in text or found[2] in ("{", "[")) and len(text) < DOCUMENT_CHARS_MAX:
             self._document = f"{text}\n"
             return True
-        document = load_json(found[2])
+        document = _LONG_DOCUMENT if len(text) >= DOCUMENT_CHARS_MAX else load_json(found[2])
+        if document in (_LONG_DOCUMENT, TOO_DEEP):
+            report_limit(sink, "a document", document)
+            return True
         if document == INVALID and '":' in text:  # Other lines in braces need a pattern.
-            sink.leave_out(self._example(text[:SHOWN_CHARS]), INVALID.reason, document.raw)
+            sink.leave_out(self._example(text[:SHOWN_CHARS]), INVALID.reason, str(document.raw))
             return True
         if isinstance(document, LeftOut):
             raise NotUnderstood(document.reason)
