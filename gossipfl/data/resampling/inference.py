@@ -35,6 +35,8 @@ _MEASURES: Final = any_word(
     r"temp|temperature?|setpoint|humidity|pressure|power|energy|voltage|ppm|lux|price"
     r"|consumption|verbrauch|leistung|solltemperatur"
 )
+# The pressure across a filter only rises, too.
+_NEVER_COUNTED: Final = re.compile(r"(?:pressure(?: drop)?|druck|temperature?|humidity)$")
 _DIAGNOSTIC: Final = any_word(
     r"up ?time|rssi|lqi|link ?quality|snr|dbm|signal (?:strength|level|quality)|wi ?fi"
     r"|heap|free (?:mem|memory|ram)|(?:boot|restart|reboot|mqtt) count|millis|f ?cnt|last seen"
@@ -101,8 +103,10 @@ def infer_kind(column: Column, times: Exact | None) -> ColumnKind:
     is_amount = quantity in ("energy", "volume") or (
         quantity in ("", "length", "mass") and bool(_AMOUNT.search(name)) and not _RATE.search(name)
     )
-    is_stored = bool(_STORED.search(name)) and not (_FLOWS.search(name) or _TOTAL.search(name))
-    if quantity not in ("temperature", "power", "pressure", "voltage", "current", "share"):
+    is_stored = bool(_STORED.search(name)) or (quantity == "volume" and _runs_down(values))
+    is_stored &= not (_FLOWS.search(name) or _TOTAL.search(name))
+    is_level = quantity in ("temperature", "power", "pressure", "voltage", "current", "share")
+    if not (is_level or (not quantity and _NEVER_COUNTED.search(name))):
         is_named = (is_amount or bool(_TOTAL.search(name))) and not is_stored
         # A power or the charge of a battery can also rise all day, and fall at midnight.
         own = None if times is None or is_stored or _MEASURES.search(name) else times[there]
@@ -161,6 +165,13 @@ def _is_total(values: Exact, times: Exact | None, *, is_named: bool) -> bool:
         return False
     # A tank also fills slowly and empties at once, but not at the same time of each day.
     return is_named or (times is not None and (len(restarts) <= 1 or _are_daily(times[restarts])))
+
+
+def _runs_down(values: NDArray[np.floating]) -> bool:
+    """Whether readings mostly fall, as in a tank. Amounts fall as often as they rise."""
+    lag = 1 + len(values) // ROWS_UNNAMED  # so that the fall exceeds the noise
+    changes = values[lag:] - values[:-lag]
+    return bool((changes < 0).sum() >= max(RISES_UNNAMED, FALLS_APART * (changes > 0).sum()))
 
 
 def _are_daily(times: Exact) -> bool:

@@ -10,7 +10,7 @@
     lock is unlocked                 a column of texts has this state; also is not, = and !=
     iced evaporator                  the machine has the fault that people have given this word
     clogged for 10 min               the condition has held for this time
-    level < 10 within 2 days         a reading is beyond the limit, or is expected to be in this time
+    level < 10 within 2 days         a reading is beyond the limit, or is expected to be by then
 
 A value that the model predicts has priority over a reading with the same name. In forecasts of the
 next hours, both count. Numbers and units are written as in data files. Without a time, readings
@@ -208,7 +208,9 @@ def parse_rule(text: str, subjects: Subjects) -> Rule:
     measured = evolve(subjects, classes={}, predicted={}, forecast=())
     name = _split(condition, measured)[0]
     if not subjects.has_readings or (subjects.find_value(name) and not measured.find_value(name)):
-        raise ConfigError(f"'within' needs readings of {name!r}: use it on the device that has them")
+        raise ConfigError(
+            f"'within' needs readings of {name!r}: use it on the device that has them"
+        )
     return evolve(_parse_condition(condition, measured, text, for_s), within_s=within_s)
 
 

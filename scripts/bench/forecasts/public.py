@@ -23,10 +23,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 import gossipfl
-from gossipfl.tasks.forecasting.baseline import find_parts
+from gossipfl.tasks.forecasting.baseline import find_baseline, find_parts
 from gossipfl.tasks.forecasting.components import NAMES
 from gossipfl.tasks.forecasting.forecasts import Backtest, backtest, intervals_of
 from gossipfl.tasks.forecasting.intervals import LEVEL, Intervals
+from gossipfl.tasks.forecasting.outlook import usable_origins
 from gossipfl.tasks.forecasting.series import Series
 from scripts.bench.common.figures import Figures, progress, small
 
@@ -152,11 +153,20 @@ def _tests(
         yield from zip(errors, held, strict=True)
 
 
+def trend_share(series: Series) -> float:
+    """The share of forecasts that continue a trend. Those of loads and sunshine must not."""
+    origins = usable_origins(series, blended=True)[:: small(23, 500)]
+    found = find_baseline(series, origins, np.arange(len(origins)), 0 * origins)
+    return float((found.trend_spread > 0).mean())
+
+
 def measure_alone(figures: Figures, folder: Path, *, quick: bool, tuning: bool) -> None:
     """Adds the figures of the data sets that the folder has."""
     homes, sun = read_homes(folder, tuning=tuning), read_sunshine(folder, tuning=tuning)
     if quick:
         homes = {name: devices[:2] for name, devices in homes.items()}
+    if every := [each for place in (homes | sun).values() for each in place]:
+        figures.add("taken-for-a-trend", 100 * np.mean([*map(trend_share, every)]), "%", "<=", 0)
     for weeks, most in small(HISTORIES, HISTORIES[1:]) if any(homes.values()) else ():
         error, held = np.mean(list(_tests(homes, HOME_STARTS, weeks)), 0)
         figures.add(f"other-homes-{weeks}-weeks-error", error, "of usual day", "<=", most)

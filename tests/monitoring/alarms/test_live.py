@@ -27,7 +27,7 @@ from gossipfl.runtime.progress import Progress
 from gossipfl.sources.live.driver import Sensor
 from gossipfl.sources.live.tracks import Track
 from tests.fleet.statuses import status_of
-from tests.sources.live.recorder_rig import Hand, Rig, cells
+from tests.sources.live.recorder_rig import Hand, Rig, cells, run_inline
 
 DRAFT = Draft.of("rooms", {})
 
@@ -53,7 +53,7 @@ class Node(Rig):
                 progress=self.progress,
                 saved=SimpleNamespace(kept=dict(self.kept)),
                 journal=SimpleNamespace(put=lambda each: self.kept.update({each.name: each.value})),
-                environment=SimpleNamespace(wall_clock=self.clock),
+                environment=SimpleNamespace(wall_clock=self.clock, run_blocking=run_inline),
             )
             outlets = Outlets(context)
             nursery.start_soon(outlets.run)
@@ -145,6 +145,25 @@ async def test_the_first_reading_raises_an_alarm_at_once_however_brief(node, aut
         await trio.sleep(320)
         assert (node.on, node.problems) == (["battery < 10"], "")
         assert [each["rule"] for each in node.named("alarm.waiting")] == ["unusual for 5 min"]
+
+
+async def test_a_battery_outside_the_recording_warns_in_time_after_a_restart(node, autojump_clock):
+    rule, charges = "battery < 10 within 20 min", iter(range(45, 0, -1))
+
+    async def discharge(minutes):
+        for _ in range(minutes):
+            await node.minute({"air.temperature": 4, "air.battery": next(charges)})
+
+    async with node.watch(rule):
+        await discharge(14)
+        assert node.on == []
+        node.alarms.keep(can_wait=False)
+    async with node.watch(rule):
+        await discharge(5)
+        assert node.on == [rule]  # at 27 %
+        for _ in range(7):
+            await node.minute({"air.temperature": 4, "air.battery": 100})
+        assert (node.on, len(node.named("alarm.began"))) == ([], 1)
 
 
 async def test_an_alarm_brings_the_rows_to_the_card(node, autojump_clock):
