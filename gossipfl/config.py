@@ -276,13 +276,33 @@ class NodeConfig(Sensitivity, FormatFields):
         (),
         "Condition of your machine to be told about: a class that the model predicts, such as "
         "clogged or 'not ok', or a limit of a column, such as 'temperature > 80', also with a "
-        "duration, as in 'clogged for 10 min'; repeatable.",
+        "duration, as in 'clogged for 10 min'; repeatable. Options follow semicolons: '; during "
+        "Mon-Fri 18:00-06:00', '; to RECEIVER', '; repeat 10 min' and '; urgent'.",
     )
     alarm_url: tuple[str, ...] | None = setting(
         None,
         "Address that gets a message when an alarm or a silence begins or ends: a webhook such as "
         "https://ntfy.example/pumps, or with gossipfl[apprise] one such as tgram://TOKEN/CHAT; "
         "repeatable. With http://, others on the network can read it.",
+    )
+    alarm_receiver: tuple[str, ...] = setting(
+        (),
+        "NAME=URL: an address that gets only the alarms whose rule has '; to NAME'; repeatable.",
+    )
+    alarm_repeat_interval: str = setting(
+        "off",
+        "Time between reminders, such as '1 h', while an alarm or a silence lasts and has not been "
+        "acknowledged.",
+    )
+    alarm_group_wait: str = setting(
+        "off",
+        "Time for which a message waits, such as '30 s', so that alarms that begin together are "
+        "one message.",
+    )
+    alarm_quiet_hours: tuple[str, ...] = setting(
+        (),
+        "Hours in which only rules with '; urgent' send messages, such as 22:00-07:00 or Sat-Sun; "
+        "repeatable. Other alarms are sent afterwards if they still last.",
     )
     alarm_hide_values: bool = setting(
         False, "Leave readings and expected values out of messages about alarms.", is_switch=True

@@ -1,4 +1,4 @@
-"""`gossipfl alarm test`: sends a test message to all places that get the alarms of a node."""
+"""`gossipfl alarm`. Its `test` sends a message to all places that get the alarms of a node."""
 
 import socket
 import time
@@ -8,6 +8,7 @@ from typing import Any
 import click
 import trio
 
+from gossipfl.cli.alarm_orders import acknowledge, maintenance, show, snooze
 from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.support.running import CONFIG
 from gossipfl.config import NodeConfig
@@ -17,13 +18,17 @@ from gossipfl.node.settings import given_config
 
 @click.group()
 def command() -> None:
-    """Test the messages about alarms."""
+    """Acknowledge and snooze alarms, set maintenance windows, and test messages."""
+
+
+for each in (show, acknowledge, snooze, maintenance):
+    command.add_command(each)
 
 
 @command.command()
 @CONFIG
-@config_options("alarm_url", "alarm_command", "alarm_hide_values", "web_authority")
-@config_options("page", "page_url")
+@config_options("alarm_url", "alarm_receiver", "alarm_command", "alarm_hide_values")
+@config_options("web_authority", "page", "page_url")
 def test(config: Path | None, **flags: Any) -> None:
     """Send a test message to each service, and say what happened.
 
@@ -36,7 +41,7 @@ def test(config: Path | None, **flags: Any) -> None:
     """
 
     settings = given_config(config, flags)
-    if not settings.alarm_url and settings.alarm_command is None:
+    if not (settings.alarm_url or settings.alarm_receiver) and settings.alarm_command is None:
         raise ConfigError(
             "say where messages go: --alarm-url URL or --alarm-command PROGRAM, or --config with "
             "the node's file of settings"

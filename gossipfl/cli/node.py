@@ -30,6 +30,9 @@ SECTIONS: Final = {
     "Predictions and alarms": (
         *("sure", "alarm", "alarm_url", "alarm_command", "alarm_hide_values", "silence"),
     ),
+    "Delivery of alarms": (
+        *("alarm_repeat_interval", "alarm_quiet_hours", "alarm_group_wait", "alarm_receiver"),
+    ),
     "Anomaly detection": ("false_events", "role"),
     "Protection of the rows": ("require", "allow_downgrade"),
     "Web page": ("page", "page_password_file", "page_url", "hide_predictions"),

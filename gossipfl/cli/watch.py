@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 @path_option("--page-password-file", help="File whose first line is the password of the page.")
 @config_options("peer", "mdns", "interface", "web_authority", "preset")
 @config_options("alarm", "alarm_url", "alarm_command", "silence")
+@config_options("alarm_receiver", "alarm_quiet_hours", "alarm_group_wait")
 def command(
     cluster: str | None,
     text: bool,

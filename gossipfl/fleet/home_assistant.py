@@ -88,6 +88,11 @@ class Topics:
         """Takes a word for the latest event, or JSON with a word and times."""
         return f"{self.prefix}/label"
 
+    @property
+    def alarm(self) -> str:
+        """Takes the orders to acknowledge, to snooze, and for maintenance."""
+        return f"{self.prefix}/alarm"
+
 
 def _as_id(text: str) -> str:
     return re.sub(r"[^\w-]", "-", text, flags=re.ASCII)

@@ -27,6 +27,37 @@ class Alarm:
 
 
 @frozen(kw_only=True)
+class OpenAlarm:
+    """An alarm or a silence that people can acknowledge.
+
+    subject: its rule, or "silent".  is_held: a message about it is held back.
+    repeat_s: seconds between its reminders, or None without any.
+    """
+
+    subject: str
+    since_s: float
+    is_acknowledged: bool = False
+    is_held: bool = False
+    repeat_s: float | None = None
+
+
+@frozen(kw_only=True)
+class Delivery:
+    """What becomes of the messages about one machine. All times are Unix times.
+
+    snoozes: subject and end of each. The subject "" stands for all alarms.
+    maintenance: start and end of the present window and of the planned ones.
+    is_quiet: whether it is in the quiet hours.
+    """
+
+    alarms: tuple[OpenAlarm, ...] = ()
+    snoozes: tuple[tuple[str, float], ...] = ()
+    maintenance: tuple[tuple[float, float], ...] = ()
+    is_maintained: bool = False
+    is_quiet: bool = False
+
+
+@frozen(kw_only=True)
 class Limit:
     """A rule for the readings of one column, as the machine's own page draws it.
 
@@ -136,6 +167,7 @@ class DeviceView:
     fault: the word that people have taught for the present state of the machine.
     answer: the word, or NORMAL, that people have given to its latest event of the last day, or "".
     page: the address of the device's own page, or "".
+    delivery: only the device itself knows it.
     """
 
     name: str
@@ -180,6 +212,7 @@ class DeviceView:
     fault: Fault | None = None
     answer: str = ""
     page: str = ""
+    delivery: Delivery | None = None
 
     @property
     def is_silent(self) -> bool:

@@ -22,6 +22,7 @@ from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import USUAL_ERRORS_MAX, UsualErrors
 from gossipfl.runtime.memory import return_freed, return_large_blocks, return_unused
+from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.backlog import Backlog
@@ -97,6 +98,7 @@ class Predictions:
                 place=self._place,
                 shares_predictions=context.shares_predictions,
                 sensitivity=context.config.sensitivity,
+                maintenance=MaintenanceFile(context.config.state, context.machine).windows,
             )
             self._predictor, self._kept_s = self.task.open_predictor(setup), trio.current_time()
         return self._predictor

@@ -13,7 +13,7 @@ from gossipfl.fleet.notes.sentences import ROUND
 from gossipfl.fleet.roster import Device, show_device
 from gossipfl.fleet.states import detailed, judge, judge_certificate
 from gossipfl.fleet.trend import Trend
-from gossipfl.fleet.view import PROBLEMS, Alarm, DeviceView, FleetView, sort_devices
+from gossipfl.fleet.view import PROBLEMS, Alarm, Delivery, DeviceView, FleetView, sort_devices
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.jobs.context import JobContext
@@ -53,6 +53,7 @@ class _Seen:
     predictions: tuple[Prediction, ...] = ()
     alarms: tuple[Alarm, ...] = ()
     fault: Fault | None = None
+    delivery: Delivery | None = None
 
 
 class OwnFleet:
@@ -77,6 +78,7 @@ class OwnFleet:
                 nursery.start_soon(self._follow, machine, machine.fault_changed)
                 if machine.alarms is not None:
                     nursery.start_soon(self._follow, machine, machine.alarms.changed)
+                    nursery.start_soon(self._follow, machine, machine.alarms.desk.changed)
             if self._shows_readings and self._context.job.recorders:
                 nursery.start_soon(self._follow_readings)
             await self._look_regularly()
@@ -89,7 +91,10 @@ class OwnFleet:
 
     def _update(self, machine: Machine, **found: Any) -> None:
         before, alarms = self._seen[machine.name], machine.alarms.shown if machine.alarms else ()
-        self._seen[machine.name] = attrs.evolve(before, alarms=alarms, fault=machine.fault, **found)
+        delivery = machine.alarms.desk.delivery if machine.alarms else None
+        self._seen[machine.name] = attrs.evolve(
+            before, alarms=alarms, fault=machine.fault, delivery=delivery, **found
+        )
         if not found or self._seen[machine.name] != before:  # without any, it can be a silence
             self._changed.unpark_all()
 
@@ -155,6 +160,7 @@ class OwnFleet:
             alarms=seen.alarms,
             alarm_rules=machine.alarms.rules if machine.alarms else (),
             silences=progress.silences,
+            delivery=machine.alarms.desk.delivery if machine.alarms else None,
         )
         if not self._shows_readings or (recorder := context.job.recorder) is None:
             return shown

@@ -51,6 +51,7 @@ class OwnPage:
                 accept=accept,
                 update_s=UPDATE_S,
                 labelling=agent.teaching,
+                obey=lambda order: agent.machines.find(order.machine).obey(order),
                 curves=curve_routes(partial(_read_past, agent), clock),
             ).routes()
             note_guess = guess_reporter(agent.context.observer)

@@ -18,6 +18,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.defining import Defining
 from gossipfl.jobs.report import report_model
 from gossipfl.jobs.running import RunningJob
+from gossipfl.monitoring.machines.alarm_queries import alarm_queries
 from gossipfl.monitoring.machines.choice import choose_machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.teaching.queries import label_queries
@@ -113,6 +114,7 @@ class Agent:
         return {
             "latencies": self.latencies,
             **label_queries(self.teaching, self.context.name),
+            **alarm_queries(self.machines),
             "status": self.status,
             "model": self.report_model,
             "normal": self._accept,

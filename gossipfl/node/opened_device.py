@@ -349,7 +349,10 @@ class OpenedDevice:
 
 def check_alarms(config: NodeConfig, *agreements: Agreement, has_readings: bool = True) -> None:
     """Raises ConfigError if an alarm refers to nothing in this cluster, or cannot be reported."""
-    if config.alarm or config.alarm_url or config.alarm_command or config.silence != "auto":
+    times = {config.alarm_repeat_interval, config.alarm_group_wait}
+    has_policy = config.alarm_quiet_hours or times != {"off"}
+    has_outlets = config.alarm_url or config.alarm_receiver or config.alarm_command
+    if config.alarm or has_outlets or has_policy or config.silence != "auto":
         from gossipfl.monitoring.alarms.rules import open_rules
 
         open_rules(config, *agreements, has_readings=has_readings)

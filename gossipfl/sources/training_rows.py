@@ -28,6 +28,7 @@ from gossipfl.fleet.states import UNKNOWN_ADVICE
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.format_file import FormatFile
 from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.split import SplitFile
 from gossipfl.sources.folder import Folder, overlapping
 from gossipfl.sources.machine_files import find_machine_column
@@ -65,6 +66,7 @@ class TrainingRows:
     privacy: records of the private steps; None unless the cluster promises privacy.
     unknown: number of rows that are left out, by their class, which the cluster does not know.
     doubts: guesses about files that were reported.
+    maintenance: has the times whose rows teach nothing.
     failures: why one of several machines had no rows at the start.
     """
 
@@ -76,6 +78,18 @@ class TrainingRows:
     unknown: dict[str, int] = Factory(dict)
     doubts: set[str] = Factory(set)
     failures: list[DataError] = Factory(list)
+    maintenance: MaintenanceFile | None = None
+
+    def add(self, arrived: Arrival, name: str, now_s: float | None = None) -> Dataset | None:
+        """`Readings.add`, without the examples that have a row of a maintenance window.
+
+        now_s: Unix time, if they have just been written. It counts for rows without dates.
+        """
+        windows = () if self.maintenance is None else self.maintenance.windows()
+        if arrived.times is None and any(a <= (now_s or 0) < b for a, b in windows):
+            return None
+        left = arrived.without(windows, None if self.folder is None else self.folder.format.zone)
+        return None if left is None else self.readings.add(left, name)
 
     def note_unknown(self, found: Counter[str], observer: Observer) -> None:
         """Take new numbers for `unknown`, and report those that have about doubled."""
@@ -180,6 +194,7 @@ def read_rows(
     readings = Readings(config.validation, room, seed, split.load(), blind=privacy is not None)
     followed = source if source.can_grow else None
     found = TrainingRows(readings, followed, split, format_, privacy, failures=failures)
+    found = evolve(found, maintenance=MaintenanceFile(home.path, machine))
     if source.is_live:
         _read_all(found, source, observer)
         if not readings.seen and not may_wait:
@@ -193,7 +208,7 @@ def read_rows(
         if names := source.simultaneous():
             observer.emit("data.warning", warning=_advise_machines(source.path, names))
     elif arrival is not None:
-        readings.add(arrival, source.single)
+        found.add(arrival, source.single)
         found.note_doubts(arrival.dataset, observer)
     try:
         found.save()
@@ -282,4 +297,4 @@ def _read_all(rows: TrainingRows, folder: Folder, observer: Observer) -> None:
             else:
                 if arrival is not None:
                     rows.note_doubts(arrival.dataset, observer)
-                    rows.readings.add(arrival, name)
+                    rows.add(arrival, name)

@@ -1,11 +1,15 @@
 """Identifies the rows of examples, so that a row is recognised in every file that contains it."""
 
+from collections.abc import Sequence
+from zoneinfo import ZoneInfo
+
 import attrs
 import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Flags
 from gossipfl.data.cells.wallclock import Times
+from gossipfl.data.cells.zones import local_offsets
 from gossipfl.data.cleaning.timeline import row_keys
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys, mixed
@@ -26,7 +30,7 @@ class Origin:
     fresh: bool[m], which rows are new. The others are context for windows.
     start: position of the first row in a series that continues over several reads. None if the
         file is read as a whole.
-    times: f64[m], as in the file. None if rows have no dates.
+    times: f64[m], as in the file. None if rows have no dates.  utc: whether they are not local.
     """
 
     ends: Places
@@ -36,6 +40,7 @@ class Origin:
     fresh: Flags
     start: int | None = None
     times: Times | None = None
+    utc: bool = False
 
     @property
     def firsts(self) -> Places:
@@ -91,7 +96,25 @@ class Arrival:
     def fresh(self) -> "Arrival | None":
         """The examples with at least one new row, or None."""
         assert self.origin is not None
-        new = np.flatnonzero(self.origin.share(self.origin.fresh))
+        return self._take(np.flatnonzero(self.origin.share(self.origin.fresh)))
+
+    def without(
+        self, stretches: Sequence[tuple[float, float]], zone: ZoneInfo | None
+    ) -> "Arrival | None":
+        """The examples that have no row between these Unix times, or None.
+
+        stretches: ascending, without overlaps.  zone: of local times; None for the system's.
+        """
+        if self.origin is None or (times := self.origin.times) is None or not stretches:
+            return self
+        times = times if self.origin.utc else times - local_offsets(times, zone)
+        is_inside = np.searchsorted(np.ravel(stretches), times, side="right") % 2 == 1
+        if not is_inside.any():
+            return self
+        return self._take(np.flatnonzero(self.origin.share(is_inside) == 0))
+
+    def _take(self, new: Places) -> "Arrival | None":
+        assert self.origin is not None
         if not new.size:
             return None
         origin = attrs.evolve(self.origin, ends=self.origin.ends[new])
@@ -113,6 +136,7 @@ def arrival_of(
         fresh=np.ones(len(table), np.bool_) if fresh is None else fresh,
         start=start,
         times=None if timeline.daily else timeline.times,
+        utc=timeline.utc,
     )
     return Arrival(examples.dataset, origin)
 

@@ -23,6 +23,7 @@ TOGETHER_MAX: Final = 20
 CROSSINGS_MAX: Final = 100
 UNRULED: Final = "because its rule was removed"
 REMOVED: Final = "because its machine was removed"
+RESTING: Final = "because its rule does not apply now"
 # Device, text of the rule, and the place among its parts.
 _Key = tuple[str, str, int]
 
@@ -45,7 +46,7 @@ class Change:
         At its end, that is the last one in which the condition held.
 
     cause: the reading or the column that has begun it, which only its own device knows, UNRULED,
-        REMOVED, or "".
+        REMOVED, RESTING, or "".
     column, unit, measured, expected: the column that has begun it, its reading, and for an unusual
         one what the model expected. Only the machine's own device knows the numbers.
     total: if these numbers are what a meter adds in one row, its reading.
@@ -186,6 +187,12 @@ class Board:
     def count_downs(self) -> frozenset[_Key]:
         """The states that are on their way to the beginning or the end of an alarm."""
         return frozenset(key for key, each in self._states.items() if each.applies != each.is_on)
+
+    def fading(self, device: str) -> set[str]:
+        """The texts of the alarms that are on, although their condition has ceased to hold."""
+        states = ((rule.text, self.state(device, rule)) for rule in self.parts)
+        found = [(text, state.applies) for text, state in states if state and state.is_on]
+        return {text for text, _ in found} - {text for text, applies in found if applies}
 
     def count_primed(self) -> int:
         """The number of states that have seen their history."""

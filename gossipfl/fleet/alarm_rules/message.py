@@ -10,7 +10,7 @@ from urllib.parse import quote, urlencode
 from attrs import evolve, frozen
 
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.fleet.alarm_rules.board import REMOVED, UNRULED, Change, Step
+from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors, since
 from gossipfl.tasks.live.deviations import (
@@ -100,7 +100,7 @@ def describe(change: Change | SilenceChange, origin: Origin, now_s: float) -> di
     device = origin.device or change.device
     if origin.is_local:
         body += f" The link opens only on {device}."
-    return _sentences(f"{change.device}: {title}", body.strip(), link) | {
+    return with_sentences(f"{change.device}: {title}", body.strip(), link) | {
         "event": f"{kind}.{change.step.value}",
         "time_s": round(now_s),
         "device": device,
@@ -118,10 +118,12 @@ def describe_test(origin: Origin, now_s: float) -> dict[str, Any]:
     example = evolve(began, column="air", unit="°C", measured=8.6, expected=6.4)
     found = describe(example, origin, now_s)
     title, body = "test message from gossipfl", f"This is no alarm. An example: {found['body']}"
-    return found | _sentences(f"{origin.device}: {title}", body, origin.page) | {"event": "test"}
+    return (
+        found | with_sentences(f"{origin.device}: {title}", body, origin.page) | {"event": "test"}
+    )
 
 
-def _sentences(title: str, body: str, link: str) -> dict[str, Any]:
+def with_sentences(title: str, body: str, link: str) -> dict[str, Any]:
     """The fields for people. Names and words in them stay text in every service."""
     title, body = (
         _MARKUP.sub(_ZERO_WIDTH_SPACE, _CONTROLS.sub(" ", each)) for each in (title, body)
@@ -149,7 +151,7 @@ def _word_alarm(change: Change, now_s: float) -> tuple[str, str]:
         row = day_and_hour(min(change.row_s, now_s), now_s)
         return f"{alarm} continues, but no new rows have arrived since {row}", _CHECKS[Silent.ROWS]
     if change.step is Step.ENDED:
-        if change.cause in (UNRULED, REMOVED):
+        if change.cause in (UNRULED, REMOVED, RESTING):
             return f"{alarm} has ended, {change.cause}", ""
         if change.lasting:
             return _word_lasting(change.lasting, now_s)

@@ -344,6 +344,12 @@ SENTENCES: Final[dict[str, Sentence]] = {
     ),
     "alarm.named": Sentence("{peer}: the alarm “{rule}” got the word “{word}”."),
     "alarm.ended": Sentence("{peer}: “{rule}” has ended.", about=_ALARM),
+    "alarm.reminded": Sentence("{peer}: “{rule}” lasts, so {receiver} gets a reminder."),
+    "alarm.acknowledged": Sentence("{peer}: “{rule}” was acknowledged."),
+    "alarm.snoozed": Sentence("{peer}: a snooze holds back the messages about {rule}."),
+    "alarm.unsnoozed": Sentence("{peer}: the snooze of {rule} was ended."),
+    "maintenance.set": Sentence("{peer} has a maintenance window, whose rows teach nothing."),
+    "maintenance.ended": Sentence("{peer}: the maintenance was ended."),
     "silence.began": _problem(
         "{peer}: {what} has been silent for much longer than usual.",
         "Check its power, its cable or network, and the program that writes the rows.",

@@ -62,6 +62,7 @@ class TrainingData(Inputs):
         self.machines, self._progress = machines, context.progress
         self._readings = {name: each.readings for name, each in machines.items()}
         self._run_blocking, self._bulk = context.run_blocking, context.bulk
+        self._clock = context.environment.wall_clock
         self._basis = manifest.input_basis()
         self._sharing = sharing if manifest.standardises else None
         self._mode, self._owner = manifest.standardise, context.own_key[:OWNER_BYTES]
@@ -123,7 +124,7 @@ class TrainingData(Inputs):
         """Add the rows of a file and return the new ones; the next `refresh` passes them on."""
         async with self._changing:
             rows = self.machines[machine]
-            new: Dataset | None = await self._run_blocking(rows.readings.add, arrived, name)
+            new: Dataset | None = await self._run_blocking(rows.add, arrived, name, self._clock())
             self._changed.add(machine)
             await self._run_blocking(self._save, rows)
             self._progress.news.set()

@@ -27,7 +27,8 @@ RUN_S: Final = 90.0
 REASON_MAX: Final = 300
 # -P: no module is taken from the present folder.
 _COMMAND: Final = (sys.executable, "-P", "-m", __name__)
-_TYPES: Final = {"began": "warning", "named": "warning", "quiet": "warning", "ended": "success"}
+_WARNINGS: Final = ("began", "named", "quiet", "reminder", "group")
+_TYPES: Final = dict.fromkeys(_WARNINGS, "warning") | {"ended": "success"}
 _REFUSED: Final = (
     "Apprise does not accept this address: compare it with https://appriseit.com/services"
 )

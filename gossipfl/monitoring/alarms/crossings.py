@@ -1,11 +1,12 @@
 """When the readings of one machine were beyond its limits, for its curves and its model."""
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import Rule
+from gossipfl.fleet.delivery.windows import joined
 from gossipfl.fleet.view import Alarm, Limit
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.state.saved import Kept
@@ -52,25 +53,32 @@ class Crossings:
 
 
 class Beyond:
-    """The stretches in which a reading was beyond a limit; see `Faulty.beyond`.
+    """The stretches in which a reading was beyond a limit, and those of maintenance.
 
-    Unlike `Crossings`, it has those of the history, and none that only a prediction has caused.
+    See `Faulty.beyond`. Unlike `Crossings`, it has those of the history, and none that only a
+    prediction has caused.
     """
 
-    def __init__(self, context: Context, board: Board) -> None:
+    def __init__(self, context: Context, board: Board, timed: Collection[str] = ()) -> None:
+        """timed: the texts of the rules with hours. Outside them, a reading can be normal."""
         kept = context.saved.kept
         stored = dict(kept.get(KEPT_BEYOND) or kept.get(KEPT) or ())
         self._name, self._journal, self._board = context.name, context.journal, board
-        self._rules = [rule for rule in board.parts if not rule.is_predicted]
+        self._rules = [
+            rule for rule in board.parts if not rule.is_predicted and rule.text not in timed
+        ]
+        self._maintenance: tuple[Stretch, ...] = ()
         self._ended = {rule.text: tuple(stored.get(rule.text, ())) for rule in self._rules}
         self._since_s = self._open_since()
         self.stretches = self._joined()
 
-    def look(self) -> bool:
+    def look(self, maintenance: tuple[Stretch, ...] = ()) -> bool:
         """Returns whether `stretches` has changed."""
         ended, since_s = self._board.take_crossings(), self._open_since()
-        if not ended and since_s == self._since_s:
+        ended = {text: each for text, each in ended.items() if text in self._ended}
+        if not ended and (since_s, maintenance) == (self._since_s, self._maintenance):
             return False
+        self._maintenance = maintenance
         for text, stretches in ended.items():
             self._ended[text] = (*self._ended[text], *stretches)[-ENDED_MAX:]
         if ended:
@@ -92,12 +100,6 @@ class Beyond:
 
     def _joined(self) -> tuple[Stretch, ...]:
         """In ascending order, and without overlaps."""
-        found: list[Stretch] = []
         present = [(self._since_s, math.inf)] * math.isfinite(self._since_s)
         ended = [(x[0], x[1]) for stretches in self._ended.values() for x in stretches]
-        for since_s, until_s in sorted(ended + present):
-            if found and since_s <= found[-1][1]:
-                found[-1] = found[-1][0], max(found[-1][1], until_s)
-            else:
-                found.append((since_s, until_s))
-        return tuple(found)
+        return joined([*ended, *present, *self._maintenance])

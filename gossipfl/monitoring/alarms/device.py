@@ -43,6 +43,10 @@ class DeviceAlarms:
             own, predictions = context.of_machine(name), [job[name] for job in jobs]
             self.machines[name] = Alarms(own, self._outlets, rules[own.machine], predictions)
         self._end_removed()
+        dispatcher = self._outlets.dispatcher
+        dispatcher.fading = lambda: {x for each in self.machines.values() for x in each.fading}
+        titles = [context.of_machine(name).title for name in self.machines]
+        dispatcher.resume(titles, [x for each in self.machines.values() for x in each.lasting])
 
     def _end_removed(self) -> None:
         """End the alarms of machines that the settings no longer name."""

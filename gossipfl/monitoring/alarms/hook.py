@@ -76,6 +76,7 @@ class Hook:
     """Sends messages to one service in their order, each until it is accepted.
 
     name: for events.  key: tells addresses apart in the store, without their secrets.
+    receivers: the names of those that have this address.
     waiting: the messages that have not been sent, the oldest first.
     """
 
@@ -89,6 +90,7 @@ class Hook:
         else:
             self.service = WebService(url, authority)
         self.name, self.key = self.service.name, address_key(url)
+        self.receivers: set[str] = set()
         self.waiting: deque[Message] = deque(maxlen=WAITING_MAX)
         self._has_messages = trio.Event()
 

@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -10,10 +10,16 @@ import trio
 
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
-from gossipfl.fleet.alarm_rules.board import Change
-from gossipfl.fleet.alarm_rules.message import Origin, SilenceChange, describe
+from gossipfl.fleet.alarm_rules.message import Origin
+from gossipfl.fleet.delivery.messages import describe_group, describe_held
+from gossipfl.fleet.delivery.notices import Notice
+from gossipfl.fleet.delivery.routes import DEFAULT
+from gossipfl.fleet.delivery.state import Held
+from gossipfl.fleet.delivery.step import Post
 from gossipfl.jobs.context import ALARMS
+from gossipfl.monitoring.alarms.dispatcher import Dispatcher
 from gossipfl.monitoring.alarms.link import is_local, public_page
+from gossipfl.monitoring.alarms.policy import receivers_of
 from gossipfl.monitoring.alarms.program import find_program, run_program
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.state.saved import Kept
@@ -36,7 +42,7 @@ class Outlets:
         self,
         context: Context,
         origin_of: Callable[[str], Origin] | None = None,
-        is_sent: Callable[[Change | SilenceChange, int], bool] = lambda *_: False,
+        is_sent: Callable[[Notice, int], bool] = lambda *_: False,
     ) -> None:
         """origin_of: for the machines of other devices, by name.
 
@@ -49,6 +55,7 @@ class Outlets:
         self._has_runs, self._is_running = trio.Event(), False
         self._runs.extend(context.saved.kept.get(RUNS) or () if self._program else ())
         self._restore_messages()
+        self.dispatcher = Dispatcher(context, self._send)
 
     def _restore_messages(self) -> None:
         kept = self._context.saved.kept
@@ -64,29 +71,45 @@ class Outlets:
         if stored or earlier:
             self._store_messages()
 
-    def announce(self, changes: Sequence[Change | SilenceChange]) -> None:
-        """Send a message about each change, after all earlier ones."""
+    def announce(self, changes: Sequence[Notice]) -> None:
+        """Send messages about these changes, to whom and when the delivery policy says."""
+        self.dispatcher.take(changes)
+
+    def _send(self, posts: Sequence[Post]) -> None:
+        """Send each post after all earlier ones. A program gets the parts of a group one by one."""
         if not self._hooks and self._program is None:
             return
         context = self._context
         now_s = context.environment.wall_clock()
         own = own_origin(context.config, context.agreement.cluster, context.name)
         origin_of = self._origin_of or (lambda _: own)
-        messages = [describe(change, origin_of(change.device), now_s) for change in changes]
-        documents = [(now_s, json.dumps(message).encode()) for message in messages]
+
+        def described(parts: Iterable[Held]) -> list[dict[str, Any]]:
+            return [describe_held(x, origin_of(x.notice.device), now_s) for x in parts]
+
         for hook in self._hooks:
-            pairs = zip(changes, documents, strict=True)
-            hook.put([each for change, each in pairs if not self._is_sent(change, hook.key)])
+            groups = (described(each) for each in self._parts_for(hook, posts))
+            hook.put([(now_s, json.dumps(describe_group(each)).encode()) for each in groups])
         self._store_messages()
         if self._program is not None:
-            self._runs.extend(messages)
+            parts = (x for each in posts if each.receiver == DEFAULT for x in each.parts)
+            self._runs.extend(described(parts))
             self._has_runs.set()
             self._store_runs()
+
+    def _parts_for(self, hook: "Hook", posts: Sequence[Post]) -> Iterator[list[Held]]:
+        """An address that several receivers have gets each change once."""
+        first: dict[Notice, str] = {}
+        for post in (each for each in posts if each.receiver in hook.receivers):
+            own = (x for x in post.parts if first.setdefault(x.notice, x.receiver) == x.receiver)
+            if parts := [each for each in own if not self._is_sent(each.notice, hook.key)]:
+                yield parts
 
     async def run(self) -> None:
         """Send messages and run the program until cancelled. No outlet waits for another."""
         observer, clock = self._context.observer, self._context.environment.wall_clock
         async with trio.open_nursery() as nursery:
+            nursery.start_soon(self.dispatcher.run)
             for hook in self._hooks:
                 nursery.start_soon(hook.run, observer, clock, self._store_messages)
             if self._program is not None:
@@ -137,7 +160,8 @@ def open_outlets(config: NodeConfig) -> "tuple[list[Hook], Path | None]":
     Raises ConfigError, with the setting and a remedy.
     """
     public_page(config)
-    urls, hooks, names = [*dict.fromkeys(config.alarm_url or ())], [], Counter[str]()
+    receivers, hooks, names = receivers_of(config), [], Counter[str]()
+    urls = [*dict.fromkeys(url for each in receivers.values() for url in each)]
     if len(urls) > ADDRESSES_MAX:
         raise ConfigError(f"alarm_url: give at most {ADDRESSES_MAX} addresses")
     try:
@@ -145,7 +169,10 @@ def open_outlets(config: NodeConfig) -> "tuple[list[Hook], Path | None]":
             from gossipfl.monitoring.alarms.hook import Hook  # others do not load a web client
 
             setting = "alarm_url" if len(urls) == 1 else f"alarm_url, address {number}"
+            own = [name for name, each in receivers.items() if url in each]
+            setting = setting if DEFAULT in own else f"alarm_receiver {own[0]}"
             hooks.append(hook := Hook(url, config.web_authority))
+            hook.receivers.update(own)
             names[hook.name] += 1
             if names[hook.name] > 1:
                 hook.name += f" (address {number})"

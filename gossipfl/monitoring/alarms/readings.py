@@ -156,5 +156,11 @@ def _judge(rule: Rule, signals: Signals, wall_s: float, *, is_history: bool) -> 
 def _expects_rows(context: JobContext) -> bool:
     """Whether the present state of the machine matters, and not only training on its past."""
     config = context.config
-    outlets = config.alarm, config.alarm_url, config.alarm_command, config.mqtt
+    outlets = (
+        config.alarm,
+        config.alarm_url,
+        config.alarm_receiver,
+        config.alarm_command,
+        config.mqtt,
+    )
     return any((context.job.task.is_continuous, context.shares_predictions, *outlets))

@@ -15,14 +15,14 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.files import read_bytes, write_private
-from gossipfl.common.machine_names import name_key, own_name
-from gossipfl.common.suggestion import is_misspelt
+from gossipfl.common.machine_names import own_name
 from gossipfl.config import NodeConfig
 from gossipfl.data.streaming.signals import Measure
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.alarm_rules.language import Rule, parse_rules, parse_silence
 from gossipfl.fleet.alarm_rules.subjects import subjects_of
 from gossipfl.monitoring.alarms.outlets import open_outlets
+from gossipfl.monitoring.alarms.policy import check_policy, written_rules
 from gossipfl.runtime.state.home import Home
 from gossipfl.sources.registry import open_sources
 from gossipfl.sources.windows.choice import brings_windows
@@ -59,7 +59,8 @@ def rules_of_machines(
     if is_off and (config.alarm_url or config.alarm_command):
         raise ConfigError("say what to report: --alarm CONDITION, or leave out --silence off")
     open_outlets(config)
-    scoped, found = [_scoped(text, config.machine_names) for text in config.alarm], {}
+    check_policy(config, is_viewer=not has_readings)
+    scoped, found = written_rules(config), {}
     for key, own in config.machines.items():
         texts = [text for machine, text in scoped if machine in (None, *own.machine_names)]
         parse = partial(_parse, own, key, agreements, has_readings=has_readings)
@@ -71,19 +72,6 @@ def rules_of_machines(
                 raise ConfigError(f"{key}: {error}{hint}" if key else str(error)) from None
             found[key] = parse(_suiting(texts, parse, partial(skip, key)))
     return found
-
-
-def _scoped(text: str, machines: Sequence[str]) -> tuple[str | None, str]:
-    """The machine that a rule such as "room2: air > 8" names, and the rest. Raises ConfigError."""
-    given, colon, rest = text.partition(":")
-    for name in machines if colon else ():
-        if name_key(name) == name_key(given):
-            return name, rest
-    if rest.startswith(" ") and is_misspelt(given, machines):
-        raise ConfigError(
-            f"alarm {text[:80]!r}: this device has no machine {given!r}, only {', '.join(machines)}"
-        )
-    return None, text
 
 
 def _suiting(

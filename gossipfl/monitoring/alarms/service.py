@@ -9,11 +9,13 @@ import trio
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step, without_flood
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.message import compare
+from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.fleet.view import Alarm, Limit
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.monitoring.alarms.before_model import find_limits, source_for
 from gossipfl.monitoring.alarms.crossings import Beyond, Crossings
+from gossipfl.monitoring.alarms.desk import Desk
 from gossipfl.monitoring.alarms.foresight import Foresight
 from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.monitoring.alarms.predicted import Predicted
@@ -58,7 +60,7 @@ def _open_readings(
 class Alarms:
     """Judges all new rows of a machine, and reports what changes.
 
-    present: the alarms that hold now.
+    desk: takes the orders of people.
     fault, words: see `Machine` and `Machines`, which set them.
     """
 
@@ -81,14 +83,17 @@ class Alarms:
         self._reporter = Reporter(context, self._board, outlets, title=context.title)
         self._readings = _open_readings(context, self._board, early)
         self._crossings = Crossings(context, self._board.texts)
-        self._beyond, self._jobs = Beyond(context, self._board), predictions
+        self._dispatcher = outlets.dispatcher
+        self.desk = Desk(context, self._dispatcher, self._board.texts)
+        timed = [text for text in self._board.texts if self._has_hours(text)]
+        self._beyond, self._jobs = Beyond(context, self._board, timed), predictions
+        self._beyond.look(self.desk.windows)
         self._note_beyond()
         self._changed = trio.Event()
         self._predicted = Predicted(context.name, self._board, predictions)
         self._foresight = Foresight(context, self._board, predictions)
         self._interval_s = min(INTERVAL_S, context.config.folder_interval_s)
         self._brief: dict[str, tuple[float, Alarm]] = {}
-        self.present = self._board.of(context.name)
         context.progress.silences = self._readings.silences
         self._reporter.report(
             compare(context.name, self._readings.reported, self._readings.silences)
@@ -99,6 +104,27 @@ class Alarms:
     @property
     def rules(self) -> tuple[str, ...]:
         return self._board.texts
+
+    @property
+    def present(self) -> tuple[Alarm, ...]:
+        """The alarms that hold now, without those outside the hours of their rule."""
+        resting = self._dispatcher.resting(self._context.title)
+        return tuple(x for x in self._board.of(self._context.name) if x.rule not in resting)
+
+    @property
+    def lasting(self) -> list[Notice]:
+        """The beginnings of all that has not ended."""
+        title = self._context.title
+        alarms = (
+            Change(device=title, rule=x.rule, step=Step.BEGAN, since_s=x.since_s, row_s=x.since_s)
+            for x in self._board.of(self._context.name)
+        )
+        return [*compare(title, (), self._context.progress.silences), *alarms]
+
+    @property
+    def fading(self) -> list[tuple[str, str]]:
+        """See `Now.fading`."""
+        return [(self._context.title, text) for text in self._board.fading(self._context.name)]
 
     @property
     def shown(self) -> tuple[Alarm, ...]:
@@ -190,6 +216,13 @@ class Alarms:
         foreseen = self._foresight.look(self._readings.limits, trio.current_time(), wall_s)
         return (bool(foreseen) and self._announce(foreseen)) or has_changed
 
+    def _has_hours(self, text: str) -> bool:
+        return all(x.during for x in self._dispatcher.policy.routes_for(self._context.title, text))
+
+    def _applies(self, change: Change) -> bool:
+        routes = self._dispatcher.policy.routes_for(self._context.title, change.rule)
+        return any(each.applies(change.row_s) for each in routes)
+
     def _note_beyond(self) -> None:
         for job in self._jobs:
             job.note_beyond(self._beyond.stretches)
@@ -203,10 +236,9 @@ class Alarms:
     def _announce(self, changes: list[Change]) -> bool:
         """Returns whether anything has changed."""
         context, now_s = self._context, trio.current_time()
-        self.present = self._board.of(context.name)
-        holding = {alarm.rule for alarm in self.present}
+        holding = {alarm.rule for alarm in self._board.of(context.name)}
         for change in changes:
-            if change.step is Step.BEGAN and change.rule not in holding:
+            if change.step is Step.BEGAN and change.rule not in holding and self._applies(change):
                 alarm = Alarm(rule=change.rule, since_s=change.since_s)
                 self._brief[change.rule] = now_s + BRIEF_S, alarm
         silences = compare(context.name, context.progress.silences, self._readings.silences)
@@ -214,7 +246,7 @@ class Alarms:
         self._reporter.report([*silences, *changes])
         if changes:
             self._crossings.note(changes, self._readings.limits)
-        if self._beyond.look():
+        if self._beyond.look(self.desk.windows):
             self._note_beyond()
         if context.job.recorder and any(each.step is Step.BEGAN for each in changes):
             context.job.recorder.save_soon()

@@ -9,6 +9,8 @@ from attrs import evolve
 
 from gossipfl import __version__
 from gossipfl.errors import GossipFLError
+from gossipfl.fleet.delivery.entities import delivery_entities, delivery_values
+from gossipfl.fleet.delivery.orders import parse_payload
 from gossipfl.fleet.home_assistant import (
     Topics,
     describe,
@@ -57,6 +59,7 @@ class ShownNode:
         self._agent, self._fleet, self._machines = agent, fleet, [*agent.machines.values()]
         self.commands = {self._topics(x).normal: x for x in self._machines if x.can_accept}
         self.commands |= {self._topics(x).label: x for x in self._machines if _takes_labels(x)}
+        self.commands |= {self._topics(x).alarm: x for x in self._machines if x.alarms}
         self._orders, self._waiting = trio.open_memory_channel[Published](COMMANDS_MAX)
         self._answers: dict[str, str] = {}
         # For each topic of a description, the entities that it has no longer.
@@ -73,20 +76,26 @@ class ShownNode:
 
     def take_command(self, message: Published) -> None:
         """A stored command has been carried out before, or was meant for an earlier event."""
-        is_label = message.topic.endswith("/label") and message.payload.strip()
-        if not message.retained and (is_label or message.payload == PRESSED.encode()):
+        is_text = message.topic.endswith(("/label", "/alarm")) and message.payload.strip()
+        if not message.retained and (is_text or message.payload == PRESSED.encode()):
             with suppress(trio.WouldBlock):
                 self._orders.send_nowait(message)
 
     async def obey(self) -> None:
         """Carry out commands in their order, until cancelled."""
         async for message in self._waiting:
-            name, is_label = self.commands[message.topic].name, message.topic.endswith("/label")
+            machine = self.commands[message.topic]
             try:
-                order = parse_command(message.payload) if is_label else (NORMAL, None, None)
-                self._answers[name] = await self._agent.teaching.label(name, *order)
+                self._answers[machine.name] = await self._carry_out(machine, message)
             except GossipFLError as error:
-                self._answers[name] = f"Refused: {error}"
+                self._answers[machine.name] = f"Refused: {error}"
+
+    async def _carry_out(self, machine: Machine, message: Published) -> str:
+        if message.topic.endswith("/alarm"):
+            return await machine.obey(parse_payload(machine.title, message.payload))
+        is_label = message.topic.endswith("/label")
+        label = parse_command(message.payload) if is_label else (NORMAL, None, None)
+        return await self._agent.teaching.label(machine.name, *label)
 
     def note_entities(self, message: Published) -> bool:
         """Whether this is a stored description, with entities that the node has no longer."""
@@ -122,6 +131,7 @@ class ShownNode:
             more = (
                 label_entities(topics, self._agent.teaching.words) if _takes_labels(machine) else {}
             )
+            more |= delivery_entities(topics) if machine.alarms else {}
             for job in self._agent.jobs[1:]:
                 further = evolve(topics, task=job.context.task)
                 more |= further_entities(further, job.context.job.task)
@@ -162,9 +172,9 @@ class ShownNode:
                 shown = evolve(shown, accuracy=progress.accuracy, error=progress.error)
                 found[topics.state] = write_further_state(shown, task, row_s)
             else:
-                found[topics.state] = write_state(
-                    shown, task, row_s, await self._labels_of(machine)
-                )
+                more = await self._labels_of(machine)
+                more |= delivery_values(machine.alarms.desk.delivery) if machine.alarms else {}
+                found[topics.state] = write_state(shown, task, row_s, more)
         return found
 
     async def _labels_of(self, machine: Machine) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import trio
 
 from gossipfl.data.streaming.curves import Curves
+from gossipfl.errors import ConfigError
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.monitoring.machines.past import Past
@@ -14,6 +15,7 @@ from gossipfl.tasks.live.predictions import Episode, NewestRow, Stretch
 from gossipfl.tasks.teaching.labels import Fault
 
 if TYPE_CHECKING:
+    from gossipfl.fleet.delivery.orders import Order
     from gossipfl.monitoring.alarms.service import Alarms
 
 
@@ -77,6 +79,12 @@ class Machine:
     async def take_back(self, from_s: float, until_s: float | None = None) -> None:
         """The accepted events between two Unix times are unusual again."""
         await self._detecting.take_back(from_s, until_s)
+
+    async def obey(self, order: "Order") -> str:
+        """See `Desk.obey`."""
+        if self.alarms is None:
+            raise ConfigError("this node watches nothing: give it --alarm, and no --silence off")
+        return await self.alarms.desk.obey(order)
 
     async def curves(self, since_s: float | None = None, until_s: float = math.inf) -> Curves:
         """See `Past.read`."""

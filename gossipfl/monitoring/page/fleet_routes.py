@@ -10,6 +10,7 @@ import trio
 from gossipfl.fleet.fleet import Fleet, Labelling, Steering
 from gossipfl.fleet.metrics import CONTENT_TYPE, write_metrics
 from gossipfl.fleet.view import PROBLEMS
+from gossipfl.monitoring.page.alarm_routes import Obey, alarm_routes
 from gossipfl.monitoring.page.feed import Feed
 from gossipfl.monitoring.page.label_routes import label_routes
 from gossipfl.monitoring.page.messages import (
@@ -50,6 +51,7 @@ class FleetRoutes:
         update_s: float = UPDATE_S,
         *,
         labelling: Labelling | None = None,
+        obey: Obey | None = None,
         curves: Routes | None = None,
     ) -> None:
         """token: the server's. steering: what the page can change.
@@ -57,6 +59,7 @@ class FleetRoutes:
         accept: calls the latest unusual event of the only device normal.
         update_s: the least time between two updates of a browser.
         labelling: takes what people say about the machines.
+        obey: acknowledges and snoozes alarms.
         curves: the route `/curves`, which only the page of a device has.
         """
         self._fleet, self._update_s = fleet, update_s
@@ -64,9 +67,10 @@ class FleetRoutes:
             "steering": steering_routes(steering) if steering else None,
             "normal": acceptance_routes(accept) if accept else None,
             "labels": label_routes(labelling) if labelling else None,
+            "alarms": alarm_routes(obey) if obey else None,
             "curves": curves,
         }
-        self._token = token if steering or accept or labelling else ""
+        self._token = token if steering or accept or labelling or obey else ""
 
     def routes(self) -> Routes:
         """The handlers by method and path."""

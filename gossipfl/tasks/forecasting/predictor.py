@@ -1,16 +1,17 @@
 """Forecasts the next hours from the newest readings of a node."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
+from zoneinfo import ZoneInfo
 
 import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
 from gossipfl.cluster.trained import TaskState, TrainedModel
-from gossipfl.data.cells.zones import steps_at
+from gossipfl.data.cells.zones import local_offsets, steps_at
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError, TooFewRows
 from gossipfl.tasks.forecasting.builder import table_series
@@ -19,7 +20,7 @@ from gossipfl.tasks.forecasting.intervals import LEVEL
 from gossipfl.tasks.forecasting.outlook import history_s
 from gossipfl.tasks.forecasting.past_errors import restore
 from gossipfl.tasks.forecasting.series import Series
-from gossipfl.tasks.live.predictions import Ahead, NewestRow, Prediction
+from gossipfl.tasks.live.predictions import Ahead, NewestRow, Prediction, Stretch
 from gossipfl.tasks.live.predictor import KEPT, Predictor, RecentRows, Setup
 
 # Seconds between two looks at a file that changes. A forecast needs two months of readings, and its
@@ -40,7 +41,7 @@ class Forecaster(Predictor):
         self._read: Mapping[str, object] = {}
         self._read_s, self._rounds = -math.inf, 0
         self._ahead: Ahead | None = None
-        self._counted_s = -math.inf
+        self._counted_s, self._maintenance = -math.inf, setup.maintenance
 
     def look(self, model: TrainedModel, rounds: int, now_s: float) -> None:
         """Read new rows, and forecast the hours after them."""
@@ -52,8 +53,9 @@ class Forecaster(Predictor):
             if files == self._read and rounds < MORE_ROUNDS * self._rounds:
                 return
             series = read_recent_series(self._rows, schema)
-            self._errors.compare(series)
-            self._count_baseline(series, now_s)
+            sound = _without(series, self._maintenance(), given.zone)
+            self._errors.compare(sound)
+            self._count_baseline(sound, now_s)
             model = evolve(model, state=self._errors.intervals(self._schema, rounds))
             found = forecast(model, series, given=given)
         except DataError:  # reported by the folder watcher
@@ -136,6 +138,18 @@ def read_recent_series(rows: RecentRows, schema: Schema) -> Series:
             if series.newest * schema.step_s >= history_s(schema):
                 return series
     return table_series(rows.whole(), schema, rows.format)
+
+
+def _without(series: Series, stretches: Sequence[Stretch], zone: ZoneInfo | None) -> Series:
+    """The same with missing values in the slots that overlap these Unix times."""
+    if not stretches:
+        return series
+    starts = (series.first + np.arange(len(series), dtype=np.float64)) * series.step_s
+    starts -= local_offsets(starts, zone) if series.standard_s is None else series.standard_s
+    values = series.values.copy()
+    for since_s, until_s in stretches:
+        values[(starts < until_s) & (starts + series.step_s > since_s)] = np.nan
+    return evolve(series, values=values)
 
 
 def _newest(series: Series, name: str, ahead: Ahead, now_s: float) -> NewestRow:

@@ -221,8 +221,9 @@ class Faulty:
     """The rows of a machine that have a fault, whatever their anomaly score is.
 
     labelled: by people.  since_s: Unix time from which a fault is recognised, until now.
-    beyond: the stretches in which a reading was beyond the limit of an alarm. They are not learnt
-        as normal, but their rows are unusual only if their score says so.
+    beyond: the stretches in which a reading was beyond the limit of an alarm, and those of
+        maintenance. They are not learnt as normal, but their rows are unusual only if their score
+        says so.
     """
 
     labelled: tuple[Stretch, ...] = ()

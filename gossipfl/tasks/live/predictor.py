@@ -20,7 +20,7 @@ from gossipfl.data.table import Table
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.tasks.live.backlog import Backlog
-from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow, Prediction
+from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow, Prediction, Stretch
 from gossipfl.tasks.sensitivity import Sensitivity
 
 # Name under which the store keeps what `Predictor.encode` returns.
@@ -53,6 +53,7 @@ class Setup:
     is_early: whether to give provisional results, because the device began without any rows.
     place: of the machine among those of the device.
     shares_predictions: whether other members may know the state of the machine.
+    maintenance: returns the stretches whose rows must teach nothing. It can block.
     """
 
     manifest: Manifest
@@ -64,6 +65,7 @@ class Setup:
     place: int = 0
     shares_predictions: bool = False
     sensitivity: Sensitivity = Factory(Sensitivity)
+    maintenance: Callable[[], tuple[Stretch, ...]] = tuple
 
 
 @define
