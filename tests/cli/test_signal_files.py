@@ -1,7 +1,7 @@
 """Recordings follow the rules of tables."""
 
 import json
-import subprocess
+import os
 import sys
 
 import numpy as np
@@ -15,14 +15,26 @@ LINES = "".join(f"x:{each / 32768},y:0.5\n" for each in SAMPLES).encode()
 RAW = "stdin://?pcm=s16le&rate=4000"
 
 
-def piped(content, *arguments, folder):
-    (folder / "input").write_bytes(content)
-    with (folder / "input").open("rb") as file:
-        command = [sys.executable, "-m", "gossipfl", "data", *arguments]
-        return subprocess.run(command, stdin=file, capture_output=True, cwd=folder, check=True)
+@pytest.fixture
+def piped(run, tmp_path, monkeypatch):
+    """Runs `gossipfl data` with these bytes on standard input."""
+    monkeypatch.chdir(tmp_path)
+    former = os.dup(0)
+
+    def piped(content, *arguments):
+        (tmp_path / "input").write_bytes(content)
+        with (tmp_path / "input").open() as file:
+            os.dup2(file.fileno(), 0)
+            monkeypatch.setattr(sys, "stdin", file)
+            status, out, errors = run("data", *arguments)
+        assert status == 0, errors
+        return out
+
+    yield piped
+    os.dup2(former, 0)
+    os.close(former)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("content", "address", "channel"),
     [
@@ -32,12 +44,12 @@ def piped(content, *arguments, folder):
     ],
     ids=["raw", "wav", "lines"],
 )
-def test_a_stream_is_shown_and_recorded_as_wav(content, address, channel, tmp_path):
-    shown = json.loads(piped(content, "show", address, "--json", folder=tmp_path).stdout)
+def test_a_stream_is_shown_and_recorded_as_wav(content, address, channel, piped, tmp_path):
+    shown = json.loads(piped(content, "show", address, "--json"))
     levels = {each["name"]: each["value"] for each in shown["sensors"]}
     assert levels[channel] == pytest.approx(SAMPLES.std() / 32768, 0.05)
     assert "4,000 Hz" in json.dumps(shown["sources"][0]["details"])
-    piped(content, "record", address, "--every", "0", "-o", "a.wav", folder=tmp_path)
+    piped(content, "record", address, "--every", "0", "-o", "a.wav")
     recording = open_audio(tmp_path / "a.wav")
     assert (recording.rate_hz, recording.notes) == (4000, ())
     assert (np.concatenate([*recording.blocks()])[:, 0] * 32768 == SAMPLES).all()
@@ -65,7 +77,7 @@ def export(folder, seed):
     """A phone's folder for each recording, with the same columns for each sensor."""
     for label, hz in ("walk", 200), ("run", 900):
         for take in range(3):
-            (own := folder / label / f"take{take}").mkdir(parents=True)
+            (own := folder / label / f"{label}{take}").mkdir(parents=True)
             for sensor, pitch in ("Accelerometer", hz), ("Gyroscope", 1100 - hz):
                 rows = "".join(f"{x:.3f}\n" for x in tone(pitch, seed=seed + take))
                 (own / f"{sensor}.csv").write_text(f"x\n{rows}")
@@ -81,7 +93,7 @@ def test_a_model_remembers_its_sensor(run, tmp_path):
     assert (json.loads(out)["accuracy"], json.loads(out)["recordings"]) == (1, 6)
     assert "6 files of other sensors are left out (Gyroscope)" in errors
     assert "Gyroscope" not in run("predict", new, "--model", model)[1]
-    _, out, errors = run("predict", f"{new}/run/take0/Gyroscope.csv", "--model", model)
+    _, out, errors = run("predict", f"{new}/run/run0/Gyroscope.csv", "--model", model)
     assert "learnt from Accelerometer, but gets files of Gyroscope" in errors
     _, out, _ = run("predict", new, "--model", model, "--where", "name0=Gyroscope")
     assert "Gyroscope" in out

@@ -11,9 +11,8 @@ from pathlib import Path
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Exact, Flags, Floats
 from gossipfl.data.cells.positions import position_names, width_in
-from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cleaning.channels import CLOCK, CONSTANT, TIME, UNUSABLE, counting
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
 from gossipfl.data.cleaning.timeline import join_clock
@@ -26,6 +25,7 @@ from gossipfl.data.recordings.folder import PROBED, tables_in
 from gossipfl.data.recordings.lists import first_rows
 from gossipfl.data.recordings.matlab import read_matlab
 from gossipfl.data.recordings.recording import Recording, open_audio
+from gossipfl.data.recordings.units import change_of, named_with_unit
 from gossipfl.data.recordings.wav import CHANNELS_MAX
 from gossipfl.data.recordings.windows import window_shape
 from gossipfl.data.schema import Schema
@@ -38,7 +38,6 @@ _NUMBERS = re.compile(rb"(\xef\xbb\xbf)?[-+.\deE,;\s]+")
 LABEL_LIKE = "changes rarely, as labels do"
 _STARTED = "with a start time"
 _CLOCK = re.compile(r"(?i)time|stamp|tick|clock|zeit|sec|^(ts|x|[mun]?s)$")
-_UNIT = re.compile(r"[(\[]\s*([^()\[\]]*?)\s*[)\]]\s*$")
 _NO_READING = re.compile(r"(?i)label|class|target|index|id|sample|n|unnamed.*|")
 
 
@@ -108,19 +107,18 @@ def _open_capture(path: Path, given: FileFormat, schema: Schema | None, label: s
     wanted = given.own(schema.row_columns, schema) if schema and _has_names(schema) else ()
     if wanted and (table.header or width_in(wanted[0])):
         columns = _named_columns(table, wanted)
+        names = schema.row_columns if schema else ()
     else:
         doubts = {x.name: TIME if x is clock else _doubt(x, bool(label)) for x in others}
         columns = [x for x in others if doubts[x.name] not in UNUSABLE]
         if schema is not None and (table.header or len(columns) > window_shape(schema)[1]):
             columns = [x for x in columns if doubts[x.name] in ("", CONSTANT, LABEL_LIKE)]
+        names = tuple(named_with_unit(x, given) if table.header else x.name for x in columns)
+        renamed = {x.name: name for x, name in zip(columns, names, strict=True)}
+        doubts = {renamed.get(name, name): doubt for name, doubt in doubts.items()}
     if not 1 <= len(columns) <= CHANNELS_MAX:
         raise DataError(f"{path}: has {len(columns)} columns of numbers, not 1 to {CHANNELS_MAX}")
-    codes = given.codes(table.names)
-    lanes = [_without_gaps(path, each, codes.get(each.name, ())) for each in columns]
-    rows = np.stack(lanes, 1).astype(np.float32)
-    notes = ("with damaged or empty cells",) * any(each.missing.any() for each in columns)
-    if any(_is_code(each, codes.get(each.name, ())).any() for each in columns):
-        notes += ("with codes for missing readings, which are interpolated",)
+    rows, notes = _samples(path, table, columns, names, given)
     notes += tuple(note for note in table.notes if note.startswith(_STARTED))
     pace = pace_of(clock)
     rate_hz, origin = rate_of(table, pace, schema.rate_hz if schema else 0.0)
@@ -128,15 +126,30 @@ def _open_capture(path: Path, given: FileFormat, schema: Schema | None, label: s
         path=path,
         rate_hz=given.rate or rate_hz,
         origin="from --rate" if given.rate else origin,
-        columns=tuple(each.name for each in columns),
+        columns=names,
         doubts={name: doubt for name, doubt in doubts.items() if doubt},
         channels=len(columns),
         rows=len(rows),
         blocks=lambda: iter([rows]),
-        names=tuple(each.name for each in columns) if table.header else (),
+        names=names if table.header else (),
         is_audio=False,
         notes=notes + ("with pauses, which are ignored",) * bool(pace.starts.size),
     )
+
+
+def _samples(
+    path: Path, table: Table, columns: Sequence[Column], names: Sequence[str], given: FileFormat
+) -> tuple[Floats, tuple[str, ...]]:
+    """f32[rows, channels] in the units of these names, and notes. Raises DataError."""
+    codes, lanes = given.codes(table.names), []
+    notes = ("with damaged or empty cells",) * any(each.missing.any() for each in columns)
+    if any(_is_code(each, codes.get(each.name, ())).any() for each in columns):
+        notes += ("with codes for missing readings, which are interpolated",)
+    for column, name in zip(columns, names, strict=True):
+        (factor, offset), doubts = change_of(column, name, given, table.source)
+        lanes.append(_without_gaps(path, column, codes.get(column.name, ())) * factor + offset)
+        notes += (*doubts,)
+    return np.stack(lanes, 1).astype(np.float32), notes
 
 
 def _is_clock(column: Column) -> bool:
@@ -169,7 +182,7 @@ def _doubt(column: Column, has_label: bool) -> str:
 
 
 def _named_columns(table: Table, wanted: Sequence[str]) -> list[Column]:
-    """These columns, in the units that their names have. Raises DataError."""
+    """Raises DataError."""
     if lacking := [name for name in wanted if table.find(name) is None]:
         if width := width_in(lacking[0]):
             raise DataError(
@@ -179,19 +192,7 @@ def _named_columns(table: Table, wanted: Sequence[str]) -> list[Column]:
         if len(table.names) == 1 and all(name in table.names[0] for name in lacking):
             raise DataError(f"{table.source}: has names, but no readings below them")
         raise missing_columns(table, lacking)
-    columns = []
-    for name, column in zip(wanted, map(table.column, wanted), strict=True):
-        own, unit = (_UNIT.findall(each) for each in (column.name, name))
-        change = conversion(column.measured_in, unit_of_name(name))
-        if change is not None and column.measured_in and unit_of_name(name):
-            column = number_column(column.name, column.numbers() * change[0] + change[1])
-        elif own and unit and own != unit:
-            raise DataError(
-                f"{table.source}: has {column.name!r}, but the model takes {name!r}; convert it, "
-                "or train a model for each sensor"
-            )
-        columns.append(column)
-    return columns
+    return [*map(table.column, wanted)]
 
 
 def are_bursts(folder: Path, *, may_differ: bool = False) -> bool:

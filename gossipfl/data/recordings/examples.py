@@ -22,6 +22,7 @@ from gossipfl.data.preprocessing.stretches import without_rate
 from gossipfl.data.recordings.clips import Clip, Collection, clips_of, find_recordings
 from gossipfl.data.recordings.levels import Levels
 from gossipfl.data.recordings.selection import select
+from gossipfl.data.recordings.sensors import several_sensors
 from gossipfl.data.recordings.windows import timed_windows, window_shape
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table, number_column
@@ -168,6 +169,7 @@ def read_clips(collection: Collection, schema: Schema, *, needs_target: bool = T
     reading = Reading(clips, schema, collection.given)
     windows = reading.all(EXAMPLES_BYTES_MAX / 2)
     windows = windows.take(_has_sound(windows, reading, targets))
+    mixed = several_sensors(collection.fields, schema.target) * schema.captures
     groups = np.array([clip.group for clip in clips])
     return Dataset(
         features=windows.features,
@@ -175,7 +177,7 @@ def read_clips(collection: Collection, schema: Schema, *, needs_target: bool = T
         columns=schema.names,
         source=source,
         reach=schema.windowing.reach,
-        notes=(*(Doubt(escaped(note)) for note in notes), *reading.notes()),
+        notes=(*(Doubt(escaped(note)) for note in notes), *reading.notes(), *map(Doubt, mixed)),
         unknown=unknown,
         recordings=windows.clips,
         groups=groups[windows.clips] if collection.group else None,
@@ -244,6 +246,8 @@ def reading_all(path: Path, schema: Schema, given: FileFormat) -> Reading:
     selected = attrs.evolve(selected, spans=[()] * len(selected.files))
     reading = Reading([clip for clip, _ in clips_of(selected)], schema, selected.given)
     reading.remarks |= {hint: [] for hint in selected.unused}
+    mixed = several_sensors(selected.fields, schema.target) * schema.captures
+    reading.remarks |= {hint: [] for hint in mixed}
     return reading
 
 

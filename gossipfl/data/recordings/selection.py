@@ -30,14 +30,14 @@ from gossipfl.data.recordings.folder import (
 )
 from gossipfl.data.recordings.index import indexed
 from gossipfl.data.recordings.lists import is_named, root_of
-from gossipfl.data.recordings.sensors import chooses_sensor, like_training, several_sensors
+from gossipfl.data.recordings.sensors import chooses_sensor, like_training
 from gossipfl.data.recordings.spans import Span
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
 
 Fields = dict[str, str]
 # Options that only concern the cells of tables.
-FOR_TABLES: Final = ("missing", "decimal", "header", "sheet", "day_first")
+FOR_TABLES: Final = ("unit", "missing", "decimal", "header", "sheet", "day_first")
 
 
 @attrs.frozen(kw_only=True, eq=False)
@@ -94,8 +94,6 @@ def select(
     if given.known.sources and not chooses_sensor(own):
         places, notes = like_training({i: fields[i] for i in places}, given.known.sources)
         unused += (*notes,)
-    if schema is not None and schema.captures:
-        unused += (*several_sensors([fields[i] for i in places], schema.target),)
     mixed = _mixed_parts(listed, {*places}, [rows[i] for i in places])
     return Selected(
         files=[files[i] for i in places],
@@ -153,7 +151,7 @@ def _name_parts(stem: str) -> list[str]:
 
 def _without_effect(given: FileFormat, file: Path) -> Iterator[str]:
     is_binary = is_audio(file) or file.suffix.lower() in (".npy", ".mat")
-    unused = ("unit", *(x for x in FOR_TABLES if is_audio(file) or (is_binary and x != "missing")))
+    unused = [x for x in FOR_TABLES if is_audio(file) or (is_binary and x != "missing")]
     if flags := [flag_of(name) for name in unused if getattr(given, name) not in (None, ())]:
         yield f"{first_names(flags, 6)}: no effect on these recordings"
 

@@ -26,6 +26,7 @@ from gossipfl.data.recordings.index import ONE_HOT
 from gossipfl.data.recordings.parts import likely_labels
 from gossipfl.data.recordings.recording import Recording
 from gossipfl.data.recordings.sensors import several_sensors
+from gossipfl.data.recordings.units import usual_spelling
 from gossipfl.data.recordings.windows import timed_windows
 from gossipfl.data.schema import COLUMNS_MAX, Schema, infer_classes
 from gossipfl.data.schema_inference.choices import Choices
@@ -193,7 +194,15 @@ def _survey(clips: Sequence[Clip], given: FileFormat) -> dict[Clip, Recording]:
             errors.append(error)
     if not found:
         raise errors[0]
-    return found
+    usual = Counter(each.columns for each in found.values()).most_common(1)[0][0]
+    return {clip: _in_usual_units(each, usual) for clip, each in found.items()}
+
+
+def _in_usual_units(recording: Recording, usual: Sequence[str]) -> Recording:
+    """A capture whose units can be converted has the same columns as the others."""
+    own = {name: usual_spelling(name, usual) for name in recording.columns}
+    doubts = {own.get(name, name): why for name, why in recording.doubts.items()}
+    return attrs.evolve(recording, columns=(*own.values(),), doubts=doubts)
 
 
 def _columns(

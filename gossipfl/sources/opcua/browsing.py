@@ -28,7 +28,10 @@ _NARROW: Final = "name a folder in the address, as in opc.tcp://HOST/FOLDER"
 
 @frozen
 class Variable:
-    """has_parts: whether variables below it can hold its elements or fields."""
+    """has_parts: whether variables below it can hold its elements or fields.
+
+    unit_id: of the property that states its unit.
+    """
 
     name: str
     id: ua.NodeId
@@ -36,6 +39,7 @@ class Variable:
     has_parts: bool = False
     is_property: bool = False
     type: ua.NodeId | None = None
+    unit_id: ua.NodeId | None = None
 
 
 @frozen
@@ -208,6 +212,7 @@ async def _described(
         evolve(
             each,
             unit=unit if isinstance(unit := texts.get(each.id), str) else unit_of_key(each.name),
+            unit_id=units.get(each.id),
             type=type if isinstance(type, ua.NodeId) else None,
         )
         for each, type in zip(variables, map(value_of, types), strict=True)

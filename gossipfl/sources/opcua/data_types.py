@@ -8,6 +8,7 @@ import dataclasses
 import struct
 from collections.abc import Iterable, Iterator
 from enum import Enum
+from functools import cache
 from typing import Any, Final
 
 from asyncua import ua
@@ -49,7 +50,7 @@ class Types:
             answers = await session.read(new, ua.AttributeIds.DataTypeDefinition)
             for id, answer in zip(new, answers, strict=True):
                 found = value_of(answer)
-                if standard := _standard_class(id):
+                if standard := _standard_classes().get(id):
                     found = standard
                 elif isinstance(found, ua.StructureDefinition):
                     self._encodings[found.DefaultEncodingId] = id
@@ -135,10 +136,11 @@ class Types:
             yield from self._walk(name, from_binary(kind, data), _TYPE.ExtensionObject, depth)
 
 
-def _standard_class(id: ua.NodeId) -> type | None:
-    """Abstract types, such as Vector, have no fields. Their values name a subtype."""
-    found = ua.extension_objects_by_datatype.get(id) if id.NamespaceIndex == 0 else None
-    return found if found and dataclasses.fields(found) else None
+@cache
+def _standard_classes() -> dict[ua.NodeId, type]:
+    """By their data types. Abstract ones, such as Vector, have no fields."""
+    found = {getattr(x, "data_type", None): x for x in ua.extension_objects_by_typeid.values()}
+    return {id: x for id, x in found.items() if id and dataclasses.fields(x)}
 
 
 def _type_of(field: "dataclasses.Field[Any]") -> ua.VariantType:

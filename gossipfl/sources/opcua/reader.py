@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import trio
 from asyncua import ua
+from attrs import evolve
 
 from gossipfl.data.records.values import LeftOut, Quantity
 from gossipfl.errors import Unreachable
@@ -19,8 +20,9 @@ from gossipfl.sources.opcua.browsing import Variable, browse, look_up
 from gossipfl.sources.opcua.connection import open_session
 from gossipfl.sources.opcua.data_types import Types
 from gossipfl.sources.opcua.loop import Refused
-from gossipfl.sources.opcua.session import Session
+from gossipfl.sources.opcua.session import Session, value_of
 from gossipfl.sources.opcua.settings import Settings
+from gossipfl.sources.opcua.units import unit_in
 from gossipfl.sources.opcua.values import Reading, has_new_meaning, readings_of, status_of
 
 VARIABLES_MAX: Final = 2000
@@ -43,6 +45,10 @@ async def read_server(
 ) -> None:
     async with open_session(settings, password) as (session, path):
         await Reader(session, settings, path, sink=sink, sensors=sensors).run()
+
+
+def _in_unit(variable: Variable, unit: str | None) -> Variable:
+    return variable if unit in (None, variable.unit) else evolve(variable, unit=unit or "")
 
 
 class Changes:
@@ -178,9 +184,12 @@ class Reader:
         ids = [each.id for each in wanted] or [ua.NodeId(ua.ObjectIds.Server_ServerStatus_State)]
         self._changes.take()  # They are older than what is read now, and their ids can be old.
         self._end_all_but(wanted)
-        for variable, value in zip(wanted, await self._session.read(ids), strict=False):
-            if not self._changes.is_outdated:
-                self._report(variable, value)
+        # Units are read with the values, so that no value is reported in its former unit.
+        found = await self._session.read([*ids, *(x.unit_id for x in wanted if x.unit_id)])
+        units = map(unit_in, map(value_of, found[len(ids) :]))
+        wanted = [_in_unit(each, next(units)) if each.unit_id else each for each in wanted]
+        for variable, value in zip(wanted, found, strict=False):
+            self._report(variable, value)
         wanted = [each for each in wanted if each.name not in self._left_out]
         old = self._changes
         if wanted != old.variables or trio.current_time() > old.heard_s + SILENCE_S:

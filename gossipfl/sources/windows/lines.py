@@ -11,10 +11,11 @@ from typing import Final
 import numpy as np
 
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.cells.words import Names
+from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.recordings.units import Change, stream_changes
 from gossipfl.data.recordings.windows import SAMPLE_MAX, window_shape
 from gossipfl.data.records.lines.framing import LINE_BYTES_MAX, is_overlong
 from gossipfl.data.records.samples import (
@@ -58,6 +59,8 @@ class LineDecoder:
         self._names, self._is_named = tuple(names), bool(names)
         self._known: tuple[tuple[str, ...], Places | None] = (), None
         self._rest, self.unread, self._is_first = b"", "", False
+        self._given, self._model_names = given, schema.row_columns if self._wanted else ()
+        self._changes: tuple[tuple[str, ...] | None, list[Change]] = None, []
         # The names of the channels in the last row, and in the last line that could be one.
         self._form: tuple[str, ...] | None = None
         self._offered: tuple[str, ...] = ()
@@ -191,7 +194,16 @@ class LineDecoder:
         self.unread, self._form, self._word = "", form, word
         is_lost = counter is not None and self._skips(cells[counter])
         gap = "lines with other names" if is_changed else "lost lines" * is_lost
-        return gap, row, text
+        own = self._names if is_renamed else names or self._names
+        return gap, self._converted(row, own and tuple(own[at] for at in places[0])), text
+
+    def _converted(self, row: list[float], names: tuple[str, ...]) -> list[float]:
+        """In the units of the model.  names: of the values, if they have any. Raises DataError."""
+        if names != self._changes[0] and len(self._model_names) == len(row):
+            own = names or [*map(without_unit, self._wanted)]
+            self._changes = names, stream_changes(own, self._model_names, self._given)
+        changes = self._changes[1]
+        return [x * a + b for x, (a, b) in zip(row, changes, strict=True)] if changes else row
 
     def _window(self, cells: list[str]) -> Block | None:
         """The rows of a line with a whole window, such as x0 y0 z0 x1 y1 z1 ..., and its label."""

@@ -8,6 +8,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Floats
+from gossipfl.data.recordings.units import Change
 from gossipfl.data.recordings.wav import MARKS, SampleFormat, is_wav, parse_header
 from gossipfl.data.recordings.windows import SAMPLE_MAX
 
@@ -54,10 +55,13 @@ class Decoder(Protocol):
 
 
 def _decoded(
-    form: SampleFormat, content: bytes, places: Sequence[int] = ()
+    form: SampleFormat, content: bytes, places: Sequence[int] = (), changes: Sequence[Change] = ()
 ) -> Iterator[Block | Gap]:
     rows = form.decode(content)
     rows = rows[:, places] if places else rows
+    if len(changes) == rows.shape[1]:
+        factors, offsets = np.array(changes, np.float32).T
+        rows = np.where(np.abs(rows) < SAMPLE_MAX, rows, np.nan) * factors + offsets
     if not (np.abs(rows) < SAMPLE_MAX).all():
         yield Gap("samples that are no numbers")
     elif len(rows):
@@ -130,12 +134,19 @@ class WavDecoder:
 class RawDecoder:
     """Samples of a stated format."""
 
-    def __init__(self, form: SampleFormat, *, is_lossy: bool, places: Sequence[int] = ()) -> None:
+    def __init__(
+        self,
+        form: SampleFormat,
+        *,
+        is_lossy: bool,
+        places: Sequence[int] = (),
+        changes: Sequence[Change] = (),
+    ) -> None:
         """is_lossy: bytes can be lost, and the first one can be from the middle of a sample.
 
-        places: of the channels to keep, or () for all.
+        places: of the channels to keep, or () for all.  changes: to their units, if any.
         """
-        self._places = [*places]
+        self._places, self._changes = [*places], changes
         self._form, self._rest = form, b""
         self._aligns = is_lossy and form.sample_bytes > 1
         self._held = b""  # bytes are lost in it if the next piece has other borders
@@ -144,7 +155,7 @@ class RawDecoder:
         form, rest = self._form, self._rest + content
         if not self._aligns:
             self._rest = rest[len(rest) - len(rest) % form.row_bytes :]
-            yield from _decoded(form, rest, self._places)
+            yield from _decoded(form, rest, self._places, self._changes)
             return
         size, at = PIECE_ROWS * form.row_bytes, 0
         while len(rest) - at >= size + form.sample_bytes:
@@ -155,7 +166,7 @@ class RawDecoder:
                 yield Gap("lost bytes")
                 self._held, at = b"", at + shift + size
             else:
-                yield from _decoded(form, self._held, self._places)
+                yield from _decoded(form, self._held, self._places, self._changes)
                 self._held, at = pieces[0], at + size
         self._rest = rest[at:]
 

@@ -8,8 +8,9 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.data.cells.words import Names
+from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.format import FileFormat
+from gossipfl.data.recordings.units import stream_changes
 from gossipfl.data.recordings.wav import MARKS
 from gossipfl.data.records.samples import SAME_ROWS, kept_places
 from gossipfl.data.schema import Schema
@@ -135,7 +136,10 @@ class Receiver:
             wanted = [find(name) or "" for name in self._given.own(schema.row_columns, schema)]
             places = [*map(address.names.index, wanted)] if all(wanted) else []
             places = places or kept_places(address.names)
-            return RawDecoder(address.pcm, is_lossy=is_lossy, places=places)
+            own = [address.names[at] for at in places] or [*map(without_unit, schema.row_columns)]
+            has_units = address.pcm.encoding == "float" and len(own) == len(schema.row_columns)
+            changes = stream_changes(own, schema.row_columns, self._given) if has_units else []
+            return RawDecoder(address.pcm, is_lossy=is_lossy, places=places, changes=changes)
         lines = LineDecoder(self._schema, self._given, address.names, address.rate_hz)
         if is_lossy:
             lines.skip_line()
