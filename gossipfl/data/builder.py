@@ -33,6 +33,7 @@ from gossipfl.data.preprocessing.inputs import (
     Observed,
     Values,
     cut_examples,
+    has_totals,
     of_examples,
     row_by_row,
     without_readings,
@@ -273,7 +274,8 @@ class ExampleBuilder:
         notes = [note for note in table.notes if "left out" in note or isinstance(note, Doubt)]
         if schema.windowing.length == 1:
             features = row_by_row(table, schema, given, scale)
-            values, empty = schema.features_of(features.values), features.empty_rows(schema)
+            values = schema.features_of(features.values)
+            empty = features.empty_rows(schema) & ~has_totals(table, schema, given)
             notes += (*features.notes, *without_readings(int(empty.sum())))
             rows = np.arange(len(table))
             return Inputs(table, rows, values, tuple(notes), empty=empty if empty.any() else None)

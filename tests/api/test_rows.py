@@ -85,8 +85,11 @@ def test_a_folder_is_predicted_file_by_file(put, tmp_path):
 def test_rows_with_few_or_no_readings_are_rows(put):
     model = make_model(1, 100, columns=("a", "b"))  # medians replace missing readings: 2 and 2
     rows = ("1,1", ",", "", "3,", ",3")
-    assert model.predict(put(*rows, header="a,b")).tolist() == [101, 202, 203, 302]
-    assert make_model(1).predict(put("1", '""', "", "3", header="a")).tolist() == [1, 2, 3]
+    with pytest.warns(UserWarning, match="no prediction for 1 row"):
+        np.testing.assert_equal(model.predict(put(*rows, header="a,b")), [101, np.nan, 203, 302])
+    with pytest.warns(UserWarning, match="no prediction for 1 row"):
+        found = make_model(1).predict(put("1", '""', "", "3", header="a"))
+    np.testing.assert_equal(found, [1, np.nan, 3])
 
 
 def test_a_table_with_one_sensor_in_each_row_has_the_last_reading_of_the_others(put):

@@ -83,6 +83,15 @@ def without_readings(count: int) -> tuple[str, ...]:
     return (f"no prediction for {count_rows(count)} without any reading",) * bool(count)
 
 
+def has_totals(table: Table, schema: Schema, given: FileFormat) -> Flags:
+    """The rows with the reading of a meter. They are not empty, even if they have no increase."""
+    totals = map(
+        table.find, given.own([x for x in schema.increases if x in schema.row_columns], schema)
+    )
+    found = [~each.missing for each in totals if each is not None]
+    return np.asarray(np.any([np.zeros(len(table), np.bool_), *found], 0))
+
+
 def row_by_row(table: Table, schema: Schema, given: FileFormat, scale: Scale | None) -> Features:
     """The inputs of the rows as they are."""
     totals = set(map(table.find, given.own(schema.increases, schema)))

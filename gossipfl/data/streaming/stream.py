@@ -19,6 +19,7 @@ from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Doubt, doubts
 from gossipfl.data.preprocessing.features import Features, make_features
+from gossipfl.data.preprocessing.inputs import has_totals
 from gossipfl.data.preprocessing.stretches import beside_signal
 from gossipfl.data.readers.text.builder import Builder, Wanted
 from gossipfl.data.readers.text.layout import Cells, is_blank
@@ -70,8 +71,9 @@ def stream_rows(
         cells = rows.find_cells(number, line)
         row = None if cells is None else rows.read([number], [cells])
         if row is not None:
+            has_total = has_totals(row, schema, given)[0]
             row, features = rows.complete(row)
-            if features.empty_rows(schema)[0]:
+            if features.empty_rows(schema)[0] and not has_total:
                 on_empty(row)
             yield row, features.values[0]
 
