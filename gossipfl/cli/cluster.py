@@ -188,7 +188,10 @@ def create(
     if operator.draft is not None:
         click.echo("The devices record at first. After an hour, confirm the columns")
         click.echo(f"      gossipfl cluster define{cluster_flag(path)}")
-    if releases := operator.manifest.first_releases.values():
+    releases = [*operator.manifest.first_releases.values()]
+    if operator.draft is not None and operator.draft.has_groups:
+        releases.remove("groups")  # `cluster define` forms them
+    if releases:
         both = ", with both commands" if len(releases) > 1 else ""
         click.echo(f"Then, when all devices are admitted, start the training{both}")
         for release in releases:
@@ -229,7 +232,8 @@ def _make_draft(name: str, given: dict[str, Any], show_predictions: bool | None)
     """The draft with these options, for `cluster define`."""
 
     if show_predictions is None:  # `watch` is there to show which machine is unusual
-        show_predictions = ANOMALIES in corrected({}, given)
+        is_allowed = Draft.of(name, given).protection.is_plain("predictions")
+        show_predictions = is_allowed and ANOMALIES in corrected({}, given)
     options = corrected({}, {**given, "show_predictions": show_predictions})
     for each in split(options):
         specs_of(each)

@@ -39,6 +39,12 @@ CORRECTIONS: Final = (
 @click.option("--drop", multiple=True, metavar="NAME", help="Task to remove; repeatable.")
 @together(*(option(options_of(ModelSpec)[name]) for name in CORRECTIONS))
 @click.option(
+    "--states",
+    multiple=True,
+    metavar="COLUMN=A,B,...",
+    help="States or classes of a column, if the cluster keeps them on the devices; repeatable.",
+)
+@click.option(
     "--show-predictions/--hide-predictions",
     default=None,
     help="Let all members see what the model says about each device, as in `cluster create`.",
@@ -81,7 +87,7 @@ def define(
 
     operator = Operator(find_cluster(cluster))
     former = task_list.tasks_of(operator)
-    given = {key: flags.pop(key) for key in (*CORRECTIONS, "show_predictions")}
+    given = {key: flags.pop(key) for key in (*CORRECTIONS, "states", "show_predictions")}
     if add and given["show_predictions"] is not None:
         raise ConfigError("all tasks show their predictions, or none: change that without --add")
     tasks = task_list.revised(former, given, add=add, drop=drop)
@@ -92,6 +98,8 @@ def define(
             "with --add, or create another cluster, without --like"
         )
     devices = Devices(operator, flags)
+    if operator.manifest.has_groups:
+        _form_groups(operator, yes=yes)
     if like is not None:
         offers, absent = _read_example(like), list[str]()
     else:
@@ -104,6 +112,23 @@ def define(
     if output is not None:
         write_private(output, newest.signed)
     print_standings(operator, devices.deliver(newest), newest.number, output)
+
+
+def _form_groups(operator: Operator, *, yes: bool) -> None:
+    """Groups add the ranges, so the first ones come before the columns. Raises ConfigError."""
+    from gossipfl.operator import grouping
+
+    if grouping.current_groups(operator).groups:
+        return
+    plan = grouping.plan_groups(operator)
+    for line in grouping.describe_groups(operator, plan.groups):
+        click.echo(line)
+    if not yes:
+        if not sys.stdin.isatty():
+            raise ConfigError("a definition needs --yes without a terminal")
+        click.echo("Groups are hard to change. `gossipfl release groups` has other choices.")
+        click.confirm("Form these groups?", default=True, abort=True)
+    grouping.release_groups(operator, plan)
 
 
 def _read_example(path: Path) -> "dict[str, Outline]":

@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any, Final, get_args
 
 import attrs
@@ -24,6 +25,7 @@ from gossipfl.data.schema_inference.outline import (
 from gossipfl.errors import RemoteProtocolError
 
 BYTES_MAX: Final = 48_000
+SHARES_MAX: Final = 32_000
 COLUMNS_MAX: Final = 256
 NAME_MAX: Final = 200
 NUMBER_MAX: Final = 1e12
@@ -33,10 +35,13 @@ MACHINE_BYTES: Final = 200
 FIELDS, BARE_FIELDS = 10, 4
 
 
-def encode_offer(outline: Outline, most: int = BYTES_MAX) -> bytes:
-    """At most `most` bytes. Columns that do not fit are left out, those without readings first."""
+def encode_offer(outline: Outline, most: int = BYTES_MAX, shares: bytes = b"") -> bytes:
+    """At most `most` bytes. Columns that do not fit are left out, those without readings first.
+
+    shares: an encoded `RangeState` of at most SHARES_MAX bytes.
+    """
     machines = {
-        name: encode_offer(own, most // len(outline.machines) - MACHINE_BYTES)
+        name: encode_offer(own, (most - len(shares)) // len(outline.machines) - MACHINE_BYTES)
         for name, own in outline.machines.items()
     }
     # The receiver refuses a whole offer for one name that is invalid or repeated.
@@ -45,8 +50,8 @@ def encode_offer(outline: Outline, most: int = BYTES_MAX) -> bytes:
     length = BARE_FIELDS if outline.is_bare else FIELDS
     while True:
         rows = [attrs.astuple(each)[:length] for each in columns]
-        fields = outline.rows, outline.step_s, outline.span_s, rows, machines, outline.is_bare
-        packed = bytes(msgpack.packb(fields))
+        fields = outline.rows, outline.step_s, outline.span_s, rows, machines
+        packed = bytes(msgpack.packb((*fields, True, shares) if outline.is_bare else fields))
         if len(packed) <= most:
             return packed
         columns.pop()
@@ -75,6 +80,14 @@ def decode_offer(packed: bytes, *, is_machine: bool = False) -> Outline:
         )
     except (ValueError, TypeError, msgpack.UnpackException):
         raise RemoteProtocolError("sent a malformed list of columns") from None
+
+
+def shares_in(packed: bytes) -> bytes:
+    """The `shares` of an offer. They are empty if it is malformed."""
+    with suppress(ValueError, TypeError, LookupError, msgpack.UnpackException):
+        if isinstance(shares := msgpack.unpackb(packed)[6], bytes):
+            return shares
+    return b""
 
 
 def by_machine(offers: Mapping[str, Outline]) -> dict[str, Outline]:

@@ -1,8 +1,8 @@
 """The context of one job, and of each of its machines."""
 
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Final
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Final, Protocol
 
 import trio
 from attrs import Factory, evolve, field, frozen
@@ -13,11 +13,28 @@ from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.durations import SAMPLES_MAX, Durations
+from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.journal import Journal
 
+if TYPE_CHECKING:
+    from gossipfl.data.schema_inference.outline import Outline
+    from gossipfl.protocol.groups.ranges import Series
+
 # Name under which the store keeps alarms and the messages about them.
 ALARMS: Final = "alarms"
+
+
+class Columns(Protocol):
+    """The columns of all machines of a device, under the cluster's names."""
+
+    async def outline(self, run_blocking: RunBlocking) -> "Outline": ...
+
+    def marks(self) -> Mapping[str, tuple[str, float]]:
+        """See `RangeSeat.state`. They are as old as the last outline."""
+
+    def read_series(self) -> Mapping[str, Sequence["Series"]]:
+        """The readings of the columns in `marks`. It blocks."""
 
 
 @frozen(eq=False, kw_only=True)
@@ -26,6 +43,7 @@ class JobContext(Context):
 
     definitions: of the device.  further: its jobs after the first one that could be opened.
     offer: describes the columns of this device for the operator. It can be empty.
+    open_columns: gives their readings, for the sums of a group.
     lateness: delays of the event loop.
     bulk: held while a thread works on many rows. Several at once would add up their memory.
     """
@@ -34,6 +52,7 @@ class JobContext(Context):
         job: Job
     definitions: Definitions | None = None
     offer: Callable[[], Awaitable[bytes]] | None = None
+    open_columns: Callable[[], Columns | None] = lambda: None
     lateness: Durations = Factory(lambda: Durations(SAMPLES_MAX))
     bulk: trio.Lock = Factory(trio.Lock)
     further: tuple[FurtherJob, ...] = ()

@@ -1,5 +1,6 @@
 """The services of a node that belong to one model."""
 
+from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -17,6 +18,7 @@ from gossipfl.jobs.training.column_watch import LEFT, REPORTED
 from gossipfl.jobs.training.folder_watcher import DRIFT, open_watchers
 from gossipfl.jobs.training.local_training import open_training, rows_of
 from gossipfl.jobs.undefined import NoRounds
+from gossipfl.protocol.wire.definitions import RangesWanted
 from gossipfl.runtime.service import run_together
 from gossipfl.runtime.state.definition import MACHINES
 from gossipfl.runtime.state.saved import Kept
@@ -24,6 +26,7 @@ from gossipfl.tasks.live.predictor import KEPT
 
 if TYPE_CHECKING:
     from gossipfl.gossip.loop.seed_service import SeedService
+    from gossipfl.jobs.ranges import SummedOffers
 
 # Names under which the store keeps what a job has learnt about one machine.
 OF_MACHINE: Final = {KEPT, "anomalies", DRIFT, LEFT, REPORTED}
@@ -37,8 +40,10 @@ class RunningJob:
     machines: the predictions for each.  predictions: for the first, which also serve neighbours.
     """
 
-    def __init__(self, context: JobContext, peers: Peers) -> None:
-        """Raises DataError when the readings do not suit the model."""
+    def __init__(
+        self, context: JobContext, peers: Peers, first: "RunningJob | None" = None
+    ) -> None:
+        """first: for a further job. Raises DataError when the readings do not suit the model."""
         self.context, self.mesh = context, peers.mesh
         self.sharing = Sharing(context, self.mesh)
         self.training = open_training(context, self.sharing)
@@ -57,13 +62,13 @@ class RunningJob:
         services = context, peers, self.model, self.releases
         exchanges: Mixer | SeedService = self.model.mixer
         self.rounds: Rounds | SeedService | NoRounds
-        group = None
+        group, groups = None, (first or self).releases.groups
         if not context.job.has_model:
             self.rounds = NoRounds(context, self.model.checkpoints)
-        elif context.job.coordinator is None and self.releases.groups is not None:
+        elif context.job.coordinator is None and groups is not None:
             from gossipfl.gossip.groups.rounds import GroupRounds  # few clusters need it
 
-            self.rounds = in_group = GroupRounds(*services, self.sharing, self.releases.groups)
+            self.rounds = in_group = GroupRounds(*services, self.sharing, groups)
             group = in_group.group
         elif context.job.coordinator is None:
             self.rounds = Rounds(*services)
@@ -72,6 +77,21 @@ class RunningJob:
 
             self.rounds = exchanges = seed_service.SeedService(*services)
         self.messages = JobMessages(exchanges, self.sharing, self.releases, self.predictions, group)
+
+    async def offer(self, call: RangesWanted | None) -> bytes:
+        """Describes the device's columns for the operator, in the form that the cluster allows."""
+        if self._summed_offers is not None:
+            return await self._summed_offers.offer(call)
+        return b"" if self.context.offer is None else await self.context.offer()
+
+    @cached_property
+    def _summed_offers(self) -> "SummedOffers | None":
+        forms, groups = self.context.agreement.protection.rules("outlines"), self.releases.groups
+        if "summed" not in forms or groups is None:
+            return None
+        from gossipfl.jobs.ranges import SummedOffers
+
+        return SummedOffers(self.context, groups)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Run all services but the rounds. Links may come up once this has started."""

@@ -15,7 +15,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.protocol.membership.overlay import SERVED_MAX
 from gossipfl.protocol.membership.token_bucket import TokenBucket
 from gossipfl.protocol.wire import messages
-from gossipfl.protocol.wire.definitions import OFFER_MAX, Offer, OfferWanted
+from gossipfl.protocol.wire.definitions import OFFER_MAX, Offer, OfferWanted, RangesWanted
 from gossipfl.protocol.wire.messages import Members, Ping, Pong, Refusal
 from gossipfl.protocol.wire.viewing import LabelAnswer, LabelRequest, Report, ReportWanted
 
@@ -43,6 +43,7 @@ class Viewing:
         peers: Peers,
         read: ReadVitals,
         open_viewed: Callable[[], "Viewed"],
+        offer: Callable[[RangesWanted | None], Awaitable[bytes]],
     ) -> None:
         """read: the present vitals of this node, as other members may see them."""
         self._config = context.config
@@ -50,7 +51,7 @@ class Viewing:
         self._observer = context.observer
         self._mesh, self._overlay = peers.mesh, peers.overlay
         self._read, self._open_viewed = read, open_viewed
-        self._offer = context.offer
+        self._offer = offer
 
     async def serve(self, viewer: Neighbour, handle: Handle) -> None:
         """Serve a viewer until its link ends.
@@ -73,7 +74,7 @@ class Viewing:
                 await self._send_vitals(viewer, feed)
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(self._repeat_vitals, viewer, feed)
-                    requests, waiting = trio.open_memory_channel[None](1)
+                    requests, waiting = trio.open_memory_channel[RangesWanted | None](1)
                     nursery.start_soon(self._send_offers, viewer, waiting)
                     wishes, wished = trio.open_memory_channel[bool](2)
                     nursery.start_soon(self._send_reports, viewer, wished)
@@ -100,13 +101,13 @@ class Viewing:
             await viewer.send(messages.Vitals(body))
 
     async def _send_offers(
-        self, viewer: Neighbour, requests: trio.MemoryReceiveChannel[None]
+        self, viewer: Neighbour, requests: trio.MemoryReceiveChannel[RangesWanted | None]
     ) -> None:
         """In a task of its own, because reading the rows can take longer than a probe waits."""
         # Every member can watch, but only those that were admitted for it get the columns.
         offer = self._offer if viewer.link.identity.is_viewer else None
-        async for _ in requests:
-            body = b"" if offer is None else await offer()
+        async for call in requests:
+            body = b"" if offer is None else await offer(call)
             await viewer.try_send(Offer(body if len(body) <= OFFER_MAX else b""))
             await trio.sleep(OFFER_S)
 
@@ -147,7 +148,7 @@ class Viewing:
         self,
         viewer: Neighbour,
         handle: Handle,
-        requests: trio.MemorySendChannel[None],
+        requests: trio.MemorySendChannel[RangesWanted | None],
         wishes: trio.MemorySendChannel[bool],
         asks: trio.MemorySendChannel[LabelRequest],
     ) -> None:
@@ -161,9 +162,11 @@ class Viewing:
                 match message:
                     case Ping():
                         await viewer.send(Pong())
-                    case OfferWanted():
+                    case OfferWanted() | RangesWanted():
                         with suppress(trio.WouldBlock):  # one answer serves both requests
-                            requests.send_nowait(None)
+                            requests.send_nowait(
+                                message if isinstance(message, RangesWanted) else None
+                            )
                     case ReportWanted():
                         with suppress(trio.WouldBlock):
                             wishes.send_nowait(False)

@@ -51,7 +51,7 @@ class Agent:
         self.context = context
         self.peers = Peers(context)
         first = RunningJob(context, self.peers)
-        self.jobs = [first, *_run_further(context, self.peers)]
+        self.jobs = [first, *_run_further(context, self.peers, first)]
         self.training, self.model = first.training, first.model
         self.releases, self.predictions = first.releases, first.predictions
         self.journal, self.mixer = context.journal, first.model.mixer
@@ -62,7 +62,7 @@ class Agent:
             context, self.peers, self.model, self.releases, self.machines
         )
         viewing = Viewing(
-            context, self.peers, self.vitals_report.read_for_viewers, self._open_viewed
+            context, self.peers, self.vitals_report.read_for_viewers, self._open_viewed, first.offer
         )
         self._defining = Defining(context, self.peers.mesh)
         self._revoking = Revoking(context, self.peers.mesh, self.peers.overlay.members)
@@ -188,12 +188,12 @@ class Agent:
         await self.releases.publish(*decode_file(file))
 
 
-def _run_further(context: JobContext, peers: Peers) -> list[RunningJob]:
+def _run_further(context: JobContext, peers: Peers, first: RunningJob) -> list[RunningJob]:
     """A job that fails is reported, and stops no other."""
     found = []
     for each in context.further:
         try:
-            found.append(RunningJob(context.of_further(each), peers.for_further_job()))
+            found.append(RunningJob(context.of_further(each), peers.for_further_job(), first))
         except GossipFLError as error:
             assert context.definitions is not None
             context.definitions.give_up(each.task, error, context.observer)

@@ -270,6 +270,7 @@ class Device(OpenedDevice):
             is_drafted=self.definitions.draft is not None,
             definitions=self.definitions,
             offer=self._offer,
+            open_columns=lambda: self.offering,
             further=() if self.further is None else tuple(self.further.opened),
         )
 

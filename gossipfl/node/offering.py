@@ -1,15 +1,16 @@
 """Outlines this device's recording or file, for the operator of a cluster without a file."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import numpy as np
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.offer import encode_offer
+from gossipfl.cluster.offer import NAME_MAX, SHARES_MAX, encode_offer
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.machine_names import ONLY
 from gossipfl.config import NodeConfig
@@ -25,10 +26,18 @@ from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.text.reader import Selection
 from gossipfl.data.schema_inference.opening import open_file
-from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, bare, outline_of
+from gossipfl.data.schema_inference.outline import (
+    ColumnOutline,
+    Outline,
+    bare,
+    is_word,
+    name_and_unit,
+    outline_of,
+)
 from gossipfl.data.sources import load_files
 from gossipfl.data.table import Table, joined
 from gossipfl.errors import DataError
+from gossipfl.protocol.groups.ranges import Series, state_bytes
 from gossipfl.runtime.environment import RunBlocking
 
 if TYPE_CHECKING:
@@ -67,6 +76,28 @@ class Offering:
         fullest = max(found.values(), key=lambda each: each.rows)
         return fullest if ONLY in found else evolve(fullest, columns=(), machines=found)
 
+    def marks(self) -> dict[str, tuple[str, float]]:
+        """Unit and highest `Series.mark` of as many columns of numbers as fit into an offer."""
+        found: dict[str, tuple[str, float]] = {}
+        room = SHARES_MAX - state_bytes()
+        for machine in self._machines.values():
+            find = Names(found).find
+            for name, (unit, mark) in machine.marks.items():
+                if (known := find(name)) is not None:
+                    found[known] = found[known][0] or unit, max(found[known][1], mark)
+                elif (room := room - state_bytes(name)) >= 0:
+                    found[name] = unit, mark
+        return found
+
+    def read_series(self) -> dict[str, list[Series]]:
+        """The readings of these columns, of each machine that has them. It blocks."""
+        found: dict[str, list[Series]] = {name: [] for name in self.marks()}
+        find = Names(found).find
+        for machine in self._machines.values():
+            for name, series in machine.read_series().items():
+                found.get(find(name) or "", []).append(series)
+        return found
+
 
 class _Machine:
     """Keeps the newest outline, because viewers ask for it regularly."""
@@ -77,6 +108,7 @@ class _Machine:
         self._rows, self._columns = 0, object()
         self._lock = trio.Lock()
         self._renamed = config.columns
+        self.marks: dict[str, tuple[str, float]] = {}
 
     async def outline(self, run_blocking: RunBlocking) -> Outline:
         """The columns under the cluster's names. It is empty while rows cannot be read."""
@@ -111,7 +143,15 @@ class _Machine:
         if timeline is None:
             return Outline()
         find = Names(timeline.table.names).find
-        return outline_of(timeline, {find(name) or name: kind for name, kind in kinds.items()})
+        found = outline_of(timeline, {find(name) or name: kind for name, kind in kinds.items()})
+        numbers = (x for x in found.columns if x.form == "number" and is_word(x.name, NAME_MAX))
+        names = [x.name for x in sorted(numbers, key=lambda x: (x.kind == "diagnostic", x.name))]
+        self.marks = {name: (x.unit, x.mark) for name, x in _series(timeline, names)}
+        return found
+
+    def read_series(self) -> dict[str, Series]:
+        timeline = self._read()
+        return {} if timeline is None else dict(_series(timeline, [*self.marks]))
 
     def _reported(self) -> dict[str, ColumnKind]:
         columns = self._recorder.columns if self._recorder else ()
@@ -143,6 +183,19 @@ class _Machine:
             step_s=recorder.row_s,
             span_s=max(found.span_s, (recorder.last_s or 0.0) - (recorder.first_s or 0.0)),
         )
+
+
+def _series(timeline: Timeline, names: Sequence[str]) -> Iterator[tuple[str, Series]]:
+    """Those of these columns that have numbers."""
+    table, times = timeline.table, timeline.times if timeline.identifies_rows else None
+    places = np.arange(len(table), dtype=np.float64) if times is None else times
+    columns = {name_and_unit(each)[0]: each for each in table.columns if each.kind != "words"}
+    for name in filter(columns.__contains__, names):
+        column = columns[name]
+        if (present := np.flatnonzero(~column.missing)).size:
+            gaps = int(len(table) - present[0] - present.size)
+            values, own = column.numbers()[present], np.sort(places[present])
+            yield name, Series(name_and_unit(column)[1], values, own, gaps)
 
 
 def _of_machine(table: Table, machine: str, renamed: list[str]) -> Table:

@@ -163,7 +163,7 @@ def _too_few_readings(own: Mapping[str, ColumnOutline], offers: Offers) -> str:
             return f"no reading yet on {device}"
         if each.silent_s > DAY_S:
             return f"no reading for over a day on {device}"
-        if each.known_s < _needed_s(offers[device]):
+        if each.has_range and each.known_s < _needed_s(offers[device]):
             return f"too new on {device}"
     return ""
 

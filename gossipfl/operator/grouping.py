@@ -112,7 +112,7 @@ def release_groups(operator: Operator, plan: GroupPlan) -> bytes:
         every = _read_history(operator) | keys_in(plan.groups.groups)
         listed = sorted(sorted(map(bytes.hex, each)) for each in every)
         write_private(operator.path / HISTORY, json.dumps(listed).encode())
-        return compose_groups(number, operator.manifest.id, plan.groups), b""
+        return compose_groups(number, (operator.draft or operator.manifest).id, plan.groups), b""
 
     return operator.release(GROUPS, composed)
 

@@ -1,6 +1,7 @@
 """Proposes a cluster's next definition from the offers of its devices."""
 
 import math
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
@@ -14,6 +15,7 @@ from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
 from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.operator.common_columns import (
+    NO_RANGE,
     PATIENT_ROWS,
     SETTLED_ROWS,
     Compared,
@@ -21,9 +23,10 @@ from gossipfl.operator.common_columns import (
     compare,
     remarks,
 )
+from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.tasks.conflicts import explained
-from gossipfl.tasks.draft_options import Options, specs_of
+from gossipfl.tasks.draft_options import Options, read_states, specs_of
 from gossipfl.tasks.manifests import manifest_for
 from gossipfl.tasks.registry import chosen_task, task_name
 
@@ -64,7 +67,9 @@ class Proposal:
 
 def propose(name: str, offers: Offers, options: Options) -> Proposal:
     """The definition of the cluster with this name. Raises ConfigError for wrong options."""
-    spec, cluster = specs_of(_respelt(options, offers))
+    options = _respelt(options, offers)
+    spec, cluster = specs_of(options)
+    offers = {key: _with_states(each, options.get("states", ())) for key, each in offers.items()}
     choices = spec.choices()
     proposer_class = chosen_task(choices).outline_proposer
     waits, notes = list[Wait](), list[str]()
@@ -82,6 +87,9 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
     try:
         columns = compare(offers, choices, (*spec.target, *choices.known))
         used = {each.column.name: each.column for each in columns if not each.reason}
+        if cluster.secure_aggregation and not cluster.privacy:
+            waits += _unsummed(columns, (*spec.target, *choices.known))
+        _check_states(columns, options, is_bare=any(x.is_bare for x in offers.values()))
         if not used:
             raise DataError("the devices have no usable column in common")
         choices = evolve(choices, fills=_spelt_fills(choices.fills, columns))
@@ -124,6 +132,48 @@ def _respelt(options: Options, offers: Offers) -> Options:
     return found
 
 
+def _with_states(offer: Outline, given: Sequence[str]) -> Outline:
+    """With the words that the operator has named, because bare offers have none."""
+    states = read_states(given)
+    columns = (
+        evolve(each, words=states[name], kind="state")
+        if (name := find_name(each.name, states)) and each.form != "empty"
+        else each
+        for each in offer.columns
+    )
+    return evolve(offer, columns=tuple(columns))
+
+
+def _check_states(columns: Sequence[Compared], options: Options, *, is_bare: bool) -> None:
+    """Raises ConfigError for the states of an unknown column, and for a target without any."""
+    known = {each.column.name: each for each in columns}
+    for name in read_states(options.get("states", ())):
+        if find_name(name, known) is None:
+            raise ConfigError(f"--states: no device has a column {name[:60]!r}")
+    for name in filter(None, (find_name(each, known) for each in options.get("target", ()))):
+        column, is_class = known[name].column, options.get("predict") == "class"
+        is_numbered = column.kind == "state" and not options.get("predict")
+        has_states = is_class or is_numbered or column.form in ("words", "switch")
+        if is_bare and has_states and not column.words and "ahead" not in options:
+            flag = shlex.quote(f"{name}=ONE,OTHER")
+            raise ConfigError(
+                f"the devices keep the classes of {name} to themselves: name them with "
+                f"--states {flag}"
+            )
+
+
+def _unsummed(columns: Sequence[Compared], needed: Sequence[str]) -> list[Wait]:
+    """The wait for columns whose range no group has added. Raises TooFewRows if it is a must."""
+    names = [each.column.name for each in columns if each.reason == NO_RANGE]
+    reason = (
+        f"no group has added up the range of {join_names(names)} yet, for which each of its devices "
+        f"has to answer with {READINGS_MIN} readings"
+    )
+    if names and (all(x.reason for x in columns) or any(find_name(x, names) for x in needed)):
+        raise TooFewRows(reason)
+    return [Wait(reason, is_advice=True)] if names else []
+
+
 def _spelt_fills(given: Mapping[str, float], columns: Sequence[Compared]) -> dict[str, float]:
     """The values by the spelling of the columns. Raises ConfigError."""
     names, found = [each.column.name for each in columns], {}
@@ -140,26 +190,27 @@ def _has_rows(offer: Outline) -> bool:
 
 def _waits(device: str, offer: Outline, task: type[OutlineProposer]) -> Iterator[Wait]:
     step_s, missing = offer.step_s, task.rows_min - offer.rows
+    own = f"the group of {device}" if offer.is_bare else device
     if not _has_rows(offer):
         yield Wait(f"{device} has no readings yet")
     elif not offer.rows:  # their number is not disclosed
         return
     elif step_s and offer.span_s < task.span_min_s:
         days = f"{offer.span_s / 86_400:.1f} of {task.span_min_s / 86_400:g} days"
-        yield Wait(f"{device} has recorded {days}", task.span_min_s - offer.span_s)
+        yield Wait(f"{own} has recorded {days}", task.span_min_s - offer.span_s)
     elif missing > 0:
         rows = f"{offer.rows} of {task.rows_min} rows"
-        yield Wait(f"{device} has recorded {rows}", missing * step_s or math.inf)
+        yield Wait(f"{own} has recorded {rows}", missing * step_s or math.inf)
     left_s = PATIENT_ROWS * step_s - offer.span_s
     if left_s <= 0 or not offer.rows:
         return
     if silent := [each.name for each in offer.columns if each.form == "empty"]:
         yield Wait(f"{device} has no reading of {join_names(silent)} yet", left_s, is_advice=True)
-    read = (each for each in offer.columns if each.form != "empty")
+    read = (each for each in offer.columns if each.form != "empty" and each.has_range)
     newest = min(read, key=lambda each: each.known_s, default=None)
     if missing <= 0 and newest is not None and newest.known_s < SETTLED_ROWS * step_s:
         left_s = min(left_s, SETTLED_ROWS * step_s - newest.known_s)
-        reason = f"{device} has just found {newest.name}, so more sensors may follow"
+        reason = f"{own} has just found {newest.name}, so more sensors may follow"
         yield Wait(reason, left_s, is_advice=True)
 
 

@@ -30,8 +30,8 @@ from gossipfl.tasks.draft_options import (
 from gossipfl.tasks.registry import task_of
 
 # These only matter to a task if its columns change.
-_OF_COLUMNS: Final = frozenset({"column", "without"})
-_AGREED: Final = ("scheme", "keep_ratio", "trust", "show_predictions")
+_OF_COLUMNS: Final = frozenset({"column", "without", "states"})
+_AGREED: Final = ("scheme", "keep_ratio", "trust", "show_predictions", "secure_aggregation")
 
 
 @frozen

@@ -1,6 +1,6 @@
 """The options of the tasks of a cluster, from `create` to each definition."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import attrs
@@ -8,18 +8,20 @@ import attrs
 from gossipfl.common.options import flag_of, options_of, read_options
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.recipe import CATEGORIES_MAX
+from gossipfl.data.schema_inference.outline import WORD_MAX
 from gossipfl.errors import OptionError
 from gossipfl.tasks.conflicts import check, features_of, refuse
 from gossipfl.tasks.spec import BALANCED, SELECTORS, TASK_OPTIONS, ClusterSpec, ModelSpec
 
-# Values of the flags of `ModelSpec` and `ClusterSpec` by name, and "show_predictions".
+# Values of the flags of `ModelSpec` and `ClusterSpec` by name, "show_predictions" and "states".
 Options = Mapping[str, Any]
 ANOMALIES: Final = "anomalies"
 DEFAULT_TASK: Final = {ANOMALIES: True}
 # A new task replaces all of these.
 OF_TASK: Final = frozenset({"target", "predict", "plugin", *options_of(*TASK_OPTIONS.values())})
 # New values are added to the earlier ones.
-_LISTS: Final = ("column", "without", "kind")
+_LISTS: Final = ("column", "without", "kind", "states")
 # These need readings, which an offer lacks, or rows that a node does not record.
 _NEED_FILE: Final = ("privacy", "pieces", "standardise=example", "every")
 _OF_ANOMALIES: Final = frozenset(options_of(TASK_OPTIONS[SELECTORS[ANOMALIES]]))
@@ -50,8 +52,6 @@ def split(options: Options) -> list[dict[str, Any]]:
         return [dict(options)]
     if "privacy" in given:
         refuse("several tasks", "privacy")
-    if "secure_aggregation" in given:
-        refuse("secure_aggregation", "several tasks")
     left_out = OF_TASK - _OF_ANOMALIES, _OF_ANOMALIES
     tasks = [{key: each for key, each in options.items() if key not in keys} for keys in left_out]
     return [suited(each, each) for each in tasks]
@@ -90,6 +90,22 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
     return given_only(found)
 
 
+def read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """The words of each column in values of --states. Raises OptionError."""
+    found = {}
+    for text in given:
+        name, _, listed = text.partition("=")
+        words = sorted({each.strip() for each in listed.split(",")})
+        is_short = all(0 < len(each) <= WORD_MAX and each.isprintable() for each in words)
+        if not (name and is_short and 2 <= len(words) <= CATEGORIES_MAX):
+            raise OptionError(
+                f"--states takes a column and its 2 to {CATEGORIES_MAX} states, such as "
+                f"mode=eco,boost, not {text[:60]!r}"
+            )
+        found[name.strip()] = tuple(words)
+    return found
+
+
 def read_specs(options: Options) -> tuple[ModelSpec, ClusterSpec]:
     """Raises ConfigError for wrong values."""
 
@@ -112,5 +128,5 @@ def specs_of(options: Options) -> tuple[ModelSpec, ClusterSpec]:
         raise OptionError(f"{flag} needs a file of readings: create the cluster with --like FILE")
     if "target" not in options and not options.keys() & DEFAULT_TASK.keys():
         raise OptionError("name the column to predict with --target")
-    _ = spec.choices(), spec.windowing()
+    _ = spec.choices(), spec.windowing(), read_states(options.get("states", ()))
     return attrs.evolve(spec, target=spec.target if "target" in options else ()), cluster

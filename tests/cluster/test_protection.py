@@ -100,4 +100,4 @@ def test_settings_and_the_table_of_conflicts_know_each_measure(protection):
     (measure,) = protection.measures
     assert load_config(None, {"require": (measure,)}).require == (measure,)
     with pytest.raises(OptionError, match=f"--{measure}"):
-        check({"several tasks", *protection.features})
+        check({"show_predictions", *protection.features})

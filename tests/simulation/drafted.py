@@ -12,6 +12,7 @@ import trio
 import trio.lowlevel
 from attrs import Factory, define, evolve
 
+from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft, sign_definition
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.addresses import Addresses
@@ -109,7 +110,7 @@ class Drafted:
     """An operator with a draft. Each machine dials the one that was admitted before it."""
 
     def __init__(
-        self, folder: Path, monkeypatch: pytest.MonkeyPatch, joined: Manifest | None = None
+        self, folder: Path, monkeypatch: pytest.MonkeyPatch, joined: Agreement | None = None
     ) -> None:
         """joined: what the join files have instead of a draft."""
         self.folder, self.machines = folder, list[Machine]()

@@ -9,17 +9,25 @@ import trio
 
 from gossipfl.cli.support.watching import ask_viewer, watch_state
 from gossipfl.cluster.draft import Definition
+from gossipfl.cluster.releases.envelope import FILE_MAX
+from gossipfl.common.files import read_bytes
 from gossipfl.kernels.toolchain.executable import decline
 from gossipfl.node.settings import given_config
-from gossipfl.operator.directory import VIEWER, Operator
+from gossipfl.operator.directory import RELEASES, VIEWER, Operator
+from gossipfl.operator.grouping import current_groups
+from gossipfl.operator.summed_ranges import states_of
+from gossipfl.operator.viewer import steering
 from gossipfl.operator.viewer.offers import Standing
 from gossipfl.operator.viewer.opening import ViewerDevice, admit_itself, run_viewer
 from gossipfl.operator.viewer.viewer import Viewer
+from gossipfl.protocol.groups.ranges import next_call
+from gossipfl.protocol.wire.releases import GROUPS
 from gossipfl.runtime.status_socket import read_answer
 
 T = TypeVar("T")
 # Seconds that devices get to receive a definition and to switch to its model.
 DELIVERY_S, LOOK_S = 20.0, 0.25
+ATTEMPTS = 3
 
 
 class Devices:
@@ -33,11 +41,21 @@ class Devices:
 
     def offers(self) -> dict[str, bytes]:
         """The offers of the devices that answer, by name."""
-        if (answer := ask_viewer(self._config.state, "offers")) is not None:
+        for left in reversed(range(ATTEMPTS)):
+            if (answer := ask_viewer(self._config.state, "offers")) is None:
+                self._offers = self._visit(Viewer.offers, settles=True) if self._has_devices else {}
+                break
             self._offers = {name: bytes.fromhex(text) for name, text in answer["offers"].items()}
-        elif self._has_devices:
-            self._offers = self._visit(Viewer.offers, settles=True)
+            if not left or not self._lacks_sums():
+                break
+            time.sleep(steering.LOOK_S)
         return self._offers
+
+    def _lacks_sums(self) -> bool:
+        """A running viewer may not have the groups yet, or have answered before their sums."""
+        groups = current_groups(self._operator).groups
+        states = (states_of(each, self._offers) for each in groups)
+        return any(not each or next_call(each) for each in states)
 
     def deliver(self, definition: Definition) -> list[Standing]:
         """Send the operator's newest definition. Returns what the devices say about it."""
@@ -82,6 +100,10 @@ class Devices:
         found: list[T] = []
 
         async def settled(viewer: Viewer, _: object) -> None:
+            if self._operator.newest_release(GROUPS):  # before the first link needs them
+                await viewer.take_release(
+                    read_bytes(self._operator.path / RELEASES[GROUPS], FILE_MAX)
+                )
             if settles:
                 await self._find_devices(viewer)
             found.append(await use(viewer))

@@ -125,9 +125,7 @@ def _outline(
     finding: Finding, kind: ColumnKind, seconds: np.ndarray, *, is_reported: bool
 ) -> ColumnOutline:
     column = finding.column
-    name, unit = without_unit(column.name), find_unit(column.measured_in)
-    if not unit:  # brackets can also hold a phase, which tells two columns apart
-        name = column.name
+    name, unit = name_and_unit(column)
     present = np.flatnonzero(~column.missing)
     if not present.size:
         return ColumnOutline(name=name, unit=unit, kind=kind, form="empty", share=0.0)
@@ -148,6 +146,12 @@ def _outline(
         # Any column of numbers has them, because the operator can correct its kind.
         rises=coarse_range(np.maximum(np.diff(values, prepend=values[0]), 0)),
     )
+
+
+def name_and_unit(column: Column) -> tuple[str, str]:
+    """As in its outline. Brackets can also hold a phase, which tells two columns apart."""
+    unit = find_unit(column.measured_in)
+    return without_unit(column.name) if unit else column.name, unit
 
 
 def is_word(text: object, most: int) -> bool:
@@ -179,13 +183,19 @@ def _form(finding: Finding, kind: ColumnKind, *, is_reported: bool) -> tuple[For
 
 
 def coarse_range(values: NDArray[np.float64]) -> Range:
-    """The range of most values, rounded outwards to DIGITS significant digits."""
+    """The `usual_range`, rounded outwards to DIGITS significant digits."""
+    low, high = usual_range(values)
+    return _rounded(low, ROUND_FLOOR), _rounded(high, ROUND_CEILING)
+
+
+def usual_range(values: NDArray[np.float64]) -> Range:
+    """The range of most values."""
     values = np.clip(values, -END_MAX, END_MAX)
     ends = OUTSIDE, 1 - OUTSIDE
     low, high = np.quantile(values, ends, method="nearest").tolist()
     if low == high:  # a machine that runs rarely
         low, high = np.quantile(np.unique(values), ends, method="nearest").tolist()
-    return _rounded(low, ROUND_FLOOR), _rounded(high, ROUND_CEILING)
+    return low, high
 
 
 def _rounded(value: float, direction: str) -> float:

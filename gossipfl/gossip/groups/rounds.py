@@ -255,7 +255,8 @@ class GroupRounds(Rounds):
     def _summary(self) -> Summary:
         moments = self._sharing.own if self.group.terms.inputs else None
         pledge = pledge_of(self._learner, self._private)
-        return Summary(max(1, self._learner.samples), self._seen, moments, self._held, pledge)
+        weight = self._inputs.weight or self._learner.samples
+        return Summary(max(1, weight), self._seen, moments, self._held, pledge)
 
     def _share_statistics(self, seat: Seat) -> Answer:
         rows = self._summary()

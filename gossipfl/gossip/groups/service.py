@@ -1,5 +1,6 @@
 """The group of one node: the core decides, this file stores, sends and repeats."""
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final, Protocol
 
@@ -52,6 +53,12 @@ class ReleasedGroups(Protocol):
         """That of the release, or 0."""
 
     def read(self) -> Groups | None: ...
+
+    def own_keys(self) -> list[bytes]:
+        """Those of the device's group, unless any of its tasks rules that group out."""
+
+    async def note_share(self, keys: Sequence[bytes]) -> bool:
+        """Store this group before it gets a share. Returns False if the disk refuses that."""
 
 
 class GroupService:
@@ -155,7 +162,8 @@ class GroupService:
     def _open_seat(self, groups: Groups) -> Seat:
         context, roles = self._context, self.roles
         has_changed = self._stored and Census(*self._stored).group != roles.id
-        if has_changed and roles.group[roles.seat][0] not in groups.consent:
+        has_consent = roles.group[roles.seat][0] in groups.consent
+        if (has_changed and not has_consent) or not self._track.own_keys():
             raise Untrusted(REGROUPED)
         return Seat(
             *(self.terms, keys_of(roles.group), context.own_key, context.credentials.agree),
@@ -166,6 +174,8 @@ class GroupService:
     async def store(self, census: Census) -> bool:
         """Returns True once it would survive a power cut, and False if the disk refuses it."""
         stored, journal = attrs.astuple(census), self._context.journal
+        if census.edition and not await self._track.note_share(keys_of(self.roles.group)):
+            return False
         if census.edition and stored != self._stored:
             journal.put(Kept(CENSUS, stored))
             if not await journal.save():

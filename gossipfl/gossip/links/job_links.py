@@ -1,7 +1,7 @@
 """Carries the messages of further jobs over the links of a node."""
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, get_args
 
 import trio
 from attrs import define, field
@@ -13,6 +13,7 @@ from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.protocol.wire.definitions import JOB_BYTES, JobFrame
 from gossipfl.protocol.wire.fragments import Assembler, split
 from gossipfl.protocol.wire.generation import accepts_new_types
+from gossipfl.protocol.wire.groups import GroupMessage
 from gossipfl.protocol.wire.messages import (
     Half,
     KnownMoments,
@@ -27,7 +28,10 @@ from gossipfl.protocol.wire.messages import (
 )
 
 # Releases are for the first job only.
-_CARRIED: Final = (Half, Mismatch, Resync, KnownMoments, MomentsWanted, MomentsUpdate, UsualErrors)
+_CARRIED: Final = (
+    *(Half, Mismatch, Resync, KnownMoments, MomentsWanted, MomentsUpdate, UsualErrors),
+    *get_args(GroupMessage),
+)
 
 
 @define(eq=False)

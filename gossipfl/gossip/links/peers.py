@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from copy import copy
 from functools import partial
+from itertools import chain
 from typing import Final
 
 import trio
@@ -27,6 +28,9 @@ SEEDS_MAX: Final = 2
 # Name under which the store keeps the records of some members, to find the mesh after a restart.
 MEMBERS: Final = "members"
 
+# The arguments of `Peers.want`.
+_Wish = tuple[Sequence[Id], Sequence[Id], bool]
+
 
 class Peers:
     """The tables of one node: live links, known members, their addresses, and the topology.
@@ -43,6 +47,9 @@ class Peers:
         self.wanted: Sequence[Id] = ()
         self.relayed: Sequence[Id] = ()
         self.wants_seed = False
+        # The copies for further jobs share these two.
+        self._device = self
+        self._wishes: dict[Mesh, _Wish] = {}
         self._context = context
         self._is_seed = context.is_seed
         topology = parse_own_topology(config.topology, context.name, context.agreement.seed)
@@ -84,8 +91,15 @@ class Peers:
     def want(self, members: Sequence[Id], relayed: Sequence[Id], *, seed: bool) -> None:
         """Have these members dialled, and a seed, even when no link is lacking.
 
-        relayed: those that may be dialled through a seed.
+        relayed: those that may be dialled through a seed. The wishes of all jobs count.
         """
+        self._wishes[self.mesh] = members, relayed, seed
+        wanted, through, seeds = zip(*self._wishes.values(), strict=True)
+        self._device.mesh.kept = self.mesh.kept  # all jobs have the same groups
+        members, relayed = ([*dict.fromkeys(chain(*each))] for each in (wanted, through))
+        self._device._dial(members, relayed, seed=any(seeds))
+
+    def _dial(self, members: Sequence[Id], relayed: Sequence[Id], *, seed: bool) -> None:
         absent = (self.overlay.members.get(x) for x in members if self.mesh.find(x) is None)
         for record in (each.record for each in absent if each):
             if record.id in relayed and self.mesh.central:

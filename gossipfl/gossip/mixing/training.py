@@ -24,10 +24,11 @@ class Inputs:
 
     train: the labelled rows that the learner reads, if the node holds them.
     summed: number of training rows that the node's own statistics stand for.
+    weight: what a group counts for the node, if not the rows of its learner.
     """
 
     train: Dataset | None = None
-    summed = 0
+    summed = weight = 0
 
     @property
     def seen(self) -> int | None:

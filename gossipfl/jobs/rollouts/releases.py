@@ -42,7 +42,7 @@ class Releases:
 
             self._tracks[COURSE] = self.courses = course_track.CourseTrack(context, mesh, model)
         self.groups: GroupTrack | None = None
-        if GROUPS in context.agreement.first_releases:
+        if GROUPS in context.agreement.first_releases and not context.task:
             from gossipfl.jobs.rollouts import group_track
 
             self._tracks[GROUPS] = self.groups = group_track.GroupTrack(context, mesh, model)

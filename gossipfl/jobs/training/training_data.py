@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import keys_of
+from gossipfl.common.arrays import Indices
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.known_rows import Keys
@@ -81,7 +82,9 @@ class TrainingData(Inputs):
         self._grown = False
         self._judges = self._judged_at = 0
         self._changing = trio.Lock()  # threads read and extend the rows
-        own, self.summed = self._summary(), self._seen_training
+        # A cluster with a file has its first model for ever, so that one can sum all rows.
+        self._half_for = manifest.id if manifest.has_groups and context.begins_early else None
+        own, (self.summed, self.weight) = self._summary(), self._count_summed()
         if own is not None:
             sharing.note_own(own)
         # The stored model is judged on these rows before the first `refresh`.
@@ -94,9 +97,21 @@ class TrainingData(Inputs):
     def seen_of(self, machine: str) -> int:
         return self._readings[machine].seen
 
-    @property
-    def _seen_training(self) -> int:
-        return sum(each.seen_training for each in self._readings.values())
+    def _count_summed(self) -> tuple[int, int]:
+        """`summed` and `weight`."""
+        seen = sum(each.seen_training for each in self._readings.values())
+        if self._half_for is None:
+            return seen, 0
+        parts = [each.train for each in self._readings.values() if each.train]
+        half = sum(len(self._summed_places(each)) for each in parts)
+        return half + (seen - sum(map(len, parts))) // 2, max(1, 2 * half)
+
+    def _summed_places(self, rows: Dataset) -> Indices:
+        if self._half_for is None:
+            return np.arange(len(rows))
+        from gossipfl.protocol.groups.promise import half_for  # few clusters need it
+
+        return half_for(self._half_for, len(rows))
 
     @property
     def _seen_held_back(self) -> int:
@@ -132,7 +147,7 @@ class TrainingData(Inputs):
                 return None
             self._grown |= new.is_labelled
             own = await self._run_blocking(self._summary)
-            self.summed = self._seen_training  # never before the statistics have these rows
+            self.summed, self.weight = self._count_summed()  # never before the statistics
             if self._sharing is not None and own is not None:
                 self._sharing.note_own(own)
         return new
@@ -180,9 +195,10 @@ class TrainingData(Inputs):
             for each in readings
             if each.unlabelled.rows and self._counts_unlabelled
         ]
-        count = sum(map(len, parts))
-        step = 1 + count // MIXED_MAX if parts[1:] else 0
-        rows = mixed_rows(parts, [np.arange(0, len(each), step) for each in parts if step])
+        places = [*map(self._summed_places, parts)]
+        count = sum(map(len, places))
+        step = 1 + count // MIXED_MAX if parts[1:] or self._half_for else 0
+        rows = mixed_rows(parts, [each[::step] for each in places if step])
         found = None if rows is None else moments_of(rows, self._owner, self._mode)
         return found and evolve(found, count=min(count, COUNT_MAX))
 

@@ -1,9 +1,11 @@
 """Sends what the operator has signed to the cluster: revocations, releases and certificates."""
 
+from collections.abc import Sequence
 from typing import Final
 
 from attrs import frozen
 
+from gossipfl.cluster.groups import Group, read_groups
 from gossipfl.cluster.releases.content import Content
 from gossipfl.cluster.releases.envelope import decode_file
 from gossipfl.cluster.releases.release import Release
@@ -13,6 +15,7 @@ from gossipfl.gossip.links.revoking import adopt_revocations
 from gossipfl.protocol.membership.records import Id
 from gossipfl.protocol.wire.messages import Renewal, Revocations
 from gossipfl.protocol.wire.releases import (
+    GROUPS,
     MODEL,
     KnownRelease,
     PartsWanted,
@@ -41,6 +44,11 @@ class Delivery:
         self._observer = context.observer
         self._published: dict[int, _Published] = {}  # by subject
         self._renewals: dict[Id, bytes] = {}
+
+    def groups(self) -> Sequence[Group]:
+        """Those of secure aggregation, if the viewer has their release."""
+        known = self._published.get(GROUPS)
+        return () if known is None else read_groups(known.release.settings).groups
 
     async def offer_releases(self, neighbour: Neighbour, newest: int = 0) -> None:
         """Send releases if too few members got them from here.
@@ -105,12 +113,14 @@ class Delivery:
             published.receivers.discard(neighbour.id)
 
     async def _offer(self, neighbour: Neighbour, published: _Published) -> None:
-        if len(published.receivers) >= ENTRIES_MAX or neighbour.id in published.receivers:
+        release, is_drafted = published.release, self._context.is_drafted
+        if neighbour.id in published.receivers:
             return
-        release = published.release
-        is_other = release.manifest_id != neighbour.hello.manifest_id
-        if is_other and self._context.is_drafted:  # it would end the link
-            return
+        # Groups hold for all definitions, and members without a model pass no release on.
+        if not (is_drafted and release.subject == GROUPS):
+            is_other = is_drafted and release.manifest_id != neighbour.hello.manifest_id
+            if is_other or len(published.receivers) >= ENTRIES_MAX:  # another one ends the link
+                return
         published.receivers.add(neighbour.id)
         number, subject = release.number, release.subject
         await neighbour.send(ReleaseUpdate(number, published.signed, (), subject))

@@ -1,13 +1,18 @@
 """What members say about definitions: which one they hold, and which columns they offer."""
 
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 import trio
 from attrs import frozen
 
+from gossipfl.cluster.groups import Group
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
+from gossipfl.operator.summed_ranges import states_of
+from gossipfl.protocol.groups.ranges import next_call
 from gossipfl.protocol.wire.definitions import Offer, OfferWanted
 from gossipfl.protocol.wire.generation import accepts_new_types
+from gossipfl.protocol.wire.messages import Message
 
 # Seconds that a member can take to read its rows.
 ANSWER_S: Final = 20.0
@@ -34,16 +39,27 @@ class Offers:
         self._found: dict[str, bytes] = {}
         self._lock = trio.Lock()
 
-    async def collect(self) -> dict[str, bytes]:
-        """The offers by the name of their device, without those that are empty or late."""
+    async def collect(self, groups: Sequence[Group] = ()) -> dict[str, bytes]:
+        """The offers by the name of their device, without those that are empty or late.
+
+        groups: those of secure aggregation. Each that has new readings adds up its ranges.
+        """
         async with self._lock:
             self._found = {}
-            with trio.move_on_after(ANSWER_S):
-                async with trio.open_nursery() as nursery:
-                    for neighbour in self._mesh:
-                        if accepts_new_types(neighbour.hello.instance):
-                            nursery.start_soon(self._ask, neighbour)
+            await self._ask_all({each.name: OfferWanted() for each in self._mesh})
+            calls: dict[str, Message] = {}
+            for group in groups:
+                if (states := states_of(group, self._found)) and (call := next_call(states)):
+                    calls |= {name: call for _, _, name in group}
+            await self._ask_all(calls)
             return dict(sorted(self._found.items()))
+
+    async def _ask_all(self, requests: Mapping[str, Message]) -> None:
+        with trio.move_on_after(ANSWER_S):
+            async with trio.open_nursery() as nursery:
+                for neighbour in self._mesh:
+                    if neighbour.name in requests and accepts_new_types(neighbour.hello.instance):
+                        nursery.start_soon(self._ask, neighbour, requests[neighbour.name])
 
     def take(self, neighbour: Neighbour, message: Offer) -> None:
         """Note an answer."""
@@ -56,11 +72,11 @@ class Offers:
         if neighbour in self._waiting:
             self._waiting[neighbour].set()
 
-    async def _ask(self, neighbour: Neighbour) -> None:
+    async def _ask(self, neighbour: Neighbour, request: Message) -> None:
         answered = self._waiting[neighbour] = trio.Event()
         try:
             with neighbour.ended_by_errors():
-                await neighbour.send(OfferWanted())
+                await neighbour.send(request)
                 await answered.wait()
         finally:
             del self._waiting[neighbour]

@@ -13,7 +13,9 @@ from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.errors import ConfigError, RemoteProtocolError, StateError
 from gossipfl.operator.alone import describe_wait
 from gossipfl.operator.directory import ALONE, VIEWER, Operator, cluster_flag
+from gossipfl.operator.grouping import current_groups
 from gossipfl.operator.proposing import Wait
+from gossipfl.operator.summed_ranges import with_sums
 from gossipfl.operator.task_list import Plan, Task, plan, tasks_of
 from gossipfl.operator.viewer.viewer import Viewer
 
@@ -30,6 +32,8 @@ def read_offers(
     for name in names:
         with suppress(RemoteProtocolError):
             offers[name] = decode_offer(packed.get(name, b""))
+    if operator.manifest.has_groups:
+        offers = with_sums(offers, packed, current_groups(operator).groups)
     return by_machine(offers), [name for name in names if name not in offers]
 
 
@@ -39,6 +43,8 @@ def plan_for(
     """The next definition of this cluster. Raises ConfigError for wrong options."""
     found = plan(operator.manifest.cluster, offers, tasks)
     waits = [Wait(f"{join_names(absent)} did not answer", is_advice=True)] if absent else []
+    if operator.manifest.has_groups and not current_groups(operator).groups:
+        waits.append(Wait("the devices are in no groups yet"))
     return evolve(found, proposal=evolve(found.proposal, waits=[*waits, *found.proposal.waits]))
 
 

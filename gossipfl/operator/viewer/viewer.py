@@ -125,7 +125,7 @@ class Viewer:
 
     async def offers(self) -> dict[str, bytes]:
         """Ask the linked members for their columns; by their names."""
-        self._offers = await self.links.offers.collect()
+        self._offers = await self.links.offers.collect(self.delivery.groups())
         return self._offers
 
     async def _answer_offers(self) -> Answer:

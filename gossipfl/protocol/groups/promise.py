@@ -10,6 +10,7 @@ of two sums, is that of one device because the others had nothing to add.
 | it has no new rows since its former group | All repeat their numbers: `Census.added`. |
 | its private steps are used up, or have not begun | No seat makes a step: `joint`. |
 | its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
+| its rows are in the sums of another task too | Each task sums its own half: `half_for`. |
 
 Each seat writes a `Pledge` into its nonce. The call that begins a session has all nonces, and the
 masks depend on that call. So a host can change a pledge only for all seats alike.
@@ -18,8 +19,11 @@ masks depend on that call. So a host can change a pledge only for all seats alik
 from collections.abc import Iterable
 from typing import Final
 
+import numpy as np
 from attrs import frozen
 
+from gossipfl.common.arrays import Indices
+from gossipfl.data.known_rows import mixed
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.protocol.wire.groups import NONCE_BYTES
 
@@ -44,6 +48,16 @@ def has_grown(then: int, now: int) -> bool:
         rows do not count.
     """
     return now - then >= max(COUNT_MIN, GROWTH * then)
+
+
+def half_for(manifest_id: bytes, rows: int) -> Indices:
+    """The places of about half of these rows. Further rows do not change them.
+
+    The statistics of two tasks or definitions would otherwise differ only in the rows that one of
+    them lacks, and a single device can have all of those.
+    """
+    salt = np.uint64(int.from_bytes(manifest_id[:8]))
+    return np.flatnonzero(mixed(np.arange(rows, dtype=np.uint64) ^ salt) & np.uint64(1))
 
 
 @frozen

@@ -6,10 +6,12 @@ Earlier releases never get these messages, see `generation.py`.
 from attrs import field, frozen
 from attrs.validators import instance_of
 
-from gossipfl.protocol.wire.fields import integer, octets
+from gossipfl.protocol.wire.fields import integer, octets, pair_of, text, tuple_of
+from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MAX
 
 DEFINITION_MAX = 64 * 1024
 OFFER_MAX = 64 * 1024
+RANGES_MAX = 256
 JOB_BYTES = 4
 # Bytes that a `JobFrame` adds to a frame: type, array, and both fields with their lengths.
 JOB_OVERHEAD = 2 + 1 + 2 + JOB_BYTES + 3
@@ -33,6 +35,21 @@ class DefinitionUpdate:
 @frozen
 class OfferWanted:
     """A viewer requests an `Offer`."""
+
+
+@frozen
+class RangesWanted:
+    """A viewer requests an `Offer` with new shares; see `gossipfl.protocol.groups.ranges`.
+
+    nonces: of all seats of a group.  columns: the name and the unit of each.
+    """
+
+    nonces: tuple[bytes, ...] = field(
+        validator=tuple_of(octets(NONCE_BYTES, NONCE_BYTES), SIZE_MAX)
+    )
+    columns: tuple[tuple[str, str], ...] = field(
+        validator=tuple_of(pair_of(text(".{1,200}"), text(".{0,40}")), RANGES_MAX)
+    )
 
 
 @frozen

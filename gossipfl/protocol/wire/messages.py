@@ -24,6 +24,7 @@ from gossipfl.protocol.wire.definitions import (
     KnownDefinition,
     Offer,
     OfferWanted,
+    RangesWanted,
 )
 from gossipfl.protocol.wire.fields import integer, octets, pair_of, text, tuple_of
 from gossipfl.protocol.wire.groups import GroupBegin, GroupJoin, GroupShare, GroupState, GroupSum
@@ -326,6 +327,7 @@ Message = (
     | GroupBegin
     | GroupShare
     | GroupSum
+    | RangesWanted
 )
 
 TYPES: Final[tuple[type[Message], ...]] = get_args(Message)

@@ -28,10 +28,12 @@ MACHINES: Final = "machines"
 # Folder with the database of the definition before the present one.
 EARLIER: Final = "earlier"
 # What services keep in the database that does not depend on the model: alarms with their unsent
-# messages, what is known about other members, and what the MQTT broker has got.
+# messages, what is known about other members, what the MQTT broker has got, and the device's group
+# with its shares of ranges.
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
     *("members", "fleet", "absences", "mqtt topics", MACHINES),
+    *("groups", "own group", "ranges"),
 )
 
 

@@ -15,6 +15,7 @@ from gossipfl.protocol.wire.definitions import (
     KnownDefinition,
     Offer,
     OfferWanted,
+    RangesWanted,
 )
 from gossipfl.protocol.wire.fragments import PART_BYTES, Assembler, split
 from gossipfl.protocol.wire.groups import GroupBegin, GroupJoin, GroupShare, GroupState, GroupSum
@@ -82,6 +83,7 @@ EXAMPLES: tuple[Message, ...] = (
     KnownDefinition(2**32 - 1, True),
     DefinitionUpdate(b"d"),
     OfferWanted(),
+    RangesWanted((bytes(16),), (("air", "°C"),)),
     JobFrame(b"abcd", b"frame"),
     Offer(b"o"),
     KnownWords(((bytes(8), 2**62),)),
