@@ -116,6 +116,7 @@ nav:
           - reference/files.md
           - reference/records.md
           - reference/columns.md
+          - reference/sensors.md
           - reference/recordings.md
           - reference/streams.md
           - reference/front-ends.md

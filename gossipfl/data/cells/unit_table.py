@@ -13,6 +13,8 @@ DELTA: Final = "Δ"
 # A share between 0 and 1.
 RATIO: Final = "ratio"
 TEMPERATURE, DIFFERENCE = "temperature", "temperature difference"
+# Meters add these up.
+METERED: Final = ("energy", "reactive energy", "apparent energy", "volume")
 
 
 class Unit(NamedTuple):

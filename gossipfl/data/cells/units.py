@@ -38,11 +38,16 @@ def _by_lower_case() -> dict[str, str]:
 
 _EXACT: Final = {_spelling(unit): unit for unit in UNITS}
 _FOLDED: Final = _by_lower_case()
+# In mVAr and MHZ, the first letter tells milli from mega.
+_BY_PREFIX: Final = {
+    unit[0] + unit[1:].lower(): unit for unit in UNITS if unit[0] in "mM" and unit[2:]
+}
 
 
 @lru_cache(1024)
 def _symbol(text: str) -> str:
-    return _EXACT.get(_spelling(text)) or _FOLDED.get(name_key(text), "")
+    prefixed = None if text.islower() else _BY_PREFIX.get(text[:1] + text[1:].lower())
+    return _EXACT.get(_spelling(text)) or _FOLDED.get(name_key(text)) or prefixed or ""
 
 
 def stated_unit(text: str) -> str:

@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Exact
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cleaning.meters import climbs, is_net, only_rises, restart_rows
@@ -54,6 +55,7 @@ _TOTAL: Final = any_word(
     r"totals?|meter|counter|cumulative|accumulated|lifetime|odometer|today|daily|session|sum"
     r"|\w*zähler\w*|gesamt\w*|heute"
 )
+_MAY_ADD_UP: Final = ("", "length", "area", "mass", "charge", "information")
 _AMOUNT: Final = any_word(
     r"energy|energie|consumption|consumed|usage|\w*verbrauch|\w*verbruik|consommation|consumo"
     r"|yield|ertrag|rain|rainfall|regen"
@@ -100,8 +102,8 @@ def infer_kind(column: Column, times: Exact | None) -> ColumnKind:
         return "diagnostic"
     if _is_angle(name, values, quantity) and not column.offset:
         return "angle"
-    is_amount = quantity in ("energy", "volume") or (
-        quantity in ("", "length", "mass") and bool(_AMOUNT.search(name)) and not _RATE.search(name)
+    is_amount = quantity in METERED or (
+        quantity in _MAY_ADD_UP and bool(_AMOUNT.search(name)) and not _RATE.search(name)
     )
     is_stored = bool(_STORED.search(name)) or (quantity == "volume" and _runs_down(values))
     is_stored &= not (_FLOWS.search(name) or _TOTAL.search(name))

@@ -367,6 +367,10 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "The program {program}, which alarms run, failed: {reason}.", about=("program",)
     ),
     "alarm.bound": Sentence("The alarm “{rule}” watches {column}.", about=("rule",)),
+    "alarm.sense": Sentence(
+        "The alarm “{rule}” is on while {column} is {watched}. That is {present} now.",
+        about=("rule",),
+    ),
     "alarm.waiting": Sentence("The alarm “{rule}” waits for the cluster's model.", about=("rule",)),
     "alarm.untaught": Sentence(
         "The alarm “{rule}” is no class and no column, so it waits for a fault with this word.",

@@ -4,17 +4,18 @@ import math
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.common.listing import first_names, join
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.cells.machines import without_machine
-from gossipfl.data.cells.units import conversion, find_unit
+from gossipfl.data.cells.units import conversion, stated_unit
 from gossipfl.data.cells.words import FLAGS, Names, name_key, name_words
 from gossipfl.data.streaming.signals import state_code
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.language import Rule, parse_rule, parse_waiting
 from gossipfl.fleet.alarm_rules.subjects import Subjects
+from gossipfl.monitoring.alarms.senses import in_plain_words, refusal
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.tracks import Track
@@ -99,16 +100,22 @@ def _measured(tracks: Iterable[Track]) -> list[Track]:
 def _binding(text: str, waiting: Rule, track: Track, unit: str) -> Binding:
     """Raises ConfigError if the rule does not suit this sensor."""
     name, words = waiting.subject, track.words
-    unit, own = find_unit(unit) or unit, find_unit(track.unit) or track.unit
+    unit, own = stated_unit(unit) or unit, stated_unit(track.unit) or track.unit
     scale = conversion(own, unit)
     if words and not all(name_key(each) in FLAGS for each in words):
         return Binding(track, parse_rule(text, Subjects(texts={name: ()})), (1.0, 0.0))
     # Many devices send 0 and 1 for a switch.
-    is_switch = waiting.is_switch and (bool(words) or {*track.recent} <= {0.0, 1.0})
+    is_binary = bool(words) or {*track.recent} <= {0.0, 1.0}
+    is_switch = waiting.is_switch and is_binary
     subjects = Subjects(readings={name: unit if scale else own}, switches=(name,) * is_switch)
     try:
-        return Binding(track, parse_rule(text, subjects), scale or (1.0, 0.0))
+        rule = parse_rule(in_plain_words(text, track.sense) if is_binary else text, subjects)
+        return Binding(track, evolve(rule, text=waiting.text), scale or (1.0, 0.0))
     except ConfigError:
+        if (track.is_switch or (track.sense and is_binary)) and (
+            why := refusal(text, name, track.sense)
+        ):
+            raise ConfigError(why) from None
         if track.is_number or track.is_switch or track.unit:
             raise
     return Binding(track, parse_rule(text, Subjects(texts={name: ()})), (1.0, 0.0))

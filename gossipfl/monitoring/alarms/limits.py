@@ -16,6 +16,7 @@ from gossipfl.fleet.alarm_rules.rows import Judged
 from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.alarms.binding import Binding, NoSensor, bind
 from gossipfl.monitoring.alarms.readings import with_reading
+from gossipfl.monitoring.alarms.senses import Doubts
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.live.feed import GRACE_S, Feed
 from gossipfl.sources.live.names import find_sensor
@@ -57,6 +58,7 @@ class Limits:
         self._past: dict[str, deque[Reading]] = {}
         self._held: dict[Rule, list[Reading]] = {}
         self._sensors: object = None
+        self._doubts = Doubts(context)
         self._started_s = trio.current_time()
         self.news = trio.Event()
         self.problems: dict[str, str] = {}
@@ -115,6 +117,7 @@ class Limits:
         for rule, binding in self._bound.items():
             readings = [*self._held.pop(rule, ()), *waiting.get(binding.track, ())]
             feed, state = feeds[binding.track.origin[0]], self._board.state(name, rule)
+            self._tell_sense(binding, now_s, wall_s)
             # At the first start, only a duration depends on the past.
             row_s = None if state is None else state.row_s
             is_behind = rule.for_s if row_s is None else row_s < (feed.connected_s or 0.0)
@@ -140,7 +143,7 @@ class Limits:
         source = self._context.job.source
         aliases = dict(self._recorder.renamed) if source is None else source.own_names
         kinds = [
-            (each, each.unit, each.is_number, each.is_switch, len(each.words))
+            (each, each.unit, each.is_number, each.is_switch, len(each.words), each.sense)
             for each in listener.table
         ]
         if (kinds, aliases) == self._sensors:
@@ -174,8 +177,9 @@ class Limits:
                 changes += self._board.reset(name, rule) if before else []
                 self._held.pop(rule, None)
                 self._skip_absence(rule, now_s, wall_s)
-                if track not in waiting and track.value_at(wall_s) is not None:
-                    waiting[track] = deque([(wall_s, track.value)])
+            is_other = before is None or (before.track, before.rule) != (track, found.rule)
+            if is_other and track not in waiting and track.value_at(wall_s) is not None:
+                waiting[track] = deque([(wall_s, track.value)])
         return changes
 
     def _tell_bound(self, rule: str, column: str) -> None:
@@ -186,6 +190,13 @@ class Limits:
         told = [each for each in told if each["event"] in ("alarm.bound", "alarm.unbound")]
         if not told or told[-1].get("column") != column:
             observer.emit("alarm.bound", rule=rule, column=column)
+
+    def _tell_sense(self, binding: Binding, now_s: float, wall_s: float) -> None:
+        """A value of the former run waits, because its sensor may not be described yet."""
+        track = binding.track
+        if track.readings or now_s - self._started_s >= PATIENCE_S:
+            value = binding.number(track.value_at(wall_s))
+            self._doubts.tell(binding.rule, track.name, value, track.sense)
 
     def _missed(self, rule: Rule, track: Track, feed: Feed) -> list[Reading]:
         """The readings of a complete history from the time up to which a rule has judged."""

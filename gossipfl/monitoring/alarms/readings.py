@@ -18,6 +18,7 @@ from gossipfl.fleet.alarm_rules.rows import Judged, Verdicts
 from gossipfl.fleet.alarm_rules.silence import SilenceWatch
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.jobs.context import JobContext
+from gossipfl.monitoring.alarms.senses import Doubts
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.source import Source
 from gossipfl.tasks.live.predictions import AHEAD_S
@@ -48,6 +49,8 @@ class Readings:
         self._tail: Tailing | None = None
         self._is_history = False
         self._clock = LogClock()
+        self._doubts = Doubts(context)
+        self._switches: dict[Rule, float] = {}  # the newest reading of each rule's switch
         self._crossed: dict[Rule, float] = {}  # the last reading for which each rule has held
         if source is not None and (self._rules or not self._is_off):
             columns = source.schema.named_rules.items()
@@ -77,6 +80,8 @@ class Readings:
         if self._tail is None:
             return []
         changes: list[Change] = await self._context.run_blocking(self._look, now_s, wall_s)
+        for rule, value in self._switches.items():
+            self._doubts.tell(rule, rule.subject, value)
         return changes
 
     def _look(self, now_s: float, wall_s: float) -> list[Change]:
@@ -89,7 +94,10 @@ class Readings:
             for rule in self._rules:
                 rows = _judge(rule, signals, wall_s, is_history=self._is_history)
                 found = board.see(name, rule, rows, now_s, wall_s)
-                changes += self._explain(rule, found, signals.columns.get(rule.subject))
+                signal = signals.columns.get(rule.subject, _NO_READINGS)
+                changes += self._explain(rule, found, signal)
+                if rule.is_switch and len(known := signal.values[~np.isnan(signal.values)]):
+                    self._switches[rule] = float(known[-1])
         self._is_history = False
         before = self._watch.present
         self._watch.look(now_s, wall_s, self._tail.written)

@@ -125,6 +125,11 @@ class Columns:
             "first_seen_s": min(known.first_seen_s, row.time_s),
             "day": max(known.day, int(row.time_s // DAY_S)),
         }
+        if known.has_readings and (known.kind, news["kind"]) == ("total", "amount"):
+            self.warnings.append(
+                f"{own} restarts with each reading, so it is recorded as amounts from now on; its "
+                "earlier rows repeat each amount, so do not rely on sums or forecasts from them"
+            )
         if own not in self._known or any(getattr(known, key) != each for key, each in news.items()):
             known = self._known[own] = evolve(known, **news)  # type: ignore[arg-type]
         return known, scale

@@ -7,6 +7,7 @@ from typing import Final
 
 from gossipfl.common.addresses import Address
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine
+from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
 from gossipfl.data.cells.words import name_words
 from gossipfl.data.kinds import ColumnKind
@@ -149,4 +150,4 @@ def kind_of(sensor: Sensor, column: str, value: Value) -> ColumnKind | None:
         return "diagnostic"
     if quantity == "angle" or (sensor.unit in ("", "°", "deg") and _DIRECTION.search(words)):
         return "angle"
-    return "total" if quantity in ("energy", "volume") else None
+    return "total" if quantity in METERED else None

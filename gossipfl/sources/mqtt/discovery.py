@@ -38,6 +38,8 @@ from gossipfl.sources.mqtt.topics import is_topic
 PREFIX: Final = "homeassistant"
 FILTERS: Final = (f"{PREFIX}/+/+/config", f"{PREFIX}/+/+/+/config")
 _SWITCHES: Final = ("binary_sensor", "switch")
+# Only their availability is used.
+_WITH_STATE: Final = ("cover", "lock", "valve")
 _REASONS: Final = {
     **dict.fromkeys(("number", "select", "text"), SETTING),
     **dict.fromkeys(("event", "button", "scene", "device_automation", "tag"), EVENT),
@@ -108,15 +110,19 @@ def _of_entity(platform: str, config: dict[str, Any]) -> Iterator[Description]:
     topic, command = _topic(config, config, "state_topic"), _topic(config, config, "command_topic")
     if command and command != topic:
         yield Description(command, (), left_out(COMMAND))
-    if not topic or platform not in ("sensor", *_SWITCHES, *_REASONS):
+    if not topic or platform not in ("sensor", *_SWITCHES, *_WITH_STATE, *_REASONS):
         return
-    doubts: list[str] = []
+    doubts, mode = list[str](), _class(config, "availability_mode") or "latest"
     template, text = _template(config, "value_template"), str(config.get("value_template"))
     device = _spelled_out(config.get("device"))
     places = (as_text(device.get("name")), as_text(device.get("suggested_area")))
     # They hold also if the value is not understood.
     trait = Trait(places=tuple(filter(None, places)), valid_s=_seconds(config, "expire_after"))
     paths = [template.path] if isinstance(template, Template) else mentioned(text)
+    if platform in _WITH_STATE:
+        entries = tuple(_availability(config, topic, doubts))
+        yield Description(topic, paths[0], trait, False, entries, mode, tuple(doubts))
+        return
     meaning = template if isinstance(template, str) else _meaning(platform, config, template, trait)
     if isinstance(meaning, str):
         doubts.append(f"{meaning}, {_AS_SENT}")
@@ -126,7 +132,6 @@ def _of_entity(platform: str, config: dict[str, Any]) -> Iterator[Description]:
     is_shown = not isinstance(meaning, str) and platform not in _REASONS
     is_reading = not trait.reason and platform not in _REASONS
     is_told = is_reading and _kind(platform, config) != "diagnostic"
-    mode = as_text(config.get("availability_mode")).lower() or "latest"
     for path in paths:
         yield Description(topic, path, trait, is_shown, entries, mode, tuple(doubts) * is_told)
 

@@ -17,7 +17,16 @@ from gossipfl.sources.mqtt.jinja.parser import LENGTH_MAX, Node, Unsupported, pa
 JsonPath = tuple[str | int, ...]
 
 # They leave a value as it is, apart from its type and case.
-_NEUTRAL: Final = ("|float", "|default", "|is_defined", "|string", "|trim", "|lower", "|upper")
+_NEUTRAL: Final = (
+    "|float",
+    "|default",
+    "|is_defined",
+    "|string",
+    "|trim",
+    "|truncate",
+    "|lower",
+    "|upper",
+)
 _MENTION: Final = re.compile(r"""value_json(?:\.\w+\b(?!\()|\[(?:'[^']+'|"[^"]+"|[0-9]+)\])*""")
 _MENTIONS_MAX: Final = 8
 _WHOLE: Final = Node("leaf", ("value",))

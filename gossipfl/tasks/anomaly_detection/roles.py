@@ -8,6 +8,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.listing import first_names
+from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import Names, any_word, name_words, without_unit
 from gossipfl.data.schema import Schema
@@ -119,7 +120,7 @@ def _is_ignored(schema: Schema, name: str, column: Floats) -> bool:
     if is_named:
         return len(rises) + 1 >= 2 * len(falls)
     is_even = len(rises) > 0 and np.mean(rises < 1.5 * rises.min()) >= 0.9
-    is_plain = quantity_of(rule.unit) in ("", "duration", "energy", "volume", "length")
+    is_plain = quantity_of(rule.unit) in ("", "duration", "length", "information", *METERED)
     return bool(is_even and is_plain and len(rises) >= RISES_MIN + RISES_BETWEEN * len(falls))
 
 

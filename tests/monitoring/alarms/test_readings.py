@@ -20,6 +20,7 @@ from gossipfl.fleet.alarm_rules.message import Origin, describe
 from gossipfl.jobs.job import Job
 from gossipfl.monitoring.alarms.readings import Readings
 from gossipfl.monitoring.alarms.rules import open_rules
+from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
 from gossipfl.sources.registry import open_source
 from gossipfl.tasks.reading import propose_schema
@@ -43,10 +44,12 @@ class Node:
         async def run_blocking(function, *arguments):
             return function(*arguments)
 
+        self.events = []
         config = NodeConfig(data=path, alarm=alarms)
         manifest = Manifest(cluster="home", schema=schema or propose(path).schema)
         context = SimpleNamespace(
             name="pi",
+            observer=Observer(self.events.append),
             config=config,
             job=Job(manifest, {"": open_source(config, manifest.schema)}),
             saved=SimpleNamespace(kept={}),
@@ -236,6 +239,7 @@ def test_a_switch_counts_in_a_column_that_was_empty(tmp_path, rng, word, first, 
     node = Node(path, "leak")
     assert node.look(0) == node.look(10, row(10, "false")) == []
     assert len(node.look(20, row(20, word))) == 1
+    assert [(each["watched"], each["present"]) for each in node.events] == [("1", "0")]
 
 
 @pytest.mark.parametrize("rule", ["front is unlocked", "front = Unlocked", "front != locked"])

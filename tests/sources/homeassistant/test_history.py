@@ -205,3 +205,29 @@ async def test_home_assistant_gets_only_reading_requests(autojump_clock, serve):
         *("config/area_registry/list", "config/device_registry/list"),
         "config/entity_registry/list_for_display",
     }
+
+
+@pytest.mark.parametrize(("every", "kind"), [(1, "amount"), (96, "total")])
+async def test_last_reset_tells_amounts_from_a_meter(autojump_clock, serve, every, kind):
+    def about(step):
+        return {
+            "unit_of_measurement": "kWh",
+            "state_class": "total",
+            "last_reset": str(step // every),
+        }
+
+    past = [(NOW_S - 900 * (200 - at) + 1, str(1 + at % every), about(at)) for at in range(200)]
+    serve(state("sensor.used", *past[-1][1:])).remember({"sensor.used": past})
+    sink = await filled(NOW_S - 2 * DAY_S)
+    values = [value for each, *_ in sink.past for own in each.values() for _, value in own]
+    assert sink.sensors["used"].kind == kind
+    assert sum(values) == 192 if kind == "amount" else max(values) == 96
+
+
+async def test_device_classes_give_differences_and_senses(autojump_clock, serve):
+    delta = {"device_class": "temperature_delta", "unit_of_measurement": "°F"}
+    serve(
+        state("sensor.lift", "9", delta), state("binary_sensor.a", "on", {"device_class": "lock"})
+    )
+    sensors = (await filled(None)).sensors
+    assert (sensors["lift"].unit, sensors["a"].sense) == ("Δ°F", "lock")

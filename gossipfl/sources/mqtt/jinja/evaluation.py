@@ -89,6 +89,7 @@ _OPERATIONS: Final[dict[str, Callable[..., object]]] = {
     "|default": lambda value, default_value="", boolean=False: value,
     "|is_defined": lambda value: value,
     "|string": _text,
+    "|truncate": lambda value, *_: value,  # readings are shorter than any limit
     "|trim": lambda value: _text(value).strip(),
     "|lower": lambda value: _text(value).lower(),
     "|upper": lambda value: _text(value).upper(),

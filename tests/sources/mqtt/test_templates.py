@@ -1,0 +1,90 @@
+"""Templates give what Jinja gives, or their unsupported part is named."""
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from gossipfl.sources.mqtt.templates import Template, mentioned, read_template
+
+PAYLOAD = '{"a": 23, "h": "0110", "n": null, "s": " x ", "l": {"b c": [1, 2.56]}}'
+
+
+@pytest.mark.parametrize(
+    ("text", "payload", "output"),
+    [
+        ("", "2.5", "2.5"),
+        ("{{ value | float(0) | round(1) }}", "2.46", "2.5"),
+        ("{{ value | round }}", "2.6", "3"),
+        ("{{ value | round(1, 'floor') }}", "2.46", "2.4"),
+        ("{{ value | int }}", "2.9", "2"),
+        ("{{ float(value) * 1000 }}", "2", "2000.0"),
+        ("{{ value | multiply(0.5) | add(1) }}", "3", "2.5"),
+        ("{{ value | int(0, 16) }}", "ff", "255"),
+        ("{{ int(value, base=2) }}", "101", "5"),
+        ("{{ value_json * 2 }}", "4", "8"),
+        ("{{ value_json.h | int(base=16) / 10 }}", PAYLOAD, "27.2"),
+        ("{{value_json.l['b c'][1]}}", PAYLOAD, "2.56"),
+        ("{{- value_json.get('l', 0) -}}", PAYLOAD, ""),
+        ("{{ value_json.get('a', 0) | is_defined }}", PAYLOAD, "23"),
+        ("{{ value_json.a * 2 + 32 }}", PAYLOAD, "78"),
+        ("{{ 32 - value_json.a * 2 }}", PAYLOAD, "-14"),
+        ("{{ value_json.a / 10 | round(0) }}", PAYLOAD, "2.3"),
+        ("{{ (value_json.a / 10) | round(0) }}", PAYLOAD, "2"),
+        ("{{ -value_json.a | abs }}", PAYLOAD, "23"),
+        ("{{ value_json.a // 4 % 3 + 2 ** 3 }}", PAYLOAD, "10.0"),
+        ("{{ value_json.a | bitwise_and(0x0F) }}", PAYLOAD, "7"),
+        ("{{ value_json.a if 0 < value_json.a < 20 else None }}", PAYLOAD, ""),
+        ("{{ value_json.a if 0 < value_json.a < 30 else None }}", PAYLOAD, "23"),
+        ("{{value_json['a'] if value_json['a'] is defined else 0}}", PAYLOAD, "23"),
+        ("{% if value_json.l is defined %}\n {{ value_json.a }} {% endif %}", PAYLOAD, "23"),
+        ("{% if value == 'a' %}1{% elif value == 'b' %}2{% else %}3{% endif %}", "b", "2"),
+        ("{{ 'on' if value_json.x is defined and value_json.x else 'off' }}", PAYLOAD, "off"),
+        ("{{ value_json.n | float(0) + 1 }}", PAYLOAD, ""),
+        ("{{ value_json.x | default(0) + 1 }}", PAYLOAD, ""),
+        ("{{ value / 0 }}", "1", ""),
+        ("{{ 9 ** (9 ** value) }}", "9", ""),
+        ("{{ 'ab' * value_json.a }}", PAYLOAD, ""),
+    ],
+)
+def test_the_output_is_that_of_jinja_or_missing(text, payload, output):
+    assert read_template(text).render(payload) == output
+
+
+@pytest.mark.parametrize(
+    ("text", "part"),
+    [
+        ("{{ value_json.a * value_json.b }}", "several values"),
+        ("{{ value.split(',')[0] }}", ".split"),
+        ("{{ value | regex_replace('a', '') }}", "regex_replace"),
+        ("{{ value | int(basis=2) }}", "int"),
+        ("{{ states('sensor.a') }}", "states"),
+        ("{% set x = value %}{{ x }}", "set"),
+        ("{{ value }}0", "0"),
+        ("{{ value ~ '0' }}", "~"),
+        ("{{ value.__class__ }}", ".__class__"),
+        ("{{ 1" + " + 1" * 100 + " }}", "its length"),
+    ],
+)
+def test_what_is_not_supported_is_named(text, part):
+    assert read_template(text) == part
+
+
+def test_the_values_of_an_unsupported_template_are_found():
+    assert mentioned("{{ value_json.a.split() ~ value_json['b'][0] }}") == [("a",), ("b", 0)]
+
+
+PARTS = [
+    *("value", "value_json", "value_json.a", "1", "0.5", "1e999", "'x'", "none", "(", ")", "["),
+    *("]", ".", ",", "=", "+", "-", "*", "/", "**", "<", "if", "else", "not", "and", "is defined"),
+    *("| int", "| round", "| float", "| default", "| bitwise_and", "int(", "default(", "base="),
+    *("(value)", "(1e999)", "('x')", "()", ".get(", "}}", "{%", "%}", "²"),
+]
+
+
+@settings(max_examples=300)
+@given(st.lists(st.sampled_from(PARTS), max_size=7), st.sampled_from(["1", "x", "[1]", PAYLOAD]))
+def test_no_template_raises(parts, payload):
+    found = read_template(f"{{{{ {' '.join(parts)} }}}}")
+    if isinstance(found, Template):
+        assert not (found.makes_words and found.keeps_scale)
+        assert isinstance(found.render(payload), str)
