@@ -1,6 +1,6 @@
 """The interface between a protocol and the rest of a node.
 
-A driver connects once, and reports readings to a `Sink`. It never writes to a device. Retries,
+A driver connects once, and reports readings to a `Sink`. It never changes a device. Retries,
 expiry, names of machines, rows and the recording are the same for all drivers, and not its job.
 """
 
