@@ -85,6 +85,7 @@ COMMANDS: Final[Mapping[str, str | Parts]] = {
     ),
     "pretrained": "traffic.pretrained:main",
     "privacy": "security.differential_privacy:main",
+    "private-series": "security.private_series:main",
     "published": "papers.contest:main",
     "reinforcement": Parts(
         "Measures reinforcement learning on Gymnasium's classic tasks.",
