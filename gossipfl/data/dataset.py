@@ -9,7 +9,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import Exact, Indices
 from gossipfl.common.listing import first_names
 from gossipfl.data.recipe import CALENDAR
 from gossipfl.data.signals.holdout import hold_whole
@@ -21,6 +21,7 @@ PIECE_CELLS = 65_536
 # Length of the stretches of overlapping windows that are held back, in multiples of `reach`.
 STRETCH = 5
 RATIO_MAX = 1000.0  # largest ratio between the weights of two classes
+_OF_ROWS = ("recordings", "groups", "spans")
 
 
 def _wide(targets: Targets) -> Targets:
@@ -41,6 +42,8 @@ class Dataset:
     unknown: number of rows that were left out, by their label, which is no class of the schema.
     recordings: i64[n], the number of each window's recording, if there are such.
     groups: [n], the person or machine of each of these, if they are known.
+    spans: f64[n, 2], the times of each example's first and last row, as in the file. Infinite if
+        they are unknown. Only nodes of private clusters keep them.
     Raises DataError if the parts do not fit together or there are no rows.
     """
 
@@ -53,6 +56,7 @@ class Dataset:
     unknown: Counter[str] = attrs.field(factory=Counter)
     recordings: Indices | None = None
     groups: NDArray[Any] | None = None
+    spans: Exact | None = None
 
     def __attrs_post_init__(self) -> None:
         features, targets = self.features, self.targets
@@ -62,7 +66,7 @@ class Dataset:
             raise DataError(f"{self.source}: targets must be int64 [rows] or float32 [rows, k]")
         if len(features) != len(targets):
             raise DataError(f"{self.source}: {len(features)} rows but {len(targets)} targets")
-        for name in ("recordings", "groups"):  # they say nothing about rows that replace theirs
+        for name in _OF_ROWS:  # they say nothing about rows that replace theirs
             if getattr(self, name) is not None and len(getattr(self, name)) != len(features):
                 object.__setattr__(self, name, None)
         if not len(features):
@@ -86,9 +90,8 @@ class Dataset:
 
     def take(self, rows: Indices) -> "Dataset":
         """A copy of the given rows."""
-        recordings, groups = (x if x is None else x[rows] for x in (self.recordings, self.groups))
-        taken = {"features": self.features[rows], "targets": self.targets[rows]}
-        return attrs.evolve(self, recordings=recordings, groups=groups, **taken)  # type: ignore[arg-type]
+        parts = {name: getattr(self, name) for name in ("features", "targets", *_OF_ROWS)}
+        return attrs.evolve(self, **{name: x[rows] for name, x in parts.items() if x is not None})
 
     def newest(self, count: int) -> "Dataset":
         """A copy of the last rows."""
@@ -140,7 +143,9 @@ def mixed_rows(
         targets[own] = part.targets[rows]
         for piece in pieces(len(rows), features.shape[1]):
             features[own[piece]] = part.features[rows[piece]]
-    return attrs.evolve(parts[0], features=features, targets=targets)
+    dated = [x.spans[rows] for x, rows in zip(parts, chosen, strict=True) if x.spans is not None]
+    spans = np.concatenate(dated)[np.argsort(places)] if len(dated) == len(parts) else None
+    return attrs.evolve(parts[0], features=features, targets=targets, spans=spans)
 
 
 def check_trainable(

@@ -8,6 +8,7 @@ import trio
 from attrs import Factory, evolve, field, frozen
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.machine_names import kept_prefix
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
@@ -46,6 +47,7 @@ class JobContext(Context):
     open_columns: gives their readings, for the sums of a group.
     lateness: delays of the event loop.
     bulk: held while a thread works on many rows. Several at once would add up their memory.
+    privacy: the one ledger that all jobs write. None unless the cluster promises privacy.
     """
 
     if TYPE_CHECKING:  # as a field, it would be set after the defaults that read it
@@ -56,7 +58,13 @@ class JobContext(Context):
     lateness: Durations = Factory(lambda: Durations(SAMPLES_MAX))
     bulk: trio.Lock = Factory(trio.Lock)
     further: tuple[FurtherJob, ...] = ()
+    privacy: PrivacyRecords | None = field()
     _of_machines: dict[str, "JobContext"] = field(init=False, factory=dict)
+
+    @privacy.default
+    def _find_privacy(self) -> PrivacyRecords | None:
+        jobs = self.job, *(each.job for each in self.further)
+        return next(filter(None, (each.privacy for each in jobs)), None)
 
     def of_further(self, further: FurtherJob) -> "JobContext":
         """The context of a further job, with its name, store and `progress`. Its events name it.

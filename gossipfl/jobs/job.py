@@ -70,8 +70,8 @@ class Job:
 
     @property
     def privacy(self) -> PrivacyRecords | None:
-        """The records of private steps. A private cluster allows only one machine."""
-        return self.rows[ONLY].privacy if ONLY in self.rows else None
+        """The records of private steps, as they were when it was opened. See `JobContext`."""
+        return next((each.privacy for each in self.rows.values()), None)
 
     def of_machine(self, name: str) -> "Job":
         """This job with the source, rows and recorder of one machine."""

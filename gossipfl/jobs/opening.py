@@ -10,10 +10,9 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.foreign import FRAMEWORKS, ForeignManifest
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.ledger import REPORTS, Book
+from gossipfl.cluster.privacy.ledger import NEVER, REPORTS, Book
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.machine_names import ONLY
 from gossipfl.config import NodeConfig
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.errors import ConfigError, DataError
@@ -25,8 +24,7 @@ from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import open_ledger, open_used_rows
 from gossipfl.runtime.state.split import SplitFile
 from gossipfl.sources.registry import NO_RECORDERS, open_sources
-from gossipfl.sources.training_rows import read_machines, read_rows
-from gossipfl.tasks.conflicts import check
+from gossipfl.sources.training_rows import read_machines
 from gossipfl.tasks.registry import task_of
 
 if TYPE_CHECKING:
@@ -71,19 +69,18 @@ def open_job(
     context = partial(_context, config, own_key)
     if own_learner := task_of(agreement.schema).open_learner(agreement, config, context):
         return Job(agreement, learner=own_learner)
-    _check_machines(config, agreement)
     home, sources = Home(config.state), open_sources(config, agreement.schema, recorders)
     seed = seed_of_rows(agreement, own_key)
+    records = None
     if agreement.privacy:
         records = PrivacyRecords(open_ledger(home), open_used_rows(home))
-        _keep_rows_apart(config, records.book, agreement.privacy)
-        own = read_rows(sources[ONLY], config, seed, observer, records, folder=folder)
-        return Job(agreement, sources, {ONLY: own}, recorders=recorders)
+        if folder is None:  # further jobs make no reports
+            _keep_rows_apart(config, records.book, agreement.privacy)
     needs_rows = bool(agreement.private) or agreement.trust == "open"
     is_live = any(each.is_live or not each.has_rows_in_files for each in sources.values())
     may_wait = (is_live or home.database.exists()) and not needs_rows
-    rows = read_machines(sources, config, seed, observer, may_wait=may_wait, folder=folder)
-    if all(each.readings.train is None for each in rows.values()):
+    rows = read_machines(sources, config, seed, observer, records, may_wait=may_wait, folder=folder)
+    if records is None and all(each.readings.train is None for each in rows.values()):
         check_unlabelled(agreement)
     return Job(agreement, sources, rows, recorders=recorders)
 
@@ -107,15 +104,9 @@ def open_unread(
     """Like `open_job`, but without rows, since a long recording takes long to read."""
     if not isinstance(agreement, Manifest):
         return open_job(config, agreement, own_key, observer, recorders)
-    _check_machines(config, agreement)
     if agreement.privacy:  # a ledger may only begin before the database
         open_ledger(Home(config.state))
     return Job(agreement, open_sources(config, agreement.schema, recorders), recorders=recorders)
-
-
-def _check_machines(config: NodeConfig, manifest: Manifest) -> None:
-    if ONLY not in config.machines:
-        check({"machines", *manifest.protection.features})
 
 
 def _check_data(config: NodeConfig) -> None:
@@ -157,7 +148,7 @@ def _keep_rows_apart(config: NodeConfig, book: Book, terms: Privacy) -> None:
         )
     # The new validation rows may have been trained on, so they must not be reported on.
     if not book.account.steps(REPORTS):
-        book.enter(REPORTS, terms.budget)
+        book.enter(REPORTS, terms.budget, "closed", NEVER)  # it has used no row
 
 
 def _open_app(

@@ -41,6 +41,8 @@ def release_model(operator: Operator, model: UsableModel, plan: Plan) -> bytes:
     manifest = _defined(operator)
     if isinstance(manifest, Manifest) and not manifest.schema.classes:
         check({"regression release", *manifest.protection.features})
+    if operator.manifests[1:] or operator.draft:
+        check({"defined release", *manifest.protection.features})
     vector = _shared(manifest, model)
     members, salt = _learners(operator), os.urandom(SALT_BYTES)
     return operator.release(
@@ -95,7 +97,7 @@ def release_course(
     newest = operator.newest_release(COURSE)
     if newest is not None and steps == STEPS and not has_new_rows:
         _refuse_spent(read_course(newest.settings), newest.number, members)
-    course = plan_course(terms, members, os.urandom(COURSE_SALT_BYTES), steps)
+    course = plan_course(terms.shared_by(len(operator.manifests)), members, os.urandom(COURSE_SALT_BYTES), steps)
 
     def composed(number: int, _: Release | None) -> tuple[Release, bytes]:
         return compose_course(number, manifest.id, course.body, os.urandom(SALT_BYTES)), b""

@@ -78,6 +78,8 @@ def tasks_of(operator: Operator) -> list[Task]:
     first = manifests[0]
     # The options of a task that was made from a file are not known, except for these.
     agreed = {key: getattr(first, key, None) for key in _AGREED}
+    if first.promises_privacy:
+        agreed["privacy"] = first.protection.privacy.text
     found = [
         Task(choices.get(each.task_name, agreed), each, is_fixed=each.task_name not in choices)
         for each in manifests

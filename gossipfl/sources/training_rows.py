@@ -124,19 +124,20 @@ def read_machines(
     config: NodeConfig,
     seed: bytes,
     observer: Observer,
+    privacy: PrivacyRecords | None = None,
     *,
     may_wait: bool = False,
     folder: Path | None = None,
 ) -> dict[str, TrainingRows]:
     """`read_rows` for each machine. They share the limits, and one that fails stops no other."""
     if ONLY in sources:
-        only = read_rows(sources[ONLY], config, seed, observer, may_wait=may_wait, folder=folder)
+        only = read_rows(sources[ONLY], config, seed, observer, privacy, may_wait=may_wait, folder=folder)
         return {ONLY: only}
     rows_max, found = max(1, config.rows_max // len(sources)), {}
     for name, source in sources.items():
         own = evolve(config.machines[name], rows_max=rows_max)
         reporter = observer.adding(machine=name)
-        found[name] = read_rows(source, own, seed, reporter, folder=folder, machine=name)
+        found[name] = read_rows(source, own, seed, reporter, privacy, folder=folder, machine=name)
     if not any(each.readings.seen for each in found.values()):
         for error in (error for each in found.values() for error in each.failures):
             if not (may_wait and isinstance(error, TooFewRows)):

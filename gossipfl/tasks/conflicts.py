@@ -44,7 +44,6 @@ FACTS: Final = {
     "personal": "personal layers",
     "overlap": "windows that overlap, or a horizon",
     "change log": "a log of changes",
-    "machines": "a device with several machines",
     "data file": "a data file",
     "gradient baseline": "the baselines quasi-global and motef",
     "file options": "options of data files",
@@ -67,12 +66,19 @@ FACTS: Final = {
     "graph export": "an export to ONNX, TFLite or NumPy",
     "npz export": "an export to NPZ",
     "other operation": "other layers than Dense, ReLU and Dropout, or standardise row or example",
+    "defined release": "a release of a model to a cluster with several tasks or without a file",
     "regression release": "a release of a regression model",
 }
 # Whether a pair contradicts itself or would break a promise, or could work but does not yet.
 IMPOSSIBLE: Final = "impossible"
 NOT_BUILT: Final = "not built"
+# It could work, but a benchmark shows that it would not help.
+NO_GAIN: Final = "no gain"
 REUSED: Final = "examples use a reading several times, and the noise covers one use"
+ALONE_OR_SUMMED: Final = (
+    "let each device learn alone, use --secure-aggregation instead, or predict a column of the "
+    "same row with --target alone"
+)
 NO_FIRMWARE: Final = "their firmware lacks it"
 
 
@@ -124,11 +130,6 @@ CONFLICTS: Final = (
              "a forecast chooses its inputs itself"),
     Conflict("known", "no ahead", IMPOSSIBLE, "only forecasts have known covariates",
              "add --ahead 48"),
-    Conflict("machines", "privacy", NOT_BUILT, "its budget is kept for the rows of one machine",
-             "run a node for each machine"),
-    Conflict("several tasks", "privacy", NOT_BUILT,
-             "each model would spend the privacy budget of the same rows",
-             "create a cluster with one task"),
     Conflict("several tasks", "app", IMPOSSIBLE, "its rows stay in the app",
              "create another cluster for the task"),
     Conflict("shared labels", "privacy", IMPOSSIBLE, "the budget does not cover their signatures",
@@ -196,7 +197,12 @@ CONFLICTS: Final = (
     Conflict("built-in model", "app options", IMPOSSIBLE, "that is for an app, and none is named",
              "give --flower or another"),
     # Differential privacy
-    Conflict("privacy", ("anomalies", "ahead"), IMPOSSIBLE, REUSED),
+    Conflict("privacy", "anomalies", NO_GAIN,
+             "with the noise that hides one day, the shared model had 1.3 to 2.4 times the error "
+             "of a machine's own (epsilon 3, four kinds of machines)", ALONE_OR_SUMMED),
+    Conflict("privacy", "ahead", NO_GAIN,
+             "with the noise that hides one hour, the shared model forecast no better than a "
+             "home's own (epsilon 3, household power)", ALONE_OR_SUMMED),
     Conflict("privacy", "overlap", IMPOSSIBLE, REUSED,
              "let --stride be at least --window, and leave --horizon out"),
     Conflict("privacy", "change log", IMPOSSIBLE, "one reading fills several rows",
@@ -225,6 +231,9 @@ CONFLICTS: Final = (
     Conflict("privacy", "regression release", NOT_BUILT,
              "devices count only right answers, so they cannot test a model that predicts values",
              "create a new cluster with the other model"),
+    Conflict("privacy", "defined release", NOT_BUILT,
+             "devices would test it on rows whose budget another task has spent",
+             "create a cluster with --start and --devices-of"),
     # Secure aggregation
     Conflict("secure_aggregation", ("trust=open", "robust rule"), IMPOSSIBLE,
              "a poisoned update cannot be found inside a sum", "use one of them"),

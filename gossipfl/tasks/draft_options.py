@@ -23,7 +23,7 @@ OF_TASK: Final = frozenset({"target", "predict", "plugin", *options_of(*TASK_OPT
 # New values are added to the earlier ones.
 _LISTS: Final = ("column", "without", "kind", "states")
 # These need readings, which an offer lacks, or rows that a node does not record.
-_NEED_FILE: Final = ("privacy", "pieces", "standardise=example", "every")
+_NEED_FILE: Final = ("pieces", "standardise=example", "every")
 _OF_ANOMALIES: Final = frozenset(options_of(TASK_OPTIONS[SELECTORS[ANOMALIES]]))
 # Options that are left to the other tasks of a cluster, by the option that selects a task.
 _UNSUITED: Final = {
@@ -50,8 +50,6 @@ def split(options: Options) -> list[dict[str, Any]]:
     given = {key for key, each in options.items() if each}
     if ANOMALIES not in given or not given & {"target", "ahead"}:
         return [dict(options)]
-    if "privacy" in given:
-        refuse("several tasks", "privacy")
     left_out = OF_TASK - _OF_ANOMALIES, _OF_ANOMALIES
     tasks = [{key: each for key, each in options.items() if key not in keys} for keys in left_out]
     return [suited(each, each) for each in tasks]

@@ -90,6 +90,10 @@ class Course:
         """The hash that identifies the course, ID_BYTES long."""
         return hashlib.blake2b(self.body, digest_size=ID_BYTES).digest()
 
+    def id_for(self, manifest_id: bytes) -> bytes:
+        """What replaces `id` in a further task. Tasks must not share the noise of a step."""
+        return hashlib.blake2b(self.id + manifest_id, digest_size=ID_BYTES).digest()
+
     @cached_property
     def graph(self) -> Graph:
         """Which members are partners."""
@@ -118,18 +122,14 @@ class Course:
         """The position of the member with this public key, or None if it does not take part."""
         return next((seat for seat, (_, each) in enumerate(self.members) if each == key), None)
 
-    def open_budget(self, book: Book, before: float = 0.0) -> Budget:
-        """The steps of this course that a device has not made yet.
-
-        before: the most that one of its rows has spent in earlier courses, as mu squared.
-        """
+    def open_budget(self, book: Book) -> Budget:
+        """The steps of this course that a device without earlier courses has not made yet."""
         return Budget(
             book,
             course=self.id.hex(),
             most=self.steps * self.cost,
             each=self.cost,
             steps_max=self.steps,
-            before=before,
         )
 
     def partners_of(self, key: bytes) -> list[tuple[int, bytes]]:

@@ -10,7 +10,7 @@ from gossipfl.cluster.privacy.ledger import Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.noise import Vector as Sums
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
-from gossipfl.common.arrays import Places, Vector, pack_floats, unpack_floats
+from gossipfl.common.arrays import Flags, Vector, pack_floats, unpack_floats
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import StateError, TrainingFailed
@@ -72,7 +72,7 @@ class PrivateLearner:
         self._terms = terms
         self._pace = VALUE_RATE if spec.loss in VALUE_LOSSES else 1.0
         self._noise: Noise | None = None
-        self._steps_left: Places | None = None
+        self._is_in_course = False
         self._velocity = np.zeros(spec.parameters, np.float32)
         self._restored: Momentum | None = None
         self._waited = 0
@@ -82,21 +82,18 @@ class PrivateLearner:
 
     def begin(self, budget: Budget, noise: Noise) -> None:
         """Make private steps with this budget and noise."""
-        self.budget, self._noise, self._steps_left = budget, noise, None
+        self.budget, self._noise, self._is_in_course = budget, noise, False
         self._velocity = np.zeros_like(self._velocity)
         self._resume(budget)
 
-    def begin_course(
-        self, budget: Budget, noise: Noise, train: Dataset | None, steps_left: Places
-    ) -> None:
+    def begin_course(self, budget: Budget, noise: Noise, train: Dataset | None) -> None:
         """Make private steps in a course, whose rows stay the same until the next one begins.
 
-        steps_left: i64[n], the number of steps for which each row still has a budget.
         Raises DataError.
         """
         rows, _ = self._read(train, None)
         self.begin(budget, noise)
-        self._rows, self._steps_left = rows, steps_left
+        self._rows, self._is_in_course = rows, True
 
     def end(self) -> None:
         """Make no more steps until the next course begins."""
@@ -111,12 +108,9 @@ class PrivateLearner:
     def steps_left(self) -> Steps:
         """What it can pledge to a group."""
         budget = self.budget
-        if budget is None or budget.is_spent or self.is_paused:
+        if budget is None or budget.is_spent or budget.waits or self.is_paused:
             return Steps(0, 0)
-        last = budget.planned
-        if self._steps_left is not None:
-            last = min(last, np.sort(self._steps_left)[-COUNT_MIN:].min(initial=last))
-        return Steps(budget.planned, int(last)).after(budget.steps)
+        return Steps(budget.planned, budget.last_step_of(COUNT_MIN)).after(budget.steps)
 
     def align(self, rounds: int, left: Steps) -> None:
         """Make the next `fit` like the other seats of a group; see protocol/groups/promise.py.
@@ -133,7 +127,7 @@ class PrivateLearner:
         New training rows have to wait for the next course, if there are courses.
         """
         rows, self._held = self._read(train, validation)
-        if self._steps_left is None:
+        if not self._is_in_course:
             self._rows = rows
 
     def _read(
@@ -171,18 +165,19 @@ class PrivateLearner:
         budget, noise, agreed = self.budget, self._noise, self._agreed
         is_due = self._waited % ROUNDS_A_STEP == 0 and (agreed is None or agreed.total > 0)
         rests = not is_due or self.is_paused or (self._terms.alone and not len(self._rows))
-        if rests or budget is None or noise is None or budget.is_spent:
+        uses_rows = agreed is None or agreed.with_rows > 0
+        step = None
+        if not rests and budget is not None:
+            try:  # another task can have spent what this one has pledged to its group
+                step = budget.take(COUNT_MIN if agreed is not None and uses_rows else 0)
+            except StateError as error:
+                raise TrainingFailed(f"no private step without its ledger: {error}") from None
+        if step is None or budget is None or noise is None:
             if is_due and agreed is not None:
                 raise TrainingFailed("it cannot make the private step that its group makes")
             return Fit(parameters=parameters.copy(), loss=self._loss, steps=0)
-        try:
-            step = budget.take()
-        except StateError as error:
-            raise TrainingFailed(f"no private step without its ledger: {error}") from None
-        assert step is not None
         self._waited = 0
-        uses_rows = agreed is None or agreed.with_rows > 0
-        total = self._add_gradients(parameters, step) if uses_rows else np.zeros(self.size)
+        total = self._add_gradients(parameters, budget.chosen) if uses_rows else np.zeros(self.size)
         noisy = noise.blur(total, step)
         if agreed is not None and self._terms.alone:  # a device that was reset would dominate
             step = STEPS + 1 - agreed.total
@@ -191,11 +186,11 @@ class PrivateLearner:
         moved = np.float32(rate) * self._velocity
         return Fit(parameters=parameters - moved, loss=self._loss, steps=1)
 
-    def _add_gradients(self, parameters: Vector, step: int) -> Sums:
-        """The sum of the clipped gradients of all rows that still have a budget."""
+    def _add_gradients(self, parameters: Vector, chosen: Flags | None) -> Sums:
+        """The sum of the clipped gradients of the rows that have paid for the step."""
         rows = self._rows
-        if self._steps_left is not None and self._steps_left.min(initial=step) < step:
-            rows = rows.take(np.flatnonzero(self._steps_left >= step))
+        if chosen is not None and not chosen.all():
+            rows = rows.take(np.flatnonzero(chosen))
         if not len(rows):  # the noise is still needed, because partners add the opposite
             return np.zeros(self.size)
         data = rows.features, rows.targets

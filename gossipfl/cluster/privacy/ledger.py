@@ -1,41 +1,58 @@
 """The account of a device's private steps, as text with one line per step.
 
 Each line has the id of the course, the number of the step in this course, the step's mu squared,
-and a hash over this line and all lines before it. Nodes that protect their rows alone have no
-courses. They use the id of the cluster's manifest.
+the reader of its task, the times of its oldest and its newest row, and a hash over this line and
+all lines before it. Lines of earlier releases, and reports, lack the reader and the times. Nodes
+that protect their rows alone have no courses. They use the id of the task's manifest.
 """
 
 import hashlib
 import math
+import threading
 from collections.abc import Callable
 from typing import Final
 
 from attrs import define, field, frozen
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
+from gossipfl.common.arrays import Flags
 from gossipfl.errors import StateError
 
 # The course of reports on releases. Only validation rows pay for them.
 REPORTS: Final = "reports"
 HEADING: Final = "gossipfl privacy ledger 1"
+# Of a ledger with readers and times, which earlier releases cannot read.
+HEADING_OF_TASKS: Final = "gossipfl privacy ledger 2"
+# Begins the reader of a task that is from a definition.
+DEFINED: Final = "+"
 LINES_MAX: Final = 100_000
-LEDGER_MAX: Final = 100 * LINES_MAX  # bytes
+LEDGER_MAX: Final = 160 * LINES_MAX  # bytes
 # Rounding of the sum over all lines may exceed the budget by this share.
 ROUNDING: Final = 1e-9
+
+# The times of the oldest and the newest of some rows, in seconds as in their files.
+Span = tuple[float, float]
+ALWAYS: Final[Span] = -math.inf, math.inf
+NEVER: Final[Span] = math.inf, -math.inf
 
 
 @frozen
 class Entry:
-    """One step.  spent: its mu squared, which adds up over steps."""
+    """One step.  spent: its mu squared, which adds up over steps.
+
+    reader, span: which rows it can have used; see spending.py.
+    """
 
     course: str
     number: int
     spent: float
+    reader: str = ""
+    span: Span = ALWAYS
 
 
 @define
 class Account:
-    """All private steps of a device, also those in other clusters.
+    """All private steps of a device, in all its tasks and also in other clusters.
 
     Budgets add up, because all steps can have used the same rows.
     """
@@ -73,15 +90,20 @@ class Account:
         """Whether a step that costs `spent` fits into the budget, both as mu squared."""
         return self.spent + spent <= budget * (1 + ROUNDING) and len(self.entries) < LINES_MAX
 
-    def with_step(self, course: str, spent: float) -> "Account":
+    def with_step(
+        self, course: str, spent: float, reader: str = "", span: Span = ALWAYS
+    ) -> "Account":
         """The account after the next step of this course."""
-        return Account([*self.entries, Entry(course, self.steps(course) + 1, spent)])
+        return Account([*self.entries, Entry(course, self.steps(course) + 1, spent, reader, span)])
 
     def encode(self) -> bytes:
         """The content of the file."""
-        lines, hashed = [HEADING], ""
+        has_tasks = any(entry.reader for entry in self.entries)
+        lines, hashed = [HEADING_OF_TASKS if has_tasks else HEADING], ""
         for entry in self.entries:
             text = f"{entry.course} {entry.number} {entry.spent!r}"
+            if entry.reader:
+                text += f" {entry.reader} {entry.span[0]!r} {entry.span[1]!r}"
             hashed = _hash(hashed, text)
             lines.append(f"{text} {hashed}")
         return "".join(f"{line}\n" for line in lines).encode()
@@ -93,7 +115,7 @@ def decode_account(content: bytes, name: str) -> Account:
     hashed = ""
     try:
         heading, *lines, end = content.decode("ascii").split("\n")
-        if heading != HEADING or end:
+        if heading not in (HEADING, HEADING_OF_TASKS) or end:
             raise ValueError("it does not begin or end as it should")
         for line in lines:
             text, _, given = line.rpartition(" ")
@@ -110,9 +132,10 @@ def decode_account(content: bytes, name: str) -> Account:
 
 
 def _read(text: str) -> Entry:
-    course, number, spent = text.split(" ")
-    entry = Entry(course, int(number), float(spent))
-    if entry.number < 1 or not 0 < entry.spent < math.inf:
+    course, number, spent, *more = text.split(" ")
+    reader, first, last = more or ("", "-inf", "inf")
+    entry = Entry(course, int(number), float(spent), reader, (float(first), float(last)))
+    if entry.number < 1 or not 0 < entry.spent < math.inf or any(map(math.isnan, entry.span)):
         raise ValueError("a step has impossible numbers")
     return entry
 
@@ -122,27 +145,37 @@ def _hash(before: str, text: str) -> str:
 
 
 class Book:
-    """The account of a device, and the file that keeps it."""
+    """The account of a device, and the file that keeps it. All tasks of a device share one.
+
+    lock: held while a step is entered.
+    """
 
     def __init__(self, account: Account, keep: Callable[[bytes], None]) -> None:
         """keep: stores the file's content durably. It can raise StateError."""
         self.account = account
+        self.lock = threading.RLock()
         self._keep = keep
 
-    def enter(self, course: str, spent: float) -> int:
+    def enter(self, course: str, spent: float, reader: str = "", span: Span = ALWAYS) -> int:
         """Reserve the next step of a course, and return its number from 1.
 
         The step is stored first. So after a crash no number is used twice, and at most one step is
         lost. Raises StateError if it cannot be stored.
         """
-        account = self.account.with_step(course, spent)
-        self._keep(account.encode())
-        self.account = account
+        with self.lock:
+            account = self.account.with_step(course, spent, reader, span)
+            self._keep(account.encode())
+            self.account = account
         return account.steps(course)
 
 
 class Budget:
-    """The private steps that a node may still make in one cluster or course."""
+    """The private steps that a node may still make in one cluster or course, on all its rows.
+
+    chosen: bool[n], the rows that have paid for the newest step. None if all have.
+    """
+
+    chosen: Flags | None = None
 
     def __init__(
         self,
@@ -152,18 +185,16 @@ class Budget:
         most: float,
         each: float,
         steps_max: int | None = None,
-        before: float = 0.0,
     ) -> None:
         """most, each: the whole budget and the cost of a step, as mu squared.
 
         steps_max: largest number of steps in this course. With it, steps in other courses do not
-            count, because the learner excludes rows that have no budget left.
-        before: the most that a row has spent in earlier courses, as mu squared.
+            count.
         """
         self.book = book
         self.course = course
         self.steps_max = steps_max
-        self._most, self._each, self._before = most, each, before
+        self._most, self._each = most, each
 
     @property
     def steps(self) -> int:
@@ -181,6 +212,15 @@ class Budget:
         left = (self._most * (1 + ROUNDING) - self.book.account.spent) / self._each
         return self.steps + max(0, math.floor(left))
 
+    def last_step_of(self, rows: int) -> int:
+        """The number of the last step for which this many rows can pay."""
+        return self.planned
+
+    @property
+    def waits(self) -> bool:
+        """Whether the next step needs more rows."""
+        return False
+
     @property
     def epsilon(self) -> float:
         """The most that has been spent on one row.
@@ -188,7 +228,7 @@ class Budget:
         It can be a little too high, because rows without a budget leave a course early.
         """
         if self.steps_max is not None:
-            return epsilon_of(math.sqrt(self._before + self.steps * self._each))
+            return epsilon_of(math.sqrt(self.steps * self._each))
         return self.book.account.epsilon
 
     @property
@@ -200,9 +240,10 @@ class Budget:
             return spent or self.steps >= self.steps_max or len(account.entries) >= LINES_MAX
         return not account.allows(self._each, self._most)
 
-    def take(self) -> int | None:
+    def take(self, rows_min: int = 0) -> int | None:
         """Reserve the next step and return its number, or None if the budget is spent.
 
+        rows_min: also None if fewer rows can pay for it.
         Raises StateError if it cannot be stored.
         """
         return None if self.is_spent else self.book.enter(self.course, self._each)

@@ -5,7 +5,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.cluster.privacy.accountant import best_attack, mu_of, sigma_of
+from gossipfl.cluster.privacy.accountant import best_attack, epsilon_of, mu_of, sigma_of
 from gossipfl.cluster.privacy.ledger import Book, Budget
 from gossipfl.errors import ConfigError
 
@@ -64,6 +64,12 @@ class Privacy:
     def sigma(self) -> float:
         """Standard deviation of the noise, for gradients of length 1."""
         return sigma_of(self.epsilon, STEPS)
+
+    def shared_by(self, tasks: int) -> "Privacy":
+        """The terms of one of this many tasks, which divide the budget of each row equally."""
+        if tasks <= 1:
+            return self
+        return attrs.evolve(self, epsilon=epsilon_of(math.sqrt(self.budget / tasks)))
 
     def describe(self) -> str:
         """One line about what the promise means."""

@@ -2,18 +2,20 @@
 
 import hashlib
 from collections.abc import Callable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgpack
 import numpy as np
-from attrs import frozen
+from attrs import define
 
-from gossipfl.cluster.privacy.ledger import Account, Book
-from gossipfl.common.arrays import Exact
+from gossipfl.cluster.privacy.ledger import Book
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.sampling.origin import unique_keys
 from gossipfl.errors import StateError
+
+if TYPE_CHECKING:
+    from gossipfl.cluster.privacy.course import Course
 
 MARK: Final = b"gossipfl used rows 1\n"
 HASH_BYTES: Final = 16
@@ -49,22 +51,13 @@ class UsedRows:
         return self._courses.get(course)
 
     def enter(self, course: str, keys: Keys) -> None:
-        """Store the rows of a course. Call it before the first step. Raises StateError."""
+        """Store the rows of a course. Call it before the first step. Raises StateError.
+
+        Tasks call it under the lock of the ledger.
+        """
         courses = {**self._courses, course: np.sort(keys)}
         self._keep(encode_courses(courses))
         self._courses = courses
-
-    def spent(self, account: Account, keys: Keys, current: str) -> Exact:
-        """f64[n]: mu squared that each row has spent in all courses except the current one.
-
-        Rows pay for a course whose rows are not known, because they can have been among them.
-        """
-        total = np.zeros(len(keys))
-        for course, spent in account.by_course().items():
-            if course != current:
-                rows = self._courses.get(course)
-                total += spent if rows is None else spent * np.isin(keys, rows)
-        return total
 
 
 def encode_courses(courses: dict[str, Keys]) -> bytes:
@@ -89,9 +82,13 @@ def _hash(body: bytes) -> bytes:
     return hashlib.blake2b(body, digest_size=HASH_BYTES).digest()
 
 
-@frozen(eq=False)
+@define(eq=False)
 class PrivacyRecords:
-    """book: all steps. rows: which rows took part in them, if the cluster has courses."""
+    """book: all steps. rows: which rows took part in them, if the cluster has courses.
+
+    course: the number and the terms of the newest one. The first task gets it for all tasks.
+    """
 
     book: Book
     rows: UsedRows
+    course: "tuple[int, Course] | None" = None

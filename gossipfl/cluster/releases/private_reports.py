@@ -3,7 +3,7 @@
 import math
 from typing import Final
 
-from gossipfl.cluster.privacy.ledger import REPORTS, Book, Budget
+from gossipfl.cluster.privacy.ledger import DEFINED, REPORTS, Book, Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, standard_normal
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.releases.comparison import CHANGE_MAX, Comparison
@@ -15,10 +15,14 @@ SIGMA: Final = 5.0
 REPORTS_MAX: Final = 50
 
 
-def open_report_budget(terms: Privacy, book: Book) -> Budget:
-    """The budget of the validation rows. Training never uses them, so it is separate."""
+def open_report_budget(terms: Privacy, book: Book, *, has_other_tasks: bool = False) -> Budget:
+    """The budget of the validation rows. Their task never trains on them, so it is separate.
+
+    It is empty if tasks from a definition, which choose other rows, can train or have trained.
+    """
     each = 1 / SIGMA**2
-    most = math.floor(terms.budget / each)
+    has_other_tasks |= any(entry.reader.startswith(DEFINED) for entry in book.account.entries)
+    most = 0 if has_other_tasks else math.floor(terms.budget / each)
     return Budget(book, course=REPORTS, most=terms.budget, each=each, steps_max=most)
 
 

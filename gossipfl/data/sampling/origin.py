@@ -1,13 +1,14 @@
 """Identifies the rows of examples, so that a row is recognised in every file that contains it."""
 
 from collections.abc import Sequence
+from typing import Final
 from zoneinfo import ZoneInfo
 
 import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.data.cells.wallclock import Times
 from gossipfl.data.cells.zones import local_offsets
 from gossipfl.data.cleaning.timeline import row_keys
@@ -17,6 +18,8 @@ from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.windows import Windowing
 
 Places = NDArray[np.int64]
+# Earlier times are seconds since some start, or from a clock that was not set.
+DATED_FROM_S: Final = 10**8
 
 
 @attrs.frozen(kw_only=True, eq=False)
@@ -92,6 +95,16 @@ class Arrival:
         if self.origin is None or self.origin.times is None:
             return None
         return self.origin.times[self.origin.ends]
+
+    @property
+    def spans(self) -> Exact:
+        """See `Dataset`."""
+        origin, unknown = self.origin, np.tile((-np.inf, np.inf), (len(self), 1))
+        if origin is None or origin.times is None:
+            return unknown
+        spans = np.stack([origin.times[origin.firsts], origin.times[origin.lasts]], 1)
+        is_dated = (spans[:, :1] >= DATED_FROM_S) & (spans[:, :1] <= spans[:, 1:])
+        return np.where(is_dated, spans, unknown)
 
     def fresh(self) -> "Arrival | None":
         """The examples with at least one new row, or None."""

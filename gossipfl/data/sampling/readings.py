@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+import attrs
 import numpy as np
 
 from gossipfl.data.dataset import Dataset, joined_rows
@@ -43,7 +44,8 @@ class Readings:
         blind: bool = False,
     ) -> None:
         """validation: share of the validation rows.  rows_max: limit of the training rows. seed:
-        random seed of this node.  known: rows of earlier runs.  blind: see `Splitter`.
+        random seed of this node.  known: rows of earlier runs.  blind: see `Splitter`; the
+        rows then also keep their times.
         """
         self.known = KnownRows() if known is None else known
         held_max = math.ceil(rows_max * min(1.0, HELD_ROOM * validation))
@@ -110,6 +112,8 @@ class Readings:
         rows = arrival.dataset
         if not rows.is_labelled:
             return self._add_unlabelled(arrival, name)
+        if self._is_blind:
+            rows = attrs.evolve(rows, spans=arrival.spans)
         split = self._splitter.split(arrival, name)
         kept, held, held_back = split.kept, split.held, split.held_back
         if not kept.size and not len(self._train):

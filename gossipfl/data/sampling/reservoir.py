@@ -38,7 +38,10 @@ class Reservoir:
         if held is None:
             return None
         kept = slice(len(self))
-        return attrs.evolve(held, features=held.features[kept], targets=held.targets[kept])
+        spans = None if held.spans is None else held.spans[kept].copy()
+        return attrs.evolve(
+            held, features=held.features[kept], targets=held.targets[kept], spans=spans
+        )
 
     @contextmanager
     def deferring(self) -> Iterator[None]:
@@ -68,6 +71,8 @@ class Reservoir:
         slots = ranks if self._order is None else self._order[ranks]
         held.features[slots] = arrived.features[chosen]
         held.targets[slots] = arrived.targets[chosen]
+        if held.spans is not None:
+            held.spans[places[chosen]] = arrived.spans[chosen]  # type: ignore[index]  # all or none
         if chosen.size and self.seen > self.limit:
             arrivals = np.arange(self.limit)
             arrivals[ranks] = self.limit + chosen
@@ -82,6 +87,8 @@ class Reservoir:
             for column in self._held.features.T:  # without a copy of all rows
                 column[:] = column[order]
             self._held.targets[:] = self._held.targets[order]
+            if held.spans is not None:
+                held.spans[:] = held.spans[order]
 
     def _places(self, count: int) -> Indices:
         """The place of each new row. Rows with a place of `limit` or more are dropped."""
@@ -96,7 +103,11 @@ class Reservoir:
             room = min(self.limit, max(len(self), 2 * before))
             features = np.zeros((room, like.features.shape[1]), np.float32)
             targets = np.zeros((room, *like.targets.shape[1:]), like.targets.dtype)
+            spans = None if like.spans is None else np.zeros((room, 2))
             if self._held is not None:
                 features[:before], targets[:before] = self._held.features, self._held.targets
-            self._held = attrs.evolve(like, features=features, targets=targets, reach=1)
+                if spans is not None:
+                    spans[:before] = self._held.spans
+            parts = {"features": features, "targets": targets, "spans": spans}
+            self._held = attrs.evolve(like, reach=1, **parts)  # type: ignore[arg-type]
         return self._held

@@ -7,9 +7,8 @@ import numpy as np
 
 from gossipfl.cluster.privacy.course import Course
 from gossipfl.cluster.privacy.learner import PrivateLearner
-from gossipfl.cluster.privacy.ledger import ROUNDING
+from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
 from gossipfl.cluster.releases.courses import CourseBounds
-from gossipfl.cluster.releases.release import Release
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys
 from gossipfl.errors import DataError, StateError, Untrusted
@@ -29,7 +28,10 @@ State = Literal["none", "other", "refused", "running", "paused", "ended"]
 
 
 class CourseTrack(Track[Course]):
-    """The courses in one node. A seed only forwards them."""
+    """The courses of one job. A seed only forwards them.
+
+    The operator releases a course for the first task, and all further tasks follow it.
+    """
 
     subject = "course"
 
@@ -40,8 +42,10 @@ class CourseTrack(Track[Course]):
         self._random_bytes = context.environment.random_bytes
         self._run_blocking = context.run_blocking
         self._learner, self._inputs = model.training.private, rows_of(model.training)
-        self._records = context.job.privacy
-        self._opened: Release | None = None
+        self._records, self._context = context.privacy, context
+        if self._records is not None and not context.task:
+            self._records.course = None  # it can be that of a former agent
+        self._opened: tuple[int, Course] | None = None
         self._course: Course | None = None
         self._problem: str | None = None
         self._partners: frozenset[int] = frozenset()
@@ -49,20 +53,23 @@ class CourseTrack(Track[Course]):
     async def attend(self) -> None:
         """Begin a new course, and pause if too many partners are revoked. Between two rounds."""
         await super().attend()
-        release = self._rollout.release
-        if self._learner is None or release is None:
+        records = self._records
+        if self._learner is None or records is None:
             return
-        if self._opened is not release:
-            self._opened = release
-            await self._open(self._learner)
+        number = 0 if self._context.task else self._rollout.number
+        if number > (records.course[0] if records.course else 0):
+            course = self._rollout.value()
+            assert course is not None
+            records.course = number, course
+        if records.course is not None and self._opened is not records.course:
+            self._opened = records.course
+            await self._open(self._learner, *records.course)
         if self._course is not None:
             self._learner.is_paused = self._state() == "paused"
 
-    async def _open(self, learner: PrivateLearner) -> None:
+    async def _open(self, learner: PrivateLearner, number: int, course: Course) -> None:
         """Take part in the course, unless it breaks the promise or does not list this device."""
-        course = self._rollout.value()
-        assert course is not None
-        number, former = self._rollout.number, self._problem
+        former = self._problem
         self._course, self._problem, self._partners = None, None, frozenset()
         try:
             await self._run_blocking(course.check, self._terms)
@@ -92,24 +99,34 @@ class CourseTrack(Track[Course]):
 
         A device without labels has none. It still adds its noise, which cancels that of others.
         """
-        assert self._records is not None
-        book, used, name = self._records.book, self._records.rows, course.id.hex()
+        records, context, manifest = self._records, self._context, self._context.job.manifest
+        assert records is not None
+        assert manifest is not None
+        # A redefined first task gets a course of its own, because releases name their manifest.
+        own_id = course.id_for(manifest.id) if context.task else course.id
+        used, name = records.rows, own_id.hex()
         noise = course.noise_of(
-            self._own_key, partial(self._credentials.agree, purpose=course.id), self._random_bytes
+            self._own_key, partial(self._credentials.agree, purpose=own_id), self._random_bytes
         )
         chosen = used.rows_of(name)
         if chosen is None:
-            used.enter(name, keys)
+            with records.book.lock:
+                used.enter(name, keys)
         else:  # after a restart
             places = np.flatnonzero(np.isin(keys, chosen))
             if chosen.size and not places.size:
                 raise DataError("the rows of this course are gone: it continues with the next one")
             rows, keys = rows.take(places) if rows and places.size else None, keys[places]
-        spent, most = used.spent(book.account, keys, name), self._terms.budget
-        left = np.maximum(most * (1 + ROUNDING) - spent, 0)
-        steps_left = np.floor(left / course.cost).astype(np.int64)
-        budget = course.open_budget(book, min(spent.max(initial=0), most))
-        learner.begin_course(budget, noise, rows, steps_left)
+        budget = RowBudget(
+            records,
+            course=name,
+            reader=reader_of(manifest.schema, is_defined=context.begins_early),
+            most=self._terms.budget,
+            each=course.cost,
+            steps_max=course.steps,
+        )
+        budget.use(Traces.of(rows, keys))
+        learner.begin_course(budget, noise, rows)
 
     @property
     def _revoked(self) -> int:

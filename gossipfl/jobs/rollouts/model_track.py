@@ -148,5 +148,8 @@ class ModelTrack(Track[Vector]):
 
 def _report_budget(context: JobContext) -> Budget | None:
     """The budget for reports of a private cluster; None in others, and for seeds."""
-    terms, records = context.agreement.protection.privacy, context.job.privacy
-    return None if records is None else open_report_budget(terms, records.book)
+    terms, records = context.agreement.protection.privacy, context.privacy
+    if records is None:
+        return None
+    has_others = context.begins_early or len(context.manifests) > 1
+    return open_report_budget(terms, records.book, has_other_tasks=has_others)

@@ -2,8 +2,7 @@
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
-from gossipfl.cluster.privacy.noise import RandomBytes
-from gossipfl.cluster.privacy.used_rows import PrivacyRecords
+from gossipfl.data.dataset import Dataset
 from gossipfl.errors import LocalProtocolError
 from gossipfl.gossip.links.sharing import Sharing
 from gossipfl.gossip.mixing.training import Inputs, LocalTraining
@@ -30,8 +29,7 @@ def open_training(context: JobContext, sharing: Sharing) -> LocalTraining:
     if job.manifest is not None and job.rows:
         rows = TrainingData(context, job.rows, job.manifest, sharing)
         if job.manifest.privacy:
-            random_bytes = context.environment.random_bytes
-            learner = private = _make_private(job.manifest, rows, job.privacy, random_bytes)
+            learner = private = _make_private(context, job.manifest, rows)
         else:
             learner = _make_trainer(job.manifest, rows, seed, context.config.newest_rows)
     elif job.coordinator is not None:
@@ -78,18 +76,31 @@ def _make_trainer(manifest: Manifest, inputs: TrainingData, seed: int, newest: i
     return personalise(trainer, manifest.split(), manifest.personal, manifest.initial_model())
 
 
-def _make_private(
-    manifest: Manifest,
-    inputs: TrainingData,
-    records: PrivacyRecords | None,
-    random_bytes: RandomBytes,
-) -> PrivateLearner:
-    if records is None:
+def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData) -> PrivateLearner:
+    # Only private clusters need it.
+    from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
+
+    if context.privacy is None:
         raise LocalProtocolError("a private cluster trains only with a ledger")
-    terms = manifest.privacy
+    terms = manifest.privacy.shared_by(len(context.manifests))
     learner = PrivateLearner(manifest.model(), inputs.train, inputs.held_back, terms)
-    if terms.alone:  # otherwise the first course starts the training
-        budget = terms.open_budget(records.book, manifest.id.hex())
-        learner.begin(budget, OwnNoise(terms.sigma, random_bytes))
     inputs.replace_rows = learner.replace_rows
+    if not terms.alone:  # the first course starts the training
+        return learner
+    budget = RowBudget(
+        context.privacy,
+        course=manifest.id.hex(),
+        reader=reader_of(manifest.schema, is_defined=context.begins_early),
+        most=manifest.privacy.budget,
+        each=1 / terms.sigma**2,
+        is_live=any(each.is_live for each in context.job.sources.values()) and context.begins_early,
+    )
+
+    def replace_rows(train: Dataset | None, validation: Dataset | None) -> None:
+        learner.replace_rows(train, validation)
+        budget.use(Traces.of(train))
+
+    inputs.replace_rows = replace_rows
+    budget.use(Traces.of(inputs.train))
+    learner.begin(budget, OwnNoise(terms.sigma, context.environment.random_bytes))
     return learner

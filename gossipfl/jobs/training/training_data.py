@@ -170,11 +170,13 @@ class TrainingData(Inputs):
         return found
 
     def _copy_with_keys(self) -> tuple[Dataset | None, Keys]:
-        raw = self._readings[ONLY].train
+        raw = self._training_rows()
         if raw is None:
             return None, np.zeros(0, np.uint64)
-        rows = prepare(self._basis, raw, self._scale())
-        return rows.take(np.arange(len(rows))), keys_of(raw)
+        if raw.spans is not None:  # of equal rows, the older ones keep their keys
+            raw = raw.take(np.argsort(raw.spans[:, 0], kind="stable"))
+        keys = keys_of(raw)
+        return prepare(self._basis, raw, self._scale(), is_copy=True), keys
 
     def _scale(self) -> Scale | None:
         """The scale of the inputs: given by a trained start, or agreed by the cluster."""
