@@ -97,7 +97,8 @@ def release_course(
     newest = operator.newest_release(COURSE)
     if newest is not None and steps == STEPS and not has_new_rows:
         _refuse_spent(read_course(newest.settings), newest.number, members)
-    course = plan_course(terms.shared_by(len(operator.manifests)), members, os.urandom(COURSE_SALT_BYTES), steps)
+    share = terms.shared_by(len(operator.manifests))  # all tasks follow this course
+    course = plan_course(share, members, os.urandom(COURSE_SALT_BYTES), steps)
 
     def composed(number: int, _: Release | None) -> tuple[Release, bytes]:
         return compose_course(number, manifest.id, course.body, os.urandom(SALT_BYTES)), b""

@@ -131,7 +131,9 @@ def read_machines(
 ) -> dict[str, TrainingRows]:
     """`read_rows` for each machine. They share the limits, and one that fails stops no other."""
     if ONLY in sources:
-        only = read_rows(sources[ONLY], config, seed, observer, privacy, may_wait=may_wait, folder=folder)
+        only = read_rows(
+            sources[ONLY], config, seed, observer, privacy, may_wait=may_wait, folder=folder
+        )
         return {ONLY: only}
     rows_max, found = max(1, config.rows_max // len(sources)), {}
     for name, source in sources.items():

@@ -72,7 +72,7 @@ class Reservoir:
         held.features[slots] = arrived.features[chosen]
         held.targets[slots] = arrived.targets[chosen]
         if held.spans is not None:
-            held.spans[places[chosen]] = arrived.spans[chosen]  # type: ignore[index]  # all or none
+            held.spans[slots] = arrived.spans[chosen]  # type: ignore[index]  # all or none
         if chosen.size and self.seen > self.limit:
             arrivals = np.arange(self.limit)
             arrivals[ranks] = self.limit + chosen
@@ -87,8 +87,8 @@ class Reservoir:
             for column in self._held.features.T:  # without a copy of all rows
                 column[:] = column[order]
             self._held.targets[:] = self._held.targets[order]
-            if held.spans is not None:
-                held.spans[:] = held.spans[order]
+            if self._held.spans is not None:
+                self._held.spans[:] = self._held.spans[order]
 
     def _places(self, count: int) -> Indices:
         """The place of each new row. Rows with a place of `limit` or more are dropped."""

@@ -87,13 +87,16 @@ def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData)
     inputs.replace_rows = learner.replace_rows
     if not terms.alone:  # the first course starts the training
         return learner
+    # Release 0.4 let a definition bring privacy, and its steps began at once.
+    is_promised = context.definitions is not None and context.definitions.joined.promises_privacy
+    is_live = any(each.is_live for each in context.job.sources.values())
     budget = RowBudget(
         context.privacy,
         course=manifest.id.hex(),
         reader=reader_of(manifest.schema, is_defined=context.begins_early),
         most=manifest.privacy.budget,
         each=1 / terms.sigma**2,
-        is_live=any(each.is_live for each in context.job.sources.values()) and context.begins_early,
+        is_live=is_live and is_promised and context.begins_early,
     )
 
     def replace_rows(train: Dataset | None, validation: Dataset | None) -> None:

@@ -162,7 +162,7 @@ def measure(figures: Figures, fleet: Fleet) -> None:
 
 
 def machines(name: str, logs: Sequence[Log], folder: Path) -> Fleet:
-    """Anomaly detection. Its error is that of the next row, with the same weight for each column."""
+    """Anomaly detection. Its error is that of the next row, in which all columns count equally."""
     days = LEARNT_DAYS + TESTED_DAYS
     files = []
     for block in range(DEVICES_MAX):
@@ -204,7 +204,8 @@ def homes(series: Sequence[Series]) -> Fleet:
 
     def judge(model: TrainedModel, device: int) -> float:
         past = pasts[device]
-        share = calibrate_intervals(backtest(model, past, STEPS, len(past) - HELD), 24, schema).share
+        held = backtest(model, past, STEPS, len(past) - HELD)
+        share = calibrate_intervals(held, 24, schema).share
         return backtest(model, wholes[device], STEPS, len(past)).root_mean_square(share)
 
     return Fleet("forecasts-homes", schema, parts, judge, HOUR_S, LEADS, BASELINE_DAYS * 24)
