@@ -232,12 +232,10 @@ def describe_privacy(status: NodeStatus) -> Lines:
     spent = status.privacy
     if not spent:
         return []
-    steps, planned = spent.steps, spent.planned_steps
-    text = (
-        f"{steps} of {planned} private steps; epsilon {spent.epsilon:.2g} of "
-        f"{spent.promised_epsilon:g} spent on each row"
-    )
-    if _has_ended(status):
+    text = f"{spent.steps} of {spent.planned_steps} private steps; {spent.spending()}"
+    if spent.waits:
+        text += "; training waits for a day of rows that still have a budget"
+    elif _has_ended(status):
         text += "; training has ended, exchanges continue"
     return [("privacy", text)]
 

@@ -176,12 +176,26 @@ class CourseStatus:
 
 @frozen(kw_only=True)
 class PrivacyStatus:
-    """What the device has spent of the limit that its cluster promises."""
+    """What the device has spent of the limit that its cluster promises.
+
+    steps, planned_steps: of all tasks together.  epsilon: of the row that has spent most.
+    waits: whether the next step of a task needs a day of rows that have a budget.
+    """
 
     steps: int
     planned_steps: int
     epsilon: float
     promised_epsilon: float
+    tasks: int = 1
+    machines: int = 1
+    waits: bool = False
+
+    def spending(self) -> str:
+        """A clause such as "epsilon 6 of 8 spent on each row"."""
+        machines = f" of its {self.machines} machines" if self.machines > 1 else ""
+        tasks = f", by all {self.tasks} tasks together" if self.tasks > 1 else ""
+        spent = f"epsilon {self.epsilon:.2g} of {self.promised_epsilon:g} spent on each row"
+        return spent + machines + tasks
 
 
 @frozen(kw_only=True)

@@ -234,6 +234,7 @@ class FleetView:
     unshown: why some devices show no predictions, and how to get them. Empty if all show them.
     notice: what the operator can do for the whole cluster, such as confirm its columns.
     words: those that people have taught, the most used first.
+    privacy: a sentence on what the device has spent of its privacy budget. Only on its own page.
     """
 
     cluster: str
@@ -243,6 +244,7 @@ class FleetView:
     unshown: str = ""
     notice: str = ""
     words: tuple[str, ...] = ()
+    privacy: str = ""
 
 
 def sort_devices(devices: Iterable[DeviceView]) -> tuple[DeviceView, ...]:

@@ -17,6 +17,7 @@ from gossipfl.fleet.view import PROBLEMS, Alarm, Delivery, DeviceView, FleetView
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.privacy_report import report_privacy
 from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.machines import Machines
@@ -63,7 +64,7 @@ class OwnFleet:
         """log: the node's event log.  shows_readings: the present ones of its addresses."""
         self._context, self._machines = agent.context, agent.machines
         self._shows_readings = shows_readings
-        self._peers = agent.peers
+        self._peers, self._jobs = agent.peers, agent.jobs
         self._read = agent.vitals_report.read
         self._history = _History(log)
         self._seen = dict.fromkeys(self._machines, _Seen())
@@ -123,12 +124,14 @@ class OwnFleet:
     def view(self) -> FleetView:
         now_s = self._context.environment.wall_clock()
         targets = (each.task.targets for each in self._machines.first.predictions)
+        spent = report_privacy(self._jobs)
         return FleetView(
             cluster=self._context.agreement.cluster,
             now_s=now_s,
             devices=sort_devices(self._show(each, now_s) for each in self._machines.values()),
             classes=tuple(dict.fromkeys(x for each in targets if each for x in each.classes)),
             words=self._machines.words,
+            privacy=f"Differential privacy: at most {spent.spending()}." if spent else "",
         )
 
     def _show(self, machine: Machine, now_s: float) -> DeviceView:

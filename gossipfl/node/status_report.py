@@ -22,6 +22,7 @@ from gossipfl.fleet.status import (
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.privacy_report import report_privacy
 from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.report import report_machines
@@ -53,7 +54,7 @@ def report_status(
         job=_job(context, first.model),
         mode=progress.mode.value,
         private=list(context.agreement.private),
-        privacy=_privacy(context, first.model),
+        privacy=report_privacy(jobs),
         course=releases.courses.course_status() if releases.courses else None,
         samples=samples if training.inputs.has_labels else 0,
         loss=None if math.isnan(progress.loss) else progress.loss,
@@ -125,18 +126,6 @@ def _definition(context: JobContext) -> DefinitionStatus | None:
         return None
     next_step = "" if context.job.has_model else definitions.next_step
     return DefinitionStatus(number=definitions.number, next=next_step)
-
-
-def _privacy(context: JobContext, model: NodeModel) -> PrivacyStatus | None:
-    if (learner := model.training.private) is None:
-        return None
-    budget, promised = learner.budget, context.agreement.protection.privacy.epsilon
-    return PrivacyStatus(
-        steps=budget.steps if budget else 0,
-        planned_steps=budget.planned if budget else STEPS,
-        epsilon=round(min(budget.epsilon, promised), 4) if budget else 0.0,
-        promised_epsilon=promised,
-    )
 
 
 def _best_error(context: JobContext, own: NodeModel) -> float | None:

@@ -43,6 +43,7 @@ class Feed:
             "colours": choose_colours(view),
             "unshown": view.unshown,
             "notice": view.notice,
+            "privacy": view.privacy,
             "words": view.words,
             "order": list(self._sent),
             "devices": [_describe(each) for each in changed],

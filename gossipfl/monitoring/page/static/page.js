@@ -61,6 +61,8 @@ function receive(news) {
   find("unshown").hidden = !news.unshown;
   find("notice").replaceChildren(...prose(news.notice));
   find("notice").hidden = !news.notice;
+  setText(find("budget"), news.privacy);
+  find("budget").hidden = !news.privacy;
   showSummary(news);
   document.title = `${news.problems ? `(${news.problems}) ` : ""}${news.cluster} – gossipfl`;
   show();

@@ -1,0 +1,29 @@
+"""What a device has spent of its privacy budget, in all its tasks together."""
+
+from collections.abc import Sequence
+
+from gossipfl.cluster.privacy.terms import STEPS
+from gossipfl.fleet.status import PrivacyStatus
+from gossipfl.jobs.running import RunningJob
+
+
+def report_privacy(jobs: Sequence[RunningJob]) -> PrivacyStatus | None:
+    """None unless a job trains with private steps."""
+    private = [(job.context, job.training.private) for job in jobs if job.training.private]
+    if not private:
+        return None
+    context = private[0][0]
+    assert context.privacy is not None
+    promised = context.agreement.protection.privacy.epsilon
+    budgets = [learner.budget for _, learner in private if learner.budget is not None]
+    # Between two courses no rows are known, so each counts as if all steps had used it.
+    epsilon = max((each.epsilon for each in budgets), default=context.privacy.book.account.epsilon)
+    return PrivacyStatus(
+        steps=sum(each.steps for each in budgets),
+        planned_steps=sum(each.planned for each in budgets) + STEPS * (len(private) - len(budgets)),
+        epsilon=round(min(epsilon, promised), 4),
+        promised_epsilon=promised,
+        tasks=len(private),
+        machines=len(context.machines),
+        waits=any(each.waits for each in budgets),
+    )
