@@ -8,7 +8,6 @@ import trio
 from attrs import evolve
 
 from gossipfl import __version__
-from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.fleet.groups import group_problem
 from gossipfl.fleet.status import (
@@ -16,7 +15,6 @@ from gossipfl.fleet.status import (
     JobStatus,
     NeighbourStatus,
     NodeStatus,
-    PrivacyStatus,
     TaskStatus,
 )
 from gossipfl.gossip.links.peers import Peers
