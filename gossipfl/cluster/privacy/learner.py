@@ -110,7 +110,9 @@ class PrivateLearner:
         budget = self.budget
         if budget is None or budget.is_spent or budget.waits or self.is_paused:
             return Steps(0, 0)
-        return Steps(budget.planned, budget.last_step_of(COUNT_MIN)).after(budget.steps)
+        # Only a course owes steps without rows.
+        last = budget.planned if self._terms.alone else budget.last_step_of(COUNT_MIN)
+        return Steps(budget.planned, last).after(budget.steps)
 
     def align(self, rounds: int, left: Steps) -> None:
         """Make the next `fit` like the other seats of a group; see protocol/groups/promise.py.

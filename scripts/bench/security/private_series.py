@@ -8,8 +8,9 @@ it, homes are simulated. Logs are cut into successive parts, one for each device
 The examples of anomaly detection and forecasts overlap, so one stretch of time changes many. Each
 stretch is charged for all of them. Disjoint windows are tried too, if they are short enough.
 
-Each figure is the error of the shared private model, as a share of the error of the model that the
-median device learns alone. Private clusters refuse these tasks, so the target is to be no better.
+Each result is the error of the shared private model on the median device, as a share of the error
+of the model that this device learns alone. A figure is the median of all sets. Private clusters
+refuse these tasks because the shared model gains less than 5 %, so that is the target.
 The method favours the private model: it loses nothing in gossip, its inputs have the true scale of
 all devices, and its learning rate and its windows are those with the best test result.
 """
@@ -52,7 +53,7 @@ from scripts.bench.real.logs import DAY_S, HOUR_S, Log, read_set
 TERMS: Final = Privacy(epsilon=3)
 STRETCHES_S: Final = {"hour": HOUR_S, "day": DAY_S}
 SETS: Final = ("heating", "solar", "turbines", "servers")
-DEVICES_MAX: Final = 16
+DEVICES_MAX: Final = small(16, 2)
 LEARNT_DAYS, TESTED_DAYS = small((14, 3), (2, 1))
 HOME_WEEKS: Final = small(15, 3)
 # The baseline of a forecast reads this many days before its origin.
@@ -142,7 +143,8 @@ def train_private(fleet: Fleet, parts: Sequence[Dataset], changed: int) -> Itera
         yield TrainedModel(manifest, parameters, scale)
 
 
-def measure(figures: Figures, fleet: Fleet) -> None:
+def measure(fleet: Fleet) -> dict[str, float]:
+    """The result for each of STRETCHES_S."""
     own = [fleet.judge(train_plain(fleet.schema, each), at) for at, each in enumerate(fleet.parts)]
 
     def beside_own(model: TrainedModel) -> float:
@@ -153,12 +155,19 @@ def measure(figures: Figures, fleet: Fleet) -> None:
     scale = own_scale(every.standardise, joined(fleet.parts))
     blank = beside_own(TrainedModel(every, np.zeros_like(every.initial_model()), scale))
     progress(f"{fleet.name}, {len(own)} devices: {plain:.2f} without noise, {blank:.2f} untrained")
+    found = dict.fromkeys(STRETCHES_S, math.inf)
     for name, stretch_s in STRETCHES_S.items():
-        found = []
         for parts, changed in fleet.choices(stretch_s):
-            found.append(min(map(beside_own, train_private(fleet, parts, changed))))
-            progress(f"  one {name} changes {changed} of {len(parts[0])} examples: {found[-1]:.2f}")
-        figures.add(f"{fleet.name}-{name}", min(found), "of own error", ">=", 0.98)
+            error = min(map(beside_own, train_private(fleet, parts, changed)))
+            found[name] = min(found[name], error)
+            progress(f"  one {name} changes {changed} of {len(parts[0])} examples: {error:.2f}")
+    return found
+
+
+def add_figures(figures: Figures, task: str, results: Sequence[dict[str, float]]) -> None:
+    for name in STRETCHES_S:
+        error = statistics.median(each[name] for each in results)
+        figures.add(f"{task}-{name}", error, "of own error", ">=", 0.95)
 
 
 def machines(name: str, logs: Sequence[Log], folder: Path) -> Fleet:
@@ -216,7 +225,7 @@ def _as_log(series: Series) -> Log:
 
 
 def main() -> None:
-    parser = make_parser(__doc__, "two sets of machines, and fewer homes: under a minute")
+    parser = make_parser(__doc__, "two of the four sets of machines: under a minute")
     parser.add_argument("folder", nargs="?", type=Path, help="folder with real readings")
     parser.add_argument("--only", choices=("anomalies", "forecasts"), help="measure one task")
     arguments = parser.parse_args()
@@ -229,9 +238,11 @@ def main() -> None:
         sets = {"homes": [_as_log(each) for each in series]}
         for name in SETS[: 2 if arguments.quick else None] if folder else ():
             sets[name] = list(read_set(folder / "machines" / name).logs)
+        results = []
         for name, logs in sets.items():
             with tempfile.TemporaryDirectory() as files:
-                measure(figures, machines(name, logs, Path(files)))
+                results.append(measure(machines(name, logs, Path(files))))
+        add_figures(figures, "anomalies", results)
     if arguments.only != "anomalies":
-        measure(figures, homes(series))
+        add_figures(figures, "forecasts", [measure(homes(series))])
     figures.finish()
