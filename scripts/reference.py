@@ -28,7 +28,8 @@ some of them, and have others of their own. All nodes of a cluster share the set
 CONFLICTS_HEAD = """# Features that do not combine
 
 gossipfl refuses these pairs with the reason and the remedy. An *impossible* pair contradicts itself
-or would break a promise. A pair that is *not built* could work. Python functions refuse the same
+or would break a promise. A pair that is *not built* could work, and one with *no gain* has been
+measured and does not help. Python functions refuse the same
 pairs, and name keywords instead of flags. `scripts/reference` makes this page from the code.
 
 | feature | with | kind | reason | remedy |

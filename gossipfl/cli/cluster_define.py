@@ -39,6 +39,12 @@ CORRECTIONS: Final = (
 @click.option("--drop", multiple=True, metavar="NAME", help="Task to remove; repeatable.")
 @together(*(option(options_of(ModelSpec)[name]) for name in CORRECTIONS))
 @click.option(
+    "--range",
+    multiple=True,
+    metavar="COLUMN=LOW:HIGH",
+    help="Usual readings of a column, which private clusters keep on the devices; repeatable.",
+)
+@click.option(
     "--states",
     multiple=True,
     metavar="COLUMN=A,B,...",
@@ -87,7 +93,7 @@ def define(
 
     operator = Operator(find_cluster(cluster))
     former = task_list.tasks_of(operator)
-    given = {key: flags.pop(key) for key in (*CORRECTIONS, "states", "show_predictions")}
+    given = {key: flags.pop(key) for key in (*CORRECTIONS, "range", "states", "show_predictions")}
     if add and given["show_predictions"] is not None:
         raise ConfigError("all tasks show their predictions, or none: change that without --add")
     tasks = task_list.revised(former, given, add=add, drop=drop)

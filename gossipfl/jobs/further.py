@@ -9,7 +9,6 @@ from typing import Final
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import TASKS_MAX, check_kept
 from gossipfl.cluster.manifest import Manifest, decode_manifest
-from gossipfl.cluster.protection import MEASURES, PRIVACY
 from gossipfl.errors import ConfigError, DataError, GossipFLError
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
@@ -103,9 +102,6 @@ def _beside(first: Agreement, further: Agreement) -> Manifest:
     """The further manifest. Raises ConfigError if both cannot run on one device."""
     check_kept(first, further)
     check_kept(further, first)
-    if first.promises_privacy:
-        # A second model would reveal more about the same rows than the join file promises.
-        raise ConfigError(f"a cluster with {MEASURES[PRIVACY]} has only one task")
     if not (isinstance(first, Manifest) and isinstance(further, Manifest)):
         raise ConfigError("a cluster with a model of another framework has only one task")
     return further

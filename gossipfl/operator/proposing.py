@@ -23,10 +23,11 @@ from gossipfl.operator.common_columns import (
     compare,
     remarks,
 )
+from gossipfl.operator.stated_ranges import ask_for_ranges, with_ranges, with_scales
 from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.tasks.conflicts import explained
-from gossipfl.tasks.draft_options import Options, read_states, specs_of
+from gossipfl.tasks.draft_options import Options, read_ranges, read_states, specs_of
 from gossipfl.tasks.manifests import manifest_for
 from gossipfl.tasks.registry import chosen_task, task_name
 
@@ -86,8 +87,11 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
     columns: list[Compared] = []
     try:
         columns = compare(offers, choices, (*spec.target, *choices.known))
+        columns = with_ranges(columns, read_ranges(options.get("range", ())))
         used = {each.column.name: each.column for each in columns if not each.reason}
-        if cluster.secure_aggregation and not cluster.privacy:
+        if cluster.privacy:
+            notes += ask_for_ranges(columns, spec.target)
+        elif cluster.secure_aggregation:
             waits += _unsummed(columns, (*spec.target, *choices.known))
         _check_states(columns, options, is_bare=any(x.is_bare for x in offers.values()))
         if not used:
@@ -98,6 +102,8 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
         outline = Outline(columns=tuple(used.values()), step_s=step_s, span_s=span_s)
         proposer = proposer_class(outline, spec.target, spec.windowing(), choices)
         schema = proposer.schema()
+        if cluster.privacy:
+            schema = with_scales(schema, used, spec, cluster)
         manifest = manifest_for(name, schema, spec, cluster)
         with explained():
             manifest = evolve(manifest, show_predictions=bool(options.get("show_predictions")))

@@ -1,5 +1,6 @@
 """The options of the tasks of a cluster, from `create` to each definition."""
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -9,19 +10,19 @@ from gossipfl.common.options import flag_of, options_of, read_options
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.recipe import CATEGORIES_MAX
-from gossipfl.data.schema_inference.outline import WORD_MAX
+from gossipfl.data.schema_inference.outline import END_MAX, WORD_MAX, Range
 from gossipfl.errors import OptionError
-from gossipfl.tasks.conflicts import check, features_of, refuse
+from gossipfl.tasks.conflicts import check, features_of
 from gossipfl.tasks.spec import BALANCED, SELECTORS, TASK_OPTIONS, ClusterSpec, ModelSpec
 
-# Values of the flags of `ModelSpec` and `ClusterSpec` by name, "show_predictions" and "states".
+# Values of the flags of `ModelSpec` and `ClusterSpec` by name, "show_predictions", "states", "range".
 Options = Mapping[str, Any]
 ANOMALIES: Final = "anomalies"
 DEFAULT_TASK: Final = {ANOMALIES: True}
 # A new task replaces all of these.
 OF_TASK: Final = frozenset({"target", "predict", "plugin", *options_of(*TASK_OPTIONS.values())})
 # New values are added to the earlier ones.
-_LISTS: Final = ("column", "without", "kind", "states")
+_LISTS: Final = ("column", "without", "kind", "states", "range")
 # These need readings, which an offer lacks, or rows that a node does not record.
 _NEED_FILE: Final = ("pieces", "standardise=example", "every")
 _OF_ANOMALIES: Final = frozenset(options_of(TASK_OPTIONS[SELECTORS[ANOMALIES]]))
@@ -104,6 +105,21 @@ def read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:
     return found
 
 
+def read_ranges(given: Sequence[str]) -> dict[str, Range]:
+    """The ends of each column in values of --range. Raises OptionError."""
+    found = {}
+    for text in given:
+        name, _, ends = text.rpartition("=")
+        low, high = (float(x) if is_plain(x) else math.nan for x in ends.partition(":")[::2])
+        if not (name.strip() and -END_MAX <= low < high <= END_MAX):
+            raise OptionError(
+                "--range takes a column with its lowest and its highest usual reading, such as "
+                f"air=-5:15, not {text[:60]!r}"
+            )
+        found[name.strip()] = low, high
+    return found
+
+
 def read_specs(options: Options) -> tuple[ModelSpec, ClusterSpec]:
     """Raises ConfigError for wrong values."""
 
@@ -127,4 +143,5 @@ def specs_of(options: Options) -> tuple[ModelSpec, ClusterSpec]:
     if "target" not in options and not options.keys() & DEFAULT_TASK.keys():
         raise OptionError("name the column to predict with --target")
     _ = spec.choices(), spec.windowing(), read_states(options.get("states", ()))
+    read_ranges(options.get("range", ()))
     return attrs.evolve(spec, target=spec.target if "target" in options else ()), cluster

@@ -412,7 +412,7 @@ def _with_scales(
     if spec.standardise == "example" or is_default:
         scale = measure_scale(examples.features.reshape(-1, schema.scaled_width))
         schema = attrs.evolve(schema, input_scale=scale)
-    if pieces := _default_pieces(schema, spec, cluster) if spec.pieces is None else spec.pieces:
+    if pieces := default_pieces(schema, spec, cluster) if spec.pieces is None else spec.pieces:
         schema = attrs.evolve(schema, knots=measure_knots(examples.features, pieces))
     return schema
 
@@ -439,7 +439,7 @@ def _needs_example(
     return False
 
 
-def _default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int:
+def default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int:
     """Number of pieces of each column without --pieces."""
     own_layers = spec.linear or (spec.model is not None and spec.model.layers is not None)
     is_table = schema.windowing.length == 1 and not schema.dimensions and schema.width <= PIECED

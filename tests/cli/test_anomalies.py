@@ -171,7 +171,7 @@ def test_options_that_do_not_fit_are_refused(refused, pump, tmp_path):
     train = "train", "--data", pump[0], "--output", tmp_path / "m"
     assert "leave --target out" in refused(*train, "--anomalies", "--target", "flow")
     create = "cluster", "create", "pumps", "--like", pump[0]
-    assert "leave --anomalies out" in refused(*create, "--anomalies", "--privacy", "epsilon=3")
+    assert "times the error" in refused(*create, "--anomalies", "--privacy", "epsilon=3")
 
 
 def test_a_cluster_without_a_file_cannot_judge(refused):

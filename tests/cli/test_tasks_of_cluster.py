@@ -108,12 +108,21 @@ def test_join_files_have_a_definition_only_with_several_tasks(ok, refused, tmp_p
 
 @pytest.mark.parametrize(
     ("options", "words"),
-    [(("--privacy", "epsilon=3"), "privacy budget"), ((), "is an input of the task power")],
+    [(each, "is an input of the task power") for each in (("--privacy", "epsilon=3"), ())],
 )
 def test_what_cannot_be_added_is_explained(ok, refused, tmp_path, options, words):
     file = write(tmp_path / "room.csv", 100)
     ok("cluster", "create", "cold", "--like", file, "--target", "power", *options)
     assert words in refused(*defining(file), "--add", "--target", "state")
+
+
+def test_a_task_that_is_added_to_a_private_cluster_has_its_promise(ok, tmp_path):
+    file, options = write(tmp_path / "room.csv", 100), ("--without", "state", "--target", "power")
+    ok("cluster", "create", "cold", "--like", file, *options, "--privacy", "epsilon=3")
+    ok(*defining(file), "--add", "--target", "state", "--range", "power=0:4000")
+    first, second = Operator(find_cluster(None)).manifests
+    assert second.privacy == first.privacy
+    assert second.schema.input_scale[second.schema.row_columns.index("power")][0] == 2000
 
 
 def test_a_viewer_is_recognised_without_a_role_that_earlier_releases_refuse(ok):

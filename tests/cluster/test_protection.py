@@ -21,7 +21,7 @@ TABLE = {
     "updates": ("plain", "noised", "summed", "noised summed"),
     "row count": ("plain", "plain", "summed", "summed"),
     "statistics": ("plain", "never", "summed", "never"),
-    "sensors": ("plain", "never", "plain", "never"),
+    "sensors": ("plain", "plain", "plain", "plain"),
     "outlines": ("plain", "never", "summed", "never"),
     "profiles": ("plain", "never", "never", "never"),
     "signatures": ("plain", "never", "never", "never"),

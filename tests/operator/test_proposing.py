@@ -294,7 +294,8 @@ def test_corrections_add_to_the_options_or_replace_the_task(
     [
         ({"ahead": 24}, "with --target"),
         ({"anomalies": True, "target": ["a"]}, "cannot be combined"),
-        ({"target": ["a"], "privacy": "epsilon=3"}, "--privacy needs a file"),
+        ({"target": ["a"], "range": ["a=3:1"]}, "--range takes a column"),
+        ({"anomalies": True, "privacy": "epsilon=3"}, "times the error"),
     ],
 )
 def test_impossible_options_are_refused_before_any_offer(options: Any, words: str) -> None:

@@ -8,6 +8,7 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.offer import decode_offer
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
@@ -167,7 +168,7 @@ async def test_a_released_node_and_a_seed_keep_the_first_task_and_get_no_frame_o
     assert seed.device.definitions.number == 1
 
 
-async def test_no_definition_adds_a_task_to_a_private_cluster(
+async def test_no_definition_adds_a_task_without_noise_to_a_private_cluster(
     tmp_path, monkeypatch, autojump_clock
 ):
     schema, training = evolve(SIDE.schema, independent=True), type(SIDE.training)()
@@ -180,7 +181,7 @@ async def test_no_definition_adds_a_task_to_a_private_cluster(
         await until(lambda: bool(a.found("task.unusable")), within_s=60)
         assert "privacy" in a.found("task.unusable")[0]["reason"]
         assert [job.context.agreement for job in a.agent.jobs] == [private]
-        assert await a.agent.context.offer() == b""
+        assert decode_offer(await a.agent.context.offer()).is_bare
 
 
 async def test_all_tasks_share_the_byte_limits(fixed, autojump_clock):

@@ -32,7 +32,9 @@ TASKS = {"target": ("side",), "without": ("sum",)}, {"target": ("sum",), "withou
 def write_log(path, seed: int, rows: int, first: int = 0) -> None:
     """A row each minute. The file gets longer if `first` is given."""
     lines = [] if first else ["time,x,y,sum,side\n"]
-    for row, (x, y) in enumerate(np.random.default_rng([seed, first]).normal(size=(rows, 2)), first):
+    for row, (x, y) in enumerate(
+        np.random.default_rng([seed, first]).normal(size=(rows, 2)), first
+    ):
         time = datetime(2026, 1, 5) + timedelta(minutes=row)
         lines.append(f"{time},{x:.6f},{y:.6f},{x + y:.6f},{'left' if x < 0 else 'right'}\n")
     with path.open("a") as file:
