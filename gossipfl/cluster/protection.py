@@ -35,7 +35,7 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "updates": ("noised", "each step clips the gradient of every row, and adds noise"),
         "row count": ("plain", "the promise covers what rows say, and not their number"),
         "statistics": ("never", "one row would change the scale of all others"),
-        "sensors": ("plain", "they are as the sources state them, and no reading changes them"),
+        "sensors": ("plain", "the operator needs their names and units, and gets no kinds"),
         "outlines": ("never", "the privacy budget does not cover the ranges of columns"),
         "profiles": ("never", "the privacy budget does not cover normal readings"),
         "signatures": ("never", "the privacy budget does not cover labels"),

@@ -70,20 +70,8 @@ class Offering:
         """What may leave the device."""
         found = await self.outline(run_blocking)
         if self._is_private:
-            found = self._as_stated(found)
+            found = _without_kinds(found)
         return encode_offer(found if self._is_plain else bare(found))
-
-    def _as_stated(self, found: Outline, machine: str = ONLY) -> Outline:
-        """Without the kinds and forms that readings show, because one row can change them."""
-        if found.machines:
-            own = {name: self._as_stated(each, name) for name, each in found.machines.items()}
-            return evolve(found, machines=own)
-        kinds = self._machines[machine].reported()
-        columns = (
-            evolve(x, form="number", kind=kinds.get(find_name(x.name, kinds) or "", "level"))
-            for x in found.columns
-        )
-        return evolve(found, columns=tuple(columns))
 
     async def outline(self, run_blocking: RunBlocking) -> Outline:
         """With several machines, its figures are those of the one with the most rows."""
@@ -114,6 +102,13 @@ class Offering:
         return found
 
 
+def _without_kinds(found: Outline) -> Outline:
+    """Kinds and forms follow from readings, and one row can change them."""
+    columns = tuple(evolve(each, form="number", kind="level") for each in found.columns)
+    machines = {name: _without_kinds(each) for name, each in found.machines.items()}
+    return evolve(found, columns=columns, machines=machines)
+
+
 class _Machine:
     """Keeps the newest outline, because viewers ask for it regularly."""
 
@@ -133,7 +128,7 @@ class _Machine:
             is_old = trio.current_time() >= self._until_s or not self._outline.rows
             if is_old or rows > GROWTH * self._rows or columns != self._columns:
                 self._renamed = recorder.renamed if recorder else self._renamed
-                found = await run_blocking(self._read_outline, self.reported())
+                found = await run_blocking(self._read_outline, self._reported())
                 self._outline = self._with_recorder(found)
                 self._rows, self._columns = rows, columns
                 self._until_s = trio.current_time() + FRESH_S
@@ -168,8 +163,7 @@ class _Machine:
         timeline = self._read()
         return {} if timeline is None else dict(_series(timeline, [*self.marks]))
 
-    def reported(self) -> dict[str, ColumnKind]:
-        """The kinds that protocols have reported."""
+    def _reported(self) -> dict[str, ColumnKind]:
         columns = self._recorder.columns if self._recorder else ()
         return {self._name(each.name): each.kind for each in columns if each.kind}
 

@@ -15,7 +15,7 @@ from gossipfl.errors import OptionError
 from gossipfl.tasks.conflicts import check, features_of
 from gossipfl.tasks.spec import BALANCED, SELECTORS, TASK_OPTIONS, ClusterSpec, ModelSpec
 
-# Values of the flags of `ModelSpec` and `ClusterSpec` by name, "show_predictions", "states", "range".
+# The flags of `ModelSpec` and `ClusterSpec` by name, "show_predictions", "states", "range".
 Options = Mapping[str, Any]
 ANOMALIES: Final = "anomalies"
 DEFAULT_TASK: Final = {ANOMALIES: True}

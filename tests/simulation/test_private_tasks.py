@@ -58,6 +58,7 @@ def spent(machine):
     return machine.status()["privacy"] or {"steps": 0}
 
 
+@pytest.mark.long
 async def test_machines_and_tasks_spend_one_budget_also_across_a_restart(
     tmp_path, monkeypatch, autojump_clock
 ):

@@ -157,8 +157,8 @@ def test_tasks_in_threads_never_take_the_same_rest():
     assert len(decode_account(device.ledger, "ledger").entries) == len(device.noises[0]) == STEPS
 
 
-@pytest.mark.parametrize(("is_dated", "fresh"), [(True, 150), (False, 0)])
-def test_newer_rows_have_a_whole_budget_in_all_tasks_if_they_have_dates(is_dated, fresh):
+@pytest.mark.parametrize(("is_dated", "steps"), [(True, STEPS), (False, STEPS // 2)])
+def test_newer_rows_have_a_whole_budget_in_all_tasks_if_they_have_dates(is_dated, steps):
     device = Device(is_dated=is_dated)
     for course, rows in (("a", 200), ("b", 350)):
         device.restart()
@@ -166,7 +166,7 @@ def test_newer_rows_have_a_whole_budget_in_all_tasks_if_they_have_dates(is_dated
             device.begin(course + at, at, range(rows), tasks=2, steps=STEPS) for at in ("1", "+2")
         ]
         found = run(*tasks)
-    assert found == [[fresh] * STEPS] * 2
+    assert found == [[150] * steps + [0] * (STEPS - steps)] * 2
 
 
 def test_a_live_task_waits_for_a_day_of_rows_that_have_a_budget():

@@ -6,7 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossipfl.cluster.privacy.ledger import Budget
+from gossipfl.cluster.privacy.ledger import ALWAYS, Budget
+from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.home import Home
@@ -16,6 +17,10 @@ TERMS = Privacy(epsilon=8, alone=True)
 COURSE = "0a" * 16
 # Before and after each call, more than a step makes.
 CUTS = 20
+
+
+def undated(keys) -> Traces:
+    return Traces(np.tile(ALWAYS, (len(keys), 1)), keys)
 
 
 def open_budget(home: Home) -> Budget:
@@ -118,7 +123,7 @@ def test_the_rows_of_a_course_are_known_before_its_first_step(home):
             except PowerCut:
                 pass
         account = open_ledger(home).account
-        spent = open_used_rows(home).spent(account, later, "next")
+        spent = spent_by(account.entries, open_used_rows(home), "reader", undated(later))
         made = len(account.entries)
         assert spent == pytest.approx([0.1 * made, 0.1 * made, 0, 0, 0, 0])
     assert made > 2
@@ -129,7 +134,8 @@ def test_without_the_list_of_used_rows_all_rows_count_as_used(home):
     book = open_ledger(home)
     book.enter("ab", 0.1)
     home.used_rows.unlink()
-    spent = open_used_rows(home).spent(book.account, np.arange(7, 9, dtype=np.uint64), "next")
+    rows = undated(np.arange(7, 9, dtype=np.uint64))
+    spent = spent_by(book.account.entries, open_used_rows(home), "reader", rows)
     assert spent.tolist() == [0.1, 0.1]
 
 
