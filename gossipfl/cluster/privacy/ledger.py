@@ -8,8 +8,8 @@ that protect their rows alone have no courses. They use the id of the task's man
 
 import hashlib
 import math
-import threading
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import Final
 
 from attrs import define, field, frozen
@@ -147,13 +147,18 @@ def _hash(before: str, text: str) -> str:
 class Book:
     """The account of a device, and the file that keeps it. All tasks of a device share one.
 
-    lock: held while a step is entered.
+    lock: held while a step is entered. Tasks in several threads need a reentrant one.
     """
 
-    def __init__(self, account: Account, keep: Callable[[bytes], None]) -> None:
+    def __init__(
+        self,
+        account: Account,
+        keep: Callable[[bytes], None],
+        lock: AbstractContextManager[object] | None = None,
+    ) -> None:
         """keep: stores the file's content durably. It can raise StateError."""
         self.account = account
-        self.lock = threading.RLock()
+        self.lock = lock or nullcontext()
         self._keep = keep
 
     def enter(self, course: str, spent: float, reader: str = "", span: Span = ALWAYS) -> int:

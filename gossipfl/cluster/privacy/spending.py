@@ -173,7 +173,7 @@ class RowBudget(Budget):
             return False
         rows, left = self._payable()
         first, last = rows.span_of(left > 0)
-        return np.count_nonzero(left) < ROWS_MIN or last - first < LIVE_SPAN_S
+        return int(np.count_nonzero(left)) < ROWS_MIN or last - first < LIVE_SPAN_S
 
     def take(self, rows_min: int = 0) -> int | None:
         with self.book.lock:

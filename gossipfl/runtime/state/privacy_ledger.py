@@ -4,6 +4,7 @@ The ledger is not a part of the database, because a damaged database is replaced
 step replaces the whole file, so a crash leaves the old or the new content.
 """
 
+import threading
 from functools import partial
 
 from gossipfl.cluster.privacy.ledger import LEDGER_MAX, Account, Book, decode_account
@@ -38,7 +39,7 @@ def open_ledger(home: Home) -> Book:
     path, account = home.ledger, read_account(home)
     if not path.exists():
         write_private(path, account.encode())
-    return Book(account, partial(write_private, path))
+    return Book(account, partial(write_private, path), threading.RLock())
 
 
 def open_used_rows(home: Home) -> UsedRows:

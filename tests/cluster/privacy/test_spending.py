@@ -51,7 +51,7 @@ class Device:
         self.restart()
 
     def restart(self) -> None:
-        book = Book(decode_account(self.ledger, "ledger"), self._keep)
+        book = Book(decode_account(self.ledger, "ledger"), self._keep, threading.RLock())
         used = UsedRows(
             lambda content: setattr(self, "rows_file", content),
             decode_courses(self.rows_file, "rows"),
