@@ -112,7 +112,7 @@ async def test_rows_pay_only_for_the_courses_in_which_they_took_part(autojump_cl
         await first.running.take_release(cluster.course(2))
         await trio.sleep(20)
         learners = [device.running.training.learner for device in cluster.devices]
-        assert [learner._steps_left.max() for learner in learners] == [45] * NODES + [50]
+        assert [learner.budget.last_step_of(1) for learner in learners] == [45] * NODES + [50]
 
 
 def test_messages_in_a_course_follow_from_private_steps_alone(tmp_path, rng, sent, monkeypatch):
