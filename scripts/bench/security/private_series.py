@@ -54,7 +54,7 @@ TERMS: Final = Privacy(epsilon=3)
 STRETCHES_S: Final = {"hour": HOUR_S, "day": DAY_S}
 SETS: Final = ("heating", "solar", "turbines", "servers")
 DEVICES_MAX: Final = small(16, 2)
-LEARNT_DAYS, TESTED_DAYS = small((14, 3), (2, 1))
+LEARNT_DAYS, TESTED_DAYS = small((14, 3), (5, 2))
 HOME_WEEKS: Final = small(15, 3)
 # The baseline of a forecast reads this many days before its origin.
 BASELINE_DAYS: Final = 59
