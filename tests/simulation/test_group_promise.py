@@ -14,6 +14,7 @@ import trio
 from gossipfl.cluster.privacy import learner as private_steps
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
 from gossipfl.data.dataset import joined_rows
+from gossipfl.data.sampling.origin import Arrival
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.groups import census
@@ -120,7 +121,7 @@ class Life:
             device.readings = joined_rows(device.readings, rows)  # a restart reads them again
         else:
             rows = attrs.evolve(rows, targets=np.zeros((count, 0), np.float32))
-        await device.running.training.inputs.add(rows, f"{self._files}.csv")
+        await device.running.training.inputs.add(Arrival(rows), f"{self._files}.csv")
 
     async def rows_for_one(self):
         await self._add(self._any(), int(self._rng.integers(2, 30)))
@@ -186,6 +187,7 @@ def count_all_rows(patch):
 def share_without_rows(patch):
     for module in ("protocol.groups.seat", "gossip.groups.rounds"):
         patch.setattr(f"gossipfl.{module}.has_enough", lambda _: True)
+    patch.setattr(private_steps, "COUNT_MIN", 0)  # each step checks it again
 
 
 def keep_own_rounds(patch):
