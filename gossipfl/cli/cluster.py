@@ -231,9 +231,11 @@ def _options_of(given: frozenset[str]) -> dict[str, Any]:
 def _make_draft(name: str, given: dict[str, Any], show_predictions: bool | None) -> Draft:
     """The draft with these options, for `cluster define`."""
 
+    protection = Draft.of(name, given).protection
     if show_predictions is None:  # `watch` is there to show which machine is unusual
-        is_allowed = Draft.of(name, given).protection.is_plain("predictions")
-        show_predictions = is_allowed and ANOMALIES in corrected({}, given)
+        show_predictions = protection.is_plain("predictions") and ANOMALIES in corrected({}, given)
+    if show_predictions:
+        check({"show_predictions", *protection.features})
     options = corrected({}, {**given, "show_predictions": show_predictions})
     for each in split(options):
         specs_of(each)

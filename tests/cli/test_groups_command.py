@@ -208,14 +208,13 @@ def test_what_does_not_combine_is_refused_with_its_reason(ok, refused):
     for arguments, reason in (
         ((*SMALL, "--trust", "open"), "poisoned update"),
         ((*SMALL, "--show-predictions"), "predictions reveal"),
-        ((*CREATE, "--target", "y"), "--like FILE"),
-        ((*CREATE, "--target", "y", "--anomalies"), "a second task"),
+        ((*CREATE, "--anomalies", "--show-predictions"), "predictions reveal"),
         ((*CREATE, "--sklearn", "some:app"), "another framework"),
         ((*CREATE, "--features", "16001", "--linear"), "do not fit into a message"),
     ):
         assert reason in refused(*arguments)
     ok(*SMALL)
-    assert "a second task" in refused("cluster", "define", "--add", "--anomalies")
+    assert "at least 3 devices" in refused("cluster", "define", "--add", "--anomalies")
     assert "train differently" in refused("release", "publish", "--settings", "slow.toml")
 
 

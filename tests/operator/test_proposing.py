@@ -14,7 +14,7 @@ from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.cluster.offer import BYTES_MAX, decode_offer, encode_offer
 from gossipfl.cluster.protection import Protection
 from gossipfl.config import build_config
-from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
+from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, bare, with_range
 from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.node.offering import Offering
 from gossipfl.operator.common_columns import NO_RANGE, NO_STATES
@@ -85,6 +85,21 @@ def test_a_protected_offer_has_the_same_bytes_for_sensors_of_the_same_kinds(tmp_
     assert {len(each) for each in columns} == {4}
     reasons = {each.column.name: each.reason for each in proposal(decode_offer(found)).columns}
     assert (reasons["air"], reasons["mode"]) == (NO_RANGE, NO_STATES)
+
+
+def test_the_operator_names_the_classes_that_bare_offers_lack() -> None:
+    offer = bare(outline(AIR, evolve(AIR, name="mode", unit="", kind="state", form="words")))
+    options: Any = {"target": ["mode"], "secure_aggregation": True}
+    assert "no group has added up the range of air" in proposal(offer, **options).waits[0].reason
+    air, mode = offer.columns
+    offer = evolve(offer, columns=(with_range(air, "°F", (32, 50), (0, 1)), mode))
+    assert "--states mode=ONE,OTHER" in proposal(offer, **options).problem
+    manifest = manifest_of(offer, states=["mode=eco, boost"], **options)
+    assert (manifest.schema.classes, manifest.has_groups) == (("boost", "eco"), True)
+    assert manifest.schema.named_rules["air"].fill == pytest.approx(5)
+    assert "no device has" in proposal(offer, states=["mood=a,b"], **options).problem
+    with pytest.raises(ConfigError, match="such as mode=eco,boost"):
+        proposal(offer, states=["mode=eco"], **options)
 
 
 def test_scales_cover_all_devices_in_the_clusters_unit() -> None:

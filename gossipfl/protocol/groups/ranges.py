@@ -229,9 +229,8 @@ def _numbers(parts: Sequence[Series], unit: str, rng: np.random.Generator) -> li
         factor, shift = conversion(each.unit, unit) or (1.0, 0.0)
         found = each.values * factor + shift
         increases = np.maximum(np.diff(found, prepend=found[0]), 0)
-        # One code of a faulty sensor would outweigh all readings.
-        values.append(np.clip(found, *usual_range(found)))
-        rises.append(np.clip(increases, *usual_range(increases)))
+        values.append(_clipped(found))
+        rises.append(_clipped(increases))
     both = np.stack([np.concatenate(values), np.concatenate(rises)])
     count = max(COUNT_MIN, int(rng.binomial(both.shape[1], 0.5)))
     numbers = [count + int(rng.binomial(sum(each.gaps for each in parts), 0.5)), count]
@@ -241,9 +240,16 @@ def _numbers(parts: Sequence[Series], unit: str, rng: np.random.Generator) -> li
     return numbers
 
 
+def _clipped(values: Exact) -> Exact:
+    """One code of a faulty sensor would outweigh all readings."""
+    # The range of a machine that runs rarely can lack the reading of its standstill.
+    ends = (*usual_range(values), float(np.median(values)))
+    return np.clip(values, min(ends), max(ends))
+
+
 def _range(count: int, total: int, squares: int) -> Range:
     mean = Fraction(total, count)
-    reach = DEVIATIONS * math.sqrt(max(0, Fraction(squares, count) - mean**2))
+    reach = DEVIATIONS * math.sqrt(max(0.0, float(Fraction(squares, count) - mean**2)))
     low, high = np.clip(np.array([mean - reach, mean + reach]) / 2**POINT, -END_MAX, END_MAX)
     return float(low), float(high)
 

@@ -82,6 +82,13 @@ def test_the_sum_has_the_range_of_all_seats_in_one_unit_and_without_codes(mean, 
     )
 
 
+def test_a_door_that_is_mostly_closed_has_its_range_around_zero():
+    door = np.zeros(20_000)
+    door[:150] = np.linspace(0.5, 1, 150)
+    (found,) = survey([Device(number, door, "") for number in range(3)])
+    assert sum(found.bounds) / 2 == pytest.approx(door.mean(), abs=0.003)
+
+
 def test_shares_say_nothing_until_all_are_added():
     devices = group()
     assert survey(devices)

@@ -1,0 +1,108 @@
+"""The five cold rooms of docs/tutorial.md with `--secure-aggregation`, on a real broker.
+
+A group needs three devices, so a third one takes room3. With `-s`, the comparison prints its
+figures. A cluster takes three minutes, and one of processor time.
+"""
+
+import shutil
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+import trio
+
+from gossipfl.runtime.status_socket import ask
+from tests.equipment.mosquitto import MOSQUITTO, NO_BROKER, free_port
+from tests.equipment.web_hook import WebHook
+from tests.examples.test_tutorial import COMMANDS, Owner, until
+
+pytestmark = [pytest.mark.soak, pytest.mark.skipif(MOSQUITTO is None, reason=NO_BROKER)]
+DEVICES = "pi1", "pi2", "pi3"
+SWITCH = "--secure-aggregation"
+
+
+def commands() -> list[str]:
+    """Those of the tutorial from `cluster create` to the first label, for three devices."""
+    _, create, admit1, admit2, node1, node2, define, _, label, _ = COMMANDS
+    node3 = node2.replace("pi2", "pi3").replace("room4,room5", "room3")
+    for port in ("7412", "8082"):
+        node3 = node3.replace(port, "0")
+    admissions = admit1, admit2, admit2.replace("pi2", "pi3")
+    return [create, *admissions, node1.replace(",room3", ""), node2, node3, define, label]
+
+
+@asynccontextmanager
+async def defined_rooms(
+    folder: Path, environment: dict[str, str], switch: str
+) -> AsyncIterator[tuple[Owner, WebHook, str]]:
+    """The owner, the phone, and what `cluster define` has said."""
+    async with trio.open_nursery() as nursery:
+        phone = WebHook()
+        more = f"--alarm-url http://127.0.0.1:{await nursery.start(phone.serve)}/ --interval-s 0.5"
+        owner = Owner(folder, environment, nursery)
+        owner.left = commands()
+        await owner.start("rooms", [sys.executable, "cold_rooms.py"])
+        await owner.logged("rooms", "Five cold rooms")
+        (folder / "pi3").mkdir(mode=0o700)
+        (folder / "pi1" / "recording" / "room3").rename(folder / "pi3" / "recording")
+        await owner.type(switch)
+        for _ in DEVICES:
+            await owner.type()
+        for name in DEVICES:
+            await owner.keep_running(name, more)
+        await until(lambda: len([*folder.glob("pi?/recording/**/day-*.csv")]) >= 5)
+        yield owner, phone, await owner.type("--yes")
+        nursery.cancel_scope.cancel()
+
+
+async def trained(folder: Path, rounds: int) -> list[dict[str, Any]]:
+    """The status of each device, once both of its tasks have these rounds."""
+    found = []
+    for name in DEVICES:
+        with trio.fail_after(600):
+            while True:
+                status = await ask(folder / name / "status.sock", "status")
+                if [each["rounds"] >= rounds for each in status["tasks"]] == [True, True]:
+                    break
+                await trio.sleep(3)
+        found.append(status)
+    return found
+
+
+async def test_five_rooms_get_alarms_and_forecasts_from_sums(folder, environment):
+    async with defined_rooms(folder, environment, SWITCH) as (owner, phone, said):
+        assert "group 1: pi1 (host), pi2, pi3" in said
+        assert "Forecasts apower for the next 24 hours" in said
+        await until(lambda: phone.documents)
+        iced = phone.documents[0]
+        assert (iced["event"], iced["machine"]) == ("alarm.began", "room4")
+        assert 34 * 3600 < iced["time_s"] - iced["since_s"] < 39 * 3600
+        statuses = await trained(folder, 20)
+        for task in (each for status in statuses for each in status["tasks"]):
+            assert (task["group"]["state"], task["group"]["members"]) == ("training", [*DEVICES])
+        assert "room2, “iced evaporator”" in await owner.type()
+        assert {each["machine"] for each in phone.documents} == {"room4"}
+        assert "iced evaporator" not in (folder / "pi2.log").read_text("utf-8")
+
+
+async def test_sums_give_about_the_errors_of_a_plain_cluster(folder, environment):
+    errors = {}
+
+    async def measure(switch: str) -> None:
+        own = Path(shutil.copytree(folder, folder.parent / str(len(switch)) / "rooms"))
+        variables = environment | {"HOME": str(own.parent), "PORT": str(free_port())}
+        async with defined_rooms(own, variables, switch):
+            statuses = await trained(own, 150)
+        tasks = (each["tasks"] for each in statuses)
+        found = [(anomalies["error"], power["validation_loss"]) for anomalies, power in tasks]
+        errors[switch] = np.mean(found, axis=0)
+        print(f"{switch or 'plain'}: error of the next row, loss of the forecast {errors[switch]}")
+
+    async with trio.open_nursery() as nursery:
+        for switch in ("", SWITCH):
+            nursery.start_soon(measure, switch)
+    assert (errors[SWITCH] < 1.15 * errors[""]).all()
