@@ -136,6 +136,7 @@ nav:
           - reference/machines.md
           - reference/page.md
           - reference/alarms.md
+          - reference/delivery.md
           - reference/privacy.md
           - reference/secure-aggregation.md
       - Microcontrollers:

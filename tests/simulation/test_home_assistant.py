@@ -228,3 +228,30 @@ async def test_a_command_labels_its_machine_once_and_gets_an_answer(
         (label,) = await pi.agent.teaching.labels()
     assert (label.machine, label.until_s - label.since_s) == ("room3", 3600)
     assert devices(broker)["room1"]["components"]["label"]["options"] == ["normal", "iced"]
+
+
+async def test_orders_from_the_broker_outlast_a_crash(autojump_clock, tmp_path, rng, monkeypatch):
+    cluster, broker = Cluster(tmp_path, skewed(rng, 2), **USUAL), Broker()
+    device, log = cluster.devices[0], tmp_path / "log.csv"
+    device.config = evolve(device.config, data=log, time_zone="UTC", alarm=("x > -80",))
+    write(device, "right")
+
+    async def delivery(*commands):
+        async with connected(device.running, broker, monkeypatch):
+            await trio.sleep(10.05)
+            topic = next(at for at in broker.stored() if at.endswith("/state"))
+            for command in commands:
+                await broker.stream.send_all(publish(topic.replace("/state", "/alarm"), command))
+            await trio.sleep(10)
+        return broker.stored()[topic]["delivery"]
+
+    async with cluster.open():
+        await cluster.start(device)
+        before = await delivery(b"acknowledge", b"snooze", b"maintenance")
+        await cluster.kill(device)
+        await cluster.start(device)
+        after = await delivery()
+        await cluster.kill(device)
+    for found in (before, after):
+        assert [x["is_acknowledged"] for x in found["alarms"] if x["subject"] != "silent"] == [True]
+        assert (len(found["snoozes"]), found["is_maintained"]) == (1, True)

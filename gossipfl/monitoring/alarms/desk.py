@@ -114,7 +114,9 @@ class Desk:
             return f"{self._name}: {'cancelled' if is_cancelled else 'ended'} the maintenance"
         start_s = max(now_s, order.at_s or now_s)
         since_s, until_s = max(each for each in windows if each[0] <= start_s)
-        context.observer.emit("maintenance.set", peer=self._name, since_s=since_s, until_s=until_s)
+        context.observer.emit(
+            "maintenance.set", peer=self._name, since_s=round(since_s), until_s=round(until_s)
+        )
         return (
             f"{self._name}: maintenance {stretch(since_s, until_s, now_s)}. Its alarms send no "
             "messages then, and its rows teach nothing"

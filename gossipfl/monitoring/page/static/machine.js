@@ -4,6 +4,7 @@ import { deviceOf, linkTo } from "./address.js";
 import { Forecast } from "./ahead.js";
 import { Curves } from "./curves.js";
 import { dayStart, knownClasses } from "./day.js";
+import { Delivery } from "./delivery.js";
 import { button, find, html, prose, setText } from "./elements.js";
 import { Events, presentEvent } from "./events.js";
 import { LabelForm } from "./labels.js";
@@ -58,6 +59,7 @@ class Panel {
     this.events = new Events(name, this.form, this.curves);
     this.forecast = new Forecast(signal);
     this.spectrum = new Spectrum(signal);
+    this.delivery = new Delivery(name);
     this.owner = html("span", { class: "more" });
     this.says = html("div", { class: "says" });
     this.advice = html("div", { class: "advice" });
@@ -71,7 +73,7 @@ class Panel {
     this.parts = [
       html("a", { href: "#", class: "back" }, "All devices"),
       html("div", { class: "name" }, html("h2", { id: "device-name", tabindex: "-1" }, name), this.owner),
-      this.says, this.advice, html("div", { class: "actions" }, this.answers, this.link), this.drawings, this.form.element,
+      this.delivery.element, this.says, this.advice, html("div", { class: "actions" }, this.answers, this.link, this.delivery.opener), this.drawings, this.form.element,
     ];
   }
 
@@ -79,9 +81,10 @@ class Panel {
     this.event = presentEvent(device);
     this.form.setWords(words);
     this.events.follow(device);
+    this.delivery.show(device);
     this.curves?.follow(device.reading_s, this.event, stretch);
     const { predictions, alarms, silences, fault, problem, advice, page, condition } = device;
-    const content = JSON.stringify([predictions, alarms, silences, fault, device.answer, problem, advice, page, condition, knownClasses(), dayStart(device.reading_s)]);
+    const content = JSON.stringify([predictions, alarms, silences, fault, device.answer, device.delivery, problem, advice, page, condition, knownClasses(), dayStart(device.reading_s)]);
     if (content !== this.content) this.showContent(device);
     this.content = content;
   }
@@ -90,8 +93,8 @@ class Panel {
     const { predictions, alarms, silences, problem, advice } = device;
     setText(this.owner, device.device ? `on ${device.device}` : "");
     this.says.replaceChildren(
-      ...showAlarms(alarms),
-      ...showSilences(silences),
+      ...showAlarms(alarms.filter(({ rule }) => !this.delivery.has(rule))),
+      ...showSilences(this.delivery.has("silent") ? [] : silences),
       ...showFault(device),
       ...showAnswer(device),
       ...predictions.map((each) => showPrediction(device, each)),
