@@ -9,10 +9,12 @@ from gossipfl import Dense, ReLU
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.learning.trainer.execution import predict
+from gossipfl.protocol.groups.seat import NO_COUNT
 from gossipfl.runtime.status_socket import decode_vector
 from tests.simulation.cluster import Cluster, until
 from tests.simulation.grouped import SECURE, form_groups, group_of, more_sums, waits_for
 from tests.simulation.readings import clouds, skewed
+from tests.simulation.test_group_promise import Witness
 from tests.simulation.test_growth import put
 from tests.simulation.test_pauses import run_on_battery
 from tests.simulation.test_private import PRIVATE
@@ -126,6 +128,28 @@ async def test_groups_make_the_private_steps_of_a_course(autojump_clock, tmp_pat
         await more_sums(devices, 40, within_s=90)
         assert {each.status()["privacy"]["steps"] for each in devices} == {8}
         assert min(cluster.accuracy(device, test) for device in devices) > 0.85
+
+
+async def test_the_group_of_a_device_without_labels_adds_only_noise_to_a_course(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    """Its partners in other groups need that noise."""
+    private = attrs.evolve(PRIVATE, privacy=Privacy(epsilon=3), secure_aggregation=True)
+    readings = [clouds(rng, 1000) for _ in range(8)]
+    readings[7] = attrs.evolve(readings[7], targets=np.zeros((1000, 0), np.float32))
+    cluster, witness = Cluster(tmp_path, readings, manifest=private), Witness(monkeypatch)
+    devices, test = cluster.devices, clouds(rng, 500)
+    async with cluster.open():
+        await cluster.start()
+        await devices[0].running.take_release(cluster.grouping(1, devices[:4], devices[4:]))
+        await waits_for(devices[4:], {"node-7": "no_rows"})
+        await devices[0].running.take_release(cluster.course(1, steps=8))
+        await more_sums(devices, 45, within_s=120)
+        assert {each.status()["privacy"]["steps"] for each in devices} == {8}
+        assert group_of(devices[4])["waits_for"] == {"node-7": "no_budget"}
+        assert devices[4].running.jobs[0].rounds.group.round.seat.totals.samples == 4 * NO_COUNT
+        assert min(cluster.accuracy(device, test) for device in devices) > 0.85
+    assert not list(witness.breaches())
 
 
 @pytest.mark.parametrize("seat", [0, 2])

@@ -237,9 +237,13 @@ class GroupRounds(Rounds):
         if self._boards is not None and not self._boards.is_awake:
             return Delay.NO_BOARDS
         lacks_moments = self.group.terms.inputs and self._sharing.own is None
-        if lacks_moments or not has_enough(self._held):
+        if lacks_moments or not self._may_share():
             return Delay.NO_ROWS
         return Delay.NONE if self._progress.may_train else Delay.PAUSED
+
+    def _may_share(self) -> bool:
+        seat = self._round.seat
+        return has_enough(self._held) or (seat is not None and seat.may_share(self._summary()))
 
     @property
     def _held(self) -> int:
@@ -277,7 +281,7 @@ class GroupRounds(Rounds):
             sharing.add(moments)
         statistics = sharing.moments.digest() if group.terms.inputs else b""
         await self._inputs.refresh()
-        if not has_enough(self._held):
+        if not self._may_share():
             return None
         try:
             trainer = self._learner, self._rates, self._private

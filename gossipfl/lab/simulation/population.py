@@ -218,10 +218,10 @@ class Population:
     def _summary(self, node: int) -> Summary | None:
         """What the node contributes to the sums of its group. None if it has too few rows."""
         manifest, rows = self.manifest, self.split(node)[0]
-        if not has_enough(len(rows)):
+        if not has_enough(len(rows)) and not manifest.has_courses:
             return None
         moments = moments_of(rows, b"", manifest.standardise) if manifest.pools_statistics else None
-        return Summary(max(1, len(rows)), len(rows), moments)
+        return Summary(max(1, len(rows)), len(rows), moments, len(rows))
 
     def _group_moments(self, inputs: int) -> Iterator[Moments]:
         """What the sums of the complete groups will be."""

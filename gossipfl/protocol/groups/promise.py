@@ -9,6 +9,7 @@ of two sums, is that of one device because the others had nothing to add.
 | its summed rows are those of the last edition | It offers no next one: `has_grown`. |
 | it has no new rows since its former group | All repeat their numbers: `Census.added`. |
 | its private steps are used up, or have not begun | No seat makes a step: `joint`. |
+| it has no rows for a course | All add only noise: `Pledge.is_only_noise`. |
 | its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
 | its rows are in the sums of another task too | Each task sums its own half: `half_for`. |
 
@@ -86,6 +87,11 @@ class Pledge:
 
     rounds: int = 0
     steps: Steps | None = None
+
+    @property
+    def is_only_noise(self) -> bool:
+        """Whether the seat owes noise to the partners in its course, and has no rows for that."""
+        return self.steps is not None and self.steps.total > 0 and not self.steps.with_rows
 
     def written_into(self, nonce: bytes) -> bytes:
         if self.steps is not None:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, Literal, Protocol, runtime_checkable
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.common.arrays import Vector
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
@@ -42,6 +43,8 @@ from gossipfl.protocol.wire.groups import (
 USUAL: Final = 1.0
 # Earlier calls that are recognised when they arrive late.
 RECENT: Final = 4
+# Each seat adds this instead of its number of rows if one of them has none.
+NO_COUNT: Final = 100
 
 
 @runtime_checkable
@@ -103,7 +106,7 @@ class Seat:
 
     def receive(self, call: Call, rows: Summary) -> Answer | None:
         """Returns the answer if it needs no work. Raises RemoteProtocolError."""
-        self._samples, may_share = rows.samples, has_enough(rows.held)
+        self._samples, may_share = rows.samples, self.may_share(rows)
         if not may_share or self._has_other_steps(rows.pledge) or self._is_ambiguous(call):
             self.session = self.due = self._share = None
             self._calls.clear()
@@ -117,6 +120,11 @@ class Seat:
         self._calls.append(call)
         self._share = None
         return None
+
+    def may_share(self, rows: Summary) -> bool:
+        """Without enough rows, only in a session in which no seat uses its rows."""
+        pledge = self.pledges[self.place] if self.session else rows.pledge
+        return has_enough(rows.held) or pledge.is_only_noise
 
     def _has_other_steps(self, now: Pledge) -> bool:
         """Whether a course has begun, paused or ended since the seat's pledge."""
@@ -176,8 +184,15 @@ class Seat:
         call = self._calls[-1]
         self._take("statistics")
         assert isinstance(call, GroupBegin)
-        self.census, digest = self.census.contributing(call.edition, rows), digest_of(call)
-        masked = self.census.masked(self._masks, digest, self.terms.inputs)
+        digest, pledges = digest_of(call), (rows.pledge, *map(pledge_in, call.nonces))
+        if not self.terms.inputs and any(each.is_only_noise for each in pledges):
+            sent = Census(self.census.group).contributing(call.edition, Summary(NO_COUNT, 0, None))
+            self.census = (
+                self.census if self.census.numbers else evolve(sent, totals=self.census.totals)
+            )
+        else:
+            sent = self.census = self.census.contributing(call.edition, rows)
+        masked = sent.masked(self._masks, digest, self.terms.inputs)
         nonce = rows.pledge.written_into(self._nonce)
         self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)
         return self._share
