@@ -12,6 +12,7 @@ from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.kinds import KINDS, ColumnKind, Kinds
 from gossipfl.data.recipe import FORECAST_INPUTS, ColumnRule, Grid
 from gossipfl.data.signals.front_end import FrontEnd
+from gossipfl.data.transforms.chip_forecast import INPUTS as CHIP_INPUTS
 from gossipfl.data.transforms.chip_forecast import ChipForecast
 from gossipfl.data.transforms.pieces import Knots, check_knots
 from gossipfl.data.windows import Windowing
@@ -295,7 +296,7 @@ class Schema:
     def _computed_names(self) -> tuple[str, ...]:
         """Names of the features if they are computed from many rows, and not cut from them."""
         if not self.ahead:
-            return ()
+            return CHIP_INPUTS if self.chip_forecast else ()
         known = (name for name in self.row_names if name not in self.target)
         return (*FORECAST_INPUTS, *(n for each in known for n in (f"{each} against usual", each)))
 

@@ -1,8 +1,10 @@
 """The cluster of chips that forecast their own sensor."""
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
-from gossipfl.data.transforms.chip_forecast import INPUTS, TARGET, ChipForecast
+from gossipfl.data.transforms.chip_forecast import ChipForecast
+from gossipfl.data.windows import Windowing
 from gossipfl.learning.settings import TrainingSettings
 
 
@@ -14,7 +16,14 @@ def forecast_manifest(name: str, forecast: ChipForecast, seed: int = 0) -> Manif
     """
     return Manifest(
         cluster=name,
-        schema=Schema(columns=INPUTS, target=TARGET, chip_forecast=forecast),
+        schema=Schema(
+            columns=(forecast.sensor,),
+            target=forecast.sensor,
+            recipe=(ColumnRule(unit=forecast.unit),),
+            target_units=(forecast.unit,),
+            windowing=Windowing(horizon=1),
+            chip_forecast=forecast,
+        ),
         standardise="none",
         layers=(),
         loss="huber",

@@ -60,6 +60,8 @@ FACTS: Final = {
     "other links": "--renew-s and --repair-s",
     "microcontrollers": "microcontrollers",
     "MicroPython": "MicroPython",
+    "chip forecast": "the model of `gossipfl device cluster`",
+    "model commands": "predict, evaluate and export",
     "task with own examples": "a task other than classification and regression",
     "sample upload": "--allow-sample-upload",
     "settings release": "a release of settings",
@@ -279,6 +281,9 @@ CONFLICTS: Final = (
     Conflict("microcontrollers", "task with own examples", NOT_BUILT,
              "firmware cannot make the examples of anomaly detection, --ahead or a plug-in",
              "create a cluster with --target alone, or with `gossipfl device cluster`"),
+    Conflict("chip forecast", "model commands", NOT_BUILT,
+             "only chips and running nodes turn its output into a reading",
+             "run a node and read `gossipfl status`, or train a model with --ahead"),
     Conflict("sample upload", "values", NOT_BUILT, "an uploaded sample has a class",
              "let the device train, and leave --allow-sample-upload out"),
     # Exports

@@ -6,12 +6,11 @@ from attrs import frozen
 
 from gossipfl.errors import ConfigError
 
-# The inputs that the firmware computes, in its order, and its target. All are in typical changes.
+# The inputs that the firmware computes, in its order. They and the target are in typical changes.
 INPUTS: Final = (
     *("last step", "last change", "above mean", "own trend"),
     *("usual next change", "usual step", "usual change", "above usual"),
 )
-TARGET: Final = "next change"
 # The firmware keeps four readings for the time ahead, and a day is a whole number of such steps.
 FOUR_DAYS_S: Final = 4 * 86_400
 AHEAD_MIN_S, AHEAD_MAX_S = 60, 43_200

@@ -236,7 +236,7 @@ class Rounds:
         progress.accuracy = found.accuracy
         if self._training.must_beat_constant:
             progress.constant_loss = self._rates.constant_loss
-        if self._training.has_units:
+        if self._training.has_units or found.naive_error is not None:  # as a chip reports it
             progress.error, progress.errors = found.error, found.errors
             progress.naive_error = found.naive_error
         progress.validation_rows, progress.hits = found.samples, found.hits

@@ -34,7 +34,7 @@ def plan_for(manifest: Agreement, config: NodeConfig) -> DevicePlan:
     task = task_of(manifest.schema)
     is_plain = task.is_supervised and task.answers_each_row and not manifest.schema.plugin
     used = {
-        "task with own examples": not is_plain,
+        "task with own examples": not (is_plain or manifest.schema.chip_forecast),
         "front_end=full": front_end is not None and front_end.form == "full",
         "summed statistics": manifest.pools_statistics and not protection.is_plain("statistics"),
         "own statistics": manifest.standardise != "none" and not is_shared,

@@ -8,6 +8,7 @@ with the defaults of `gossipfl cluster create`. They are four chips, or four ord
 Forecasts: each series is one chip of a cluster of `gossipfl device cluster`. It gets its readings
 one by one for two weeks, and makes a round each hour. Every prediction counts, from the first on.
 Every second chip starts a week late, and its first day is compared with that of the chip alone.
+The series that chose the settings and those that did not have separate figures.
 Errors are root mean squared errors.
 """
 
@@ -46,6 +47,19 @@ SERIES: Final = {
     "office": (("Temperature",), 1),
     "heating": (("t_amb", "t_sup_sec", "t_ret_sec"), 4),
     "solar": (("AMBIENT_TEMPERATURE",), 1),
+}
+# The same for series that have chosen no setting. They are a cluster of their own.
+UNSEEN: Final = {
+    "chiller": (
+        (
+            "CDWRT_Entering_Condenser_Water_Temperature_Sensor",
+            "CHWRT_Entering_Chilled_Water_Temperature_Sensor",
+            "CHWST_Leaving_Chilled_Water_Temperature_Sensor",
+            "Leaving_Condenser_Water_Temperature_Sensor",
+        ),
+        1,
+    ),
+    "water": (("Tp",), 1),
 }
 TARGET, TABLE_ROUNDS, TABLE_ROWS, TABLE_SEEDS = "t_ret_sec", 150, 2000, 3
 DAYS, LATE_DAYS = 14, 7
@@ -116,40 +130,49 @@ def forecast(firmware: Firmware, all_series: Sequence[Series]) -> list[np.ndarra
     return found
 
 
-def measure_forecasts(logs: dict[str, Sequence[Log]], folder: Path, figures: Figures) -> None:
+def series_of(logs: dict[str, Sequence[Log]], chosen: dict[str, Any]) -> list[Series]:
+    """Every second one starts late.  chosen: see SERIES."""
     whole = [
         Series(
             f"{log.name} {name}",
             log.times_s - log.times_s[0],
             log.values[:, log.columns.index(name)],
         )
-        for key, (names, count) in SERIES.items()
+        for key, (names, count) in chosen.items()
         for log in logs[key][:count]
         for name in names
     ]
+    return [each.between(n % 2 * LATE_DAYS * DAY_S, DAYS * DAY_S) for n, each in enumerate(whole)]
+
+
+def ratios(series: Sequence[Series], found: Sequence[np.ndarray]) -> list[float]:
+    """The error of each series' predictions, relative to that of "the same as now"."""
+    return [x.error(own) / x.error(x.readings) for x, own in zip(series, found, strict=False)]
+
+
+def measure_forecasts(
+    firmware: Firmware, series: list[Series], figures: Figures, prefix: str = ""
+) -> None:
     late_s = LATE_DAYS * DAY_S
-    series = [each.between(n % 2 * late_s, DAYS * DAY_S) for n, each in enumerate(whole)]
-    firmware = compile_for(facts_for(FORECASTING), folder, "-O2")
-
-    def ratios(found: Sequence[np.ndarray]) -> list[float]:
-        return [x.error(own) / x.error(x.readings) for x, own in zip(series, found, strict=False)]
-
     progress(f"{len(series)} chips forecast for {DAYS} days")
     together, gains = forecast(firmware, series), []
-    for each, own, ratio in zip(series, together, ratios(together), strict=True):
-        line = f"{each.name:32} error {each.error(own):5.2f} °C, {ratio:.2f} of the same as now"
+    found = ratios(series, together)
+    for each, own, ratio in zip(series, together, found, strict=True):
+        line = f"{each.name:32.32} error {each.error(own):5.2f}, {ratio:.2f} of the same as now"
         if each.times_s[0] >= late_s:
             first = each.between(late_s, each.times_s[0] + DAY_S + HOUR_S)
             gains.append(each.error(own, 24) / first.error(forecast(firmware, [first])[0], 24))
             line += f"; first day {gains[-1]:.2f} of alone"
         print(line, flush=True)
-    figures.add("forecast_error", float(np.mean(ratios(together))), "of the same as now", "<=", 1)
-    figures.add("first_day_error", float(np.mean(gains)), "of alone", "<=", 1)
-    progress("three of them, without and with a sensor that reads noise")
-    series = series[:6:2]
+    figures.add(f"{prefix}forecast_error", float(np.mean(found)), "of the same as now", "<=", 1)
+    figures.add(f"{prefix}first_day_error", float(np.mean(gains)), "of alone", "<=", 1)
+
+
+def measure_broken(firmware: Firmware, series: list[Series], figures: Figures) -> None:
+    progress(f"{len(series)} chips, without and with a sensor that reads noise")
     noise = np.random.default_rng(0).uniform(10, 35, len(series[1].readings))
-    spoilt = ratios(forecast(firmware, [*series, evolve(series[1], readings=noise)]))
-    harm = np.mean(spoilt) / np.mean(ratios(forecast(firmware, series)))
+    spoilt = ratios(series, forecast(firmware, [*series, evolve(series[1], readings=noise)]))
+    harm = np.mean(spoilt) / np.mean(ratios(series, forecast(firmware, series)))
     figures.add("broken_sensor_error", float(harm), "of without it", "<=", FLOATS_MAX)
 
 
@@ -222,9 +245,13 @@ def measure_sizes(folder: Path, figures: Figures) -> None:
 
 
 def measure_temperatures(sets: Path | None, figures: Figures) -> None:
-    """sets: a folder with the sets of SERIES; None downloads them."""
-    logs = {name: (read_set(sets / name) if sets else public_set(name)).logs for name in SERIES}
+    """sets: a folder with the sets of SERIES and UNSEEN; None downloads them."""
+    names = *SERIES, *UNSEEN
+    logs = {name: (read_set(sets / name) if sets else public_set(name)).logs for name in names}
     with tempfile.TemporaryDirectory() as name:
         measure_sizes(Path(name), figures)
         measure_regression(logs["heating"], Path(name), figures)
-        measure_forecasts(logs, Path(name), figures)
+        firmware = compile_for(facts_for(FORECASTING), Path(name), "-O2")
+        measure_forecasts(firmware, series_of(logs, SERIES), figures)
+        measure_broken(firmware, series_of(logs, SERIES)[:6:2], figures)
+        measure_forecasts(firmware, series_of(logs, UNSEEN), figures, "unseen_")

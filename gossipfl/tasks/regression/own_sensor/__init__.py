@@ -1,0 +1,1 @@
+"""Computers in a cluster of chips that forecast their own sensor."""

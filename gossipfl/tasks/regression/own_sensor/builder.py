@@ -1,0 +1,108 @@
+"""Builds the examples of chips from the column of their sensor in a table."""
+
+from pathlib import Path
+
+import attrs
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Indices
+from gossipfl.data.builder import ExampleBuilder
+from gossipfl.data.cleaning.timeline import Timeline
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.examples import Examples, as_dataset, check_columns, read_values
+from gossipfl.data.preprocessing.features import Features
+from gossipfl.data.preprocessing.inputs import Cut, Inputs
+from gossipfl.data.schema import Schema
+from gossipfl.data.table import Table, count_rows
+from gossipfl.data.transforms.statistics import Scale
+from gossipfl.errors import DataError, TooFewRows
+from gossipfl.tasks.conflicts import refuse
+from gossipfl.tasks.regression.own_sensor.steps import (
+    AHEAD,
+    Steps,
+    find_plausible,
+    history_s,
+    make_steps,
+)
+
+
+@attrs.frozen(eq=False)
+class Present:
+    """What turns the model's output for each example into a reading; see `Steps.typical`."""
+
+    readings: Exact
+    typical: Exact
+
+    def take(self, rows: Indices) -> "Present":
+        return Present(self.readings[rows], self.typical[rows])
+
+
+class SensorBuilder(ExampleBuilder):
+    """An example is a step, whose target is the change in the time ahead."""
+
+    def __init__(self, schema: Schema) -> None:
+        super().__init__(schema)
+        assert schema.chip_forecast is not None
+        self._forecast = schema.chip_forecast
+
+    def examples(
+        self,
+        timeline: Timeline,
+        given: FileFormat,
+        *,
+        needs_target: bool = True,
+        first_row: int = 0,
+    ) -> Examples:
+        """Each ends at the row before the one that completes its target."""
+        table, (rows, _, steps, notes) = timeline.table, self._steps(timeline, given)
+        kept = np.isfinite(steps.targets) & (steps.typical > 0)
+        if not kept.any():
+            raise TooFewRows(
+                f"{table.source}: no example of {self._forecast.describe()}, which needs a "
+                "reading at least that often, and readings that change; record longer"
+            )
+        found = as_dataset(table, self.schema, steps.inputs[kept], steps.targets[kept, None], notes)
+        ends = rows[steps.target_rows[kept]] - 1
+        return Examples(attrs.evolve(found, reach=AHEAD + 1), timeline, ends)
+
+    def cut(
+        self, timeline: Timeline, given: FileFormat, scale: Scale | None, most: int | None = None
+    ) -> Cut:
+        """As on a chip, each accepted reading has the inputs of the last step."""
+        rows, readings, steps, _ = self._steps(timeline, given)
+        places = np.arange(steps.rows[0], len(rows))[-(most or 0) :]
+        last = np.searchsorted(steps.rows, places, "right") - 1
+        features = Features(steps.inputs[last], np.zeros(len(last), np.int64))
+        return rows[places], features, Present(readings[places], steps.typical[last])
+
+    def first_needed(self, timeline: Timeline) -> int:
+        times = timeline.elapsed
+        if times is None:
+            return super().first_needed(timeline)
+        return int(np.searchsorted(times, times[-1] - history_s(self._forecast)))
+
+    def read_inputs(self, path: Path, given: FileFormat, scale: Scale | None) -> Inputs:
+        refuse("chip forecast", "model commands")
+
+    def inputs(self, table: Table, given: FileFormat, scale: Scale | None) -> Inputs:
+        refuse("chip forecast", "model commands")
+
+    def _steps(
+        self, timeline: Timeline, given: FileFormat
+    ) -> tuple[Indices, Exact, Steps, list[str]]:
+        """The accepted rows, their readings, their steps, and notes for the user."""
+        forecast, table, times = self._forecast, timeline.table, timeline.elapsed
+        check_columns(table, self.schema, given, needs_target=True)
+        if times is None:
+            raise DataError(f"{table.source}: a forecast needs a column with the time of each row")
+        values, notes = read_values(table, self.schema, given)
+        rows = np.flatnonzero(find_plausible(values[:, 0], forecast))
+        within = f"{forecast.low:g} to {forecast.high:g} {forecast.unit}".strip()
+        if not rows.size:
+            raise TooFewRows(f"{table.source}: no {forecast.sensor} is within {within}; see --unit")
+        if faults := int(np.isfinite(values).sum()) - len(rows):
+            notes.append(f"{count_rows(faults)} with a jump or outside {within} left out")
+        steps = make_steps(times[rows], values[rows, 0], forecast)
+        if not steps.rows.size:
+            raise TooFewRows(f"{table.source}: too few readings of {forecast.sensor} to forecast")
+        return rows, values[rows, 0], steps, notes

@@ -1,0 +1,129 @@
+"""Makes the examples of node/firmware/src/forecast.c from a whole log.
+
+docs/reference/chip-forecasts.md has the rules, and that file the reasons for the constants.
+"""
+
+from typing import Final
+
+import numpy as np
+from attrs import frozen
+
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.data.transforms.chip_forecast import INPUTS, ChipForecast
+
+AHEAD, DAYS, MEAN_STEPS, HISTORY_MAX = 4, 6, 96, 2048
+LIMIT: Final = 6.0
+POWER_ON: Final = 85.0
+DAY_S: Final = 86_400
+
+
+@frozen(eq=False)
+class Steps:
+    """The m steps of a log that have a reading.
+
+    rows: i64[m], the row whose reading completes each step.
+    inputs: f32[m, 8].  targets: f32[m], NaN if unknown. Both are in typical changes.
+    typical: f64[m], in the unit of the readings; 0 if the sensor is stuck or has no target yet.
+    target_rows: i64[m], the row that completes the target, where it is known.
+    """
+
+    rows: Indices
+    inputs: Floats
+    targets: Floats
+    typical: Exact
+    target_rows: Indices
+
+
+def history_steps(forecast: ChipForecast) -> int:
+    """Number of steps that a chip keeps."""
+    return min((DAYS + 1) * DAY_S * AHEAD // forecast.ahead_s, HISTORY_MAX)
+
+
+def history_s(forecast: ChipForecast) -> float:
+    return history_steps(forecast) * forecast.ahead_s / AHEAD
+
+
+def find_plausible(readings: Exact, forecast: ChipForecast) -> Flags:
+    """Which readings a chip accepts."""
+    far, found = (forecast.high - forecast.low) / 4, np.zeros(len(readings), np.bool_)
+    within = np.flatnonzero((readings >= forecast.low) & (readings <= forecast.high))
+    last: float | None = None
+    previous = jumping = 0.0
+    for row, reading in zip(within.tolist(), readings[within].tolist(), strict=True):
+        jumps = last is not None and abs(reading - previous) > far
+        is_confirmed, previous = not jumps and reading != previous, reading
+        jumping += (jumps - jumping) / 16
+        if reading == POWER_ON:
+            is_near = last is not None and abs(reading - last) <= 1
+        else:
+            is_near = last is None or abs(reading - last) <= far or is_confirmed
+        if is_near and jumping <= 0.25:
+            found[row], last = True, reading
+    return found
+
+
+def make_steps(times_s: Exact, readings: Exact, forecast: ChipForecast) -> Steps:
+    """times_s: ascending.  readings: plausible ones, at least one.
+
+    Steps are at multiples of their duration, so every part of a log gives the same ones.
+    """
+    places = times_s / (forecast.ahead_s / AHEAD)
+    # Only steps near a reading can have one. All steps would be millions after a wrong clock.
+    numbers = np.unique(np.unique(np.floor(places))[:, None] - np.arange(AHEAD + 1))
+    numbers = numbers[numbers >= places[0]]
+    rows = np.searchsorted(places, numbers)
+    is_known = (places[rows] == numbers) | (places[rows] - places[rows - 1] <= AHEAD + 1)
+    numbers, rows = numbers[is_known], rows[is_known]
+    columns = _changes(numbers, np.interp(numbers, places, readings), forecast)
+    typical = _scale(columns, numbers, history_steps(forecast))
+    scaled = np.clip(columns, -LIMIT, LIMIT).astype(np.float32)
+    later = np.minimum(np.searchsorted(numbers, numbers + AHEAD), len(numbers) - 1)
+    return Steps(rows, np.ascontiguousarray(scaled[:, :-1]), scaled[:, -1], typical, rows[later])
+
+
+def _changes(numbers: Exact, levels: Exact, forecast: ChipForecast) -> Exact:
+    """f64[m, 9]: the inputs, with the last step in place of the own trend, and the target."""
+    day, history = DAY_S * AHEAD // forecast.ahead_s, history_steps(forecast)
+    days = range(day, (DAYS + 1) * day, day)
+
+    def before(steps: int) -> Exact:
+        found = np.minimum(np.searchsorted(numbers, numbers - steps), len(numbers) - 1)
+        is_kept = (numbers[found] == numbers - steps) & (steps < history)
+        return np.where(is_kept, levels[found], np.nan)
+
+    def mean(spans: list[tuple[int, int]], prior: float = 0.5) -> Exact:
+        total, count = np.zeros(len(levels)), np.zeros(len(levels))
+        for later, earlier in spans:
+            change = before(later) - before(earlier)
+            total += np.nan_to_num(change)
+            count += np.isfinite(change)
+        return total / np.maximum(count + prior, 1)
+
+    step = mean([(0, 1)], 0)
+    return np.column_stack(
+        [
+            step,
+            mean([(0, AHEAD)], 0),
+            mean([(0, 1 + each) for each in range(MEAN_STEPS)]) / 4,
+            step,
+            mean([(each - AHEAD, each) for each in days]),
+            mean([(each, each + 1) for each in days]),
+            mean([(each, each + AHEAD) for each in days]),
+            mean([(0, each) for each in days]) / 4,
+            before(-AHEAD) - levels,
+        ]
+    )
+
+
+def _scale(columns: Exact, numbers: Exact, history: int) -> Exact:
+    """Scales the columns in place, a chip's history at a time. Returns the typical changes."""
+    typical, parts = np.zeros(len(numbers)), (numbers[-1:] - numbers) // history
+    for places in np.split(np.arange(len(numbers)), np.flatnonzero(np.diff(parts)) + 1):
+        known = places[np.isfinite(columns[places, -1])]
+        step, change = columns[known, 0], columns[known, -1]
+        if change.any():
+            square = float(np.mean(change**2))
+            columns[places, INPUTS.index("own trend")] *= step @ change / (step @ step + 4 * square)
+            typical[places] = square**0.5
+            columns[places] /= square**0.5
+    return typical
