@@ -131,4 +131,4 @@ async def test_a_new_chip_learns_from_a_computer_and_both_forecast(
         nursery.cancel_scope.cancel()
     for found in (later, prediction.value):
         assert abs(found - readings[-1]) < 0.3 * abs(readings[-5] - readings[-1])
-    assert (prediction.target, prediction.unit, error) == ("temperature", "°C", None)
+    assert (prediction.target, prediction.unit, error) == ("temperature in 60 min", "°C", None)

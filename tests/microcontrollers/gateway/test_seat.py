@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.files import write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
@@ -22,6 +23,8 @@ from gossipfl.protocol.devices.messages import Offer, Sleep
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.runtime.state.opening import open_store
 from tests.firmware.device import Device as Chip
+from tests.firmware.test_values import DATA, FEATURES, ROWS, SCALE, SQUARED, TARGETS
+from tests.firmware.values import ValueDevice, compile_for, facts_for
 from tests.microcontrollers.gateway.rig import SimulatedDevice
 from tests.simulation.cluster import MANIFEST, Cluster, until
 from tests.simulation.grouped import form_groups, group_of
@@ -153,3 +156,27 @@ async def test_boards_teach_their_group_and_it_waits_only_while_all_sleep(
         first.wake()
         await goes_on()
         nursery.cancel_scope.cancel()
+
+
+@pytest.mark.long
+async def test_a_board_that_predicts_values_learns_in_its_group(autojump_clock, tmp_path: Path):
+    """The board has only cold rows, and the other members have the warm ones."""
+    start = TrainedModel(SQUARED, SQUARED.initial_model(), SCALE).start()
+    manifest = attrs.evolve(SQUARED, secure_aggregation=True, start=start)
+    facts, is_cold = facts_for(SQUARED, SCALE), TARGETS[:, 0] < 21
+    board = SimulatedDevice(ValueDevice(compile_for(facts, tmp_path), facts, ROWS[is_cold]))
+    warm = [DATA.take(each) for each in np.array_split(np.flatnonzero(~is_cold), 2)]
+    boards = Boards(plan_for(manifest, NodeConfig(interval_s=1.0)))
+    cluster = Cluster(tmp_path, [boards, *warm], manifest=manifest)
+    seat, register = cluster.devices[0], Register(tmp_path / "hall")
+    async with cluster.open(), trio.open_nursery() as nursery:
+        await cluster.start()
+        assert board.chip.enrol(register.enrol("board")[1])
+        nursery.start_soon(serve, register, "board", seat, board)
+        nursery.start_soon(board.run)
+        await until(lambda: seat.status()["samples"] == is_cold.sum(), within_s=30)
+        await form_groups(cluster, cluster.devices)
+        await until(lambda: group_of(seat)["sums"] > 40, within_s=200)
+        nursery.cancel_scope.cancel()
+    errors = [board.chip.predict(each) for each in FEATURES] - TARGETS
+    assert (np.sqrt(np.square(errors).mean(0)) < 0.15 * TARGETS.std(0)).all()

@@ -7,11 +7,13 @@ from gossipfl.cluster.trained import UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.tasks.conflicts import refuse
+from gossipfl.tasks.live.targets import Targets
 from gossipfl.tasks.regression.live import Live
 from gossipfl.tasks.regression.own_sensor.builder import SensorBuilder
 from gossipfl.tasks.regression.task import Regression
 
 if TYPE_CHECKING:
+    from gossipfl.cluster.manifest import Manifest
     from gossipfl.tasks.live.predictor import Predictor, Setup
     from gossipfl.tasks.reports import Note
 
@@ -22,10 +24,18 @@ class SensorLive(Live):
     is_continuous = True
     has_units = False
 
+    def find_targets(self, manifest: "Manifest") -> Targets:
+        """Its name has the time ahead, because the forecast would pass for the present reading."""
+        forecast = manifest.schema.chip_forecast
+        assert forecast is not None
+        return Targets(
+            (f"{forecast.sensor} in {forecast.ahead_s / 60:g} min",), units=(forecast.unit,)
+        )
+
     def open_predictor(self, setup: "Setup") -> "Predictor":
         from gossipfl.tasks.regression.own_sensor.predictor import SensorPredictor
 
-        return SensorPredictor(setup, self.targets)
+        return SensorPredictor(setup, self.named_targets(setup.manifest))
 
 
 class OwnSensor(Regression):
