@@ -16,5 +16,5 @@ class Regression(Task):
 
     def __new__(cls, schema: Schema) -> "Regression":
         """Chips that forecast their sensor learn a regression with examples of their own."""
-        kind = resolve_name(OWN_SENSOR) if schema.chip_forecast else cls
+        kind: type[Regression] = resolve_name(OWN_SENSOR) if schema.chip_forecast else cls
         return super().__new__(kind)

@@ -4,6 +4,7 @@ import esphome.codegen as cg
 import esphome.config_validation as cv
 import esphome.final_validate as fv
 from esphome.components import binary_sensor, sensor, socket
+from esphome.components.gossipfl.cluster import UNIT
 from esphome.const import (
     CONF_ACCURACY_DECIMALS,
     CONF_CODE,
@@ -21,8 +22,6 @@ from esphome.const import (
 from esphome.core import CORE
 from esphome.core.entity_helpers import inherit_property_from
 from esphome.types import ConfigType
-
-from .cluster import UNIT
 
 DEPENDENCIES = ["network"]
 AUTO_LOAD = ["binary_sensor", "socket"]
