@@ -80,6 +80,7 @@ nav:
           - sources/opcua.md
           - sources/machines.md
           - sources/recording.md
+          - sources/replacing.md
       - Operation:
           - guides/devices.md
           - guides/deployment.md

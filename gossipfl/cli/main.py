@@ -25,6 +25,7 @@ SECTIONS: Final = {
         "alarm",
         "normal",
         "label",
+        "sensor",
         "doctor",
         "service",
         "audit",

@@ -163,7 +163,7 @@ def _facts(status: NodeStatus) -> Lines:
 
 def _learning(status: NodeStatus, watched: MachinesStatus) -> Lines:
     """What the node has learnt from its rows. A seed has none."""
-    if status.job.state == "coordinating":
+    if status.job.state in ("coordinating", "starting"):
         return []
     if status.job.state == "recording":
         return [("next", text)] if status.definition and (text := status.definition.next) else []
@@ -281,6 +281,8 @@ def _has_ended(status: NodeStatus) -> bool:
 
 
 def _state(status: NodeStatus) -> str:
+    if status.job.state == "starting":
+        return "starting: it reads its recording and loads its model. Limits are watched already"
     if status.job.state == "recording":
         doing = "waiting for a model" if "seed" in status.roles else "recording"
         return f"{doing} for {describe_duration(status.uptime_s)}"

@@ -11,6 +11,7 @@ from attrs import Factory, field, frozen
 from gossipfl.common.conditions.language import Pause
 from gossipfl.common.json_records import INLINE, OMIT_NONE
 from gossipfl.fleet.groups import GroupStatus
+from gossipfl.fleet.succession import Succession
 from gossipfl.fleet.view import AddressView, Alarm, SensorView, Silence
 from gossipfl.learning.quality import is_useless
 from gossipfl.tasks.live.predictions import Fault, Prediction
@@ -84,6 +85,7 @@ class LiveStatus:
     sensors: list[SensorView]
     recording: RecordingStatus
     limits: dict[str, str]
+    successions: list[Succession] = Factory(list)
 
 
 @frozen(kw_only=True)

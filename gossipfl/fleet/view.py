@@ -7,6 +7,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from gossipfl.fleet.succession import Succession
 from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.teaching.labels import Fault
 
@@ -161,7 +162,7 @@ class DeviceView:
     silences: what has been silent for much longer than usual.
     tells_silence: whether the device notices that itself, as those of earlier releases do not.
     group, waits_for: see `Vitals`.
-    sources, sensors: only on the device's own page.
+    sources, sensors, successions: only on the device's own page.
     device: if a device has several machines, each has a view with its own `name`, and this is the
         name of the device. Otherwise "".
     fault: the word that people have taught for the present state of the machine.
@@ -208,6 +209,7 @@ class DeviceView:
     waits_for: tuple[tuple[str, str], ...] = ()
     sources: tuple[AddressView, ...] = ()
     sensors: tuple[SensorView, ...] = ()
+    successions: tuple[Succession, ...] = ()
     device: str = ""
     fault: Fault | None = None
     answer: str = ""

@@ -8,6 +8,7 @@ import attrs
 import trio
 
 from gossipfl.errors import StateError
+from gossipfl.fleet.fleet import Labelling
 from gossipfl.fleet.notes.notes import Note, Summary
 from gossipfl.fleet.notes.sentences import ROUND
 from gossipfl.fleet.roster import Device, show_device
@@ -35,6 +36,28 @@ LOOK_S: Final = 2.0
 FIRST_S: Final = 5.0
 
 
+class _Vital(Protocol):
+    async def read(self, machine: Machine) -> Vitals: ...
+
+
+class _Taught(Labelling, Protocol):
+    def recognised(self, name: str, /) -> Any: ...
+
+
+class ShownNode(Protocol):
+    """The parts of a node that its page shows, also while it starts."""
+
+    context: JobContext
+    peers: Peers
+    machines: Machines
+
+    @property
+    def teaching(self) -> _Taught: ...
+
+    @property
+    def vitals_report(self) -> _Vital: ...
+
+
 class MonitoredNode(Protocol):
     """The parts of a running node that its page and its MQTT entities show."""
 
@@ -60,7 +83,7 @@ class _Seen:
 class OwnFleet:
     """See `Fleet`. Its times are those of the device's clock."""
 
-    def __init__(self, agent: MonitoredNode, log: Path, *, shows_readings: bool = False) -> None:
+    def __init__(self, agent: ShownNode, log: Path, *, shows_readings: bool = False) -> None:
         """log: the node's event log.  shows_readings: the present ones of its addresses."""
         self._context, self._machines = agent.context, agent.machines
         self._shows_readings = shows_readings
@@ -102,7 +125,9 @@ class OwnFleet:
     async def _follow_readings(self) -> None:
         before, recorders = None, self._context.job.recorders.values()
         while True:
-            now = [(x.messages, x.connected_s) for each in recorders for x in each.listener.feeds]
+            feeds = (feed for each in recorders for feed in each.listener.feeds)
+            now: list[object] = [(each.messages, each.connected_s) for each in feeds]
+            now += [each.replacements.questions for each in recorders]
             if now != before:
                 self._changed.unpark_all()
             before = now
@@ -169,7 +194,12 @@ class OwnFleet:
             return shown
         from gossipfl.sources.live.report import address_views, sensor_views
 
-        return attrs.evolve(shown, sources=address_views(recorder), sensors=sensor_views(recorder))
+        return attrs.evolve(
+            shown,
+            sources=address_views(recorder),
+            sensors=sensor_views(recorder),
+            successions=recorder.replacements.questions,
+        )
 
     async def changed(self) -> None:
         """Returns after the next change."""

@@ -7,9 +7,11 @@ from typing import Final
 import trio
 
 from gossipfl.config import NodeConfig
-from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
+from gossipfl.monitoring.machines.sensors import SensorAnswers
+from gossipfl.monitoring.own_fleet import OwnFleet, ShownNode
 from gossipfl.monitoring.page.curve_routes import MachinePast, curve_routes
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
+from gossipfl.monitoring.page.sensor_routes import sensor_routes
 from gossipfl.monitoring.page.server import NoteGuess, PageServer
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.throttled_events import ThrottledEvents
@@ -33,7 +35,7 @@ class OwnPage:
         assert config.page is not None
         self._server = PageServer(config.page, config.page_password_file)
 
-    async def run(self, agent: MonitoredNode, log: Path) -> None:
+    async def run(self, agent: ShownNode, log: Path) -> None:
         """Show the node until cancelled. Raises ConfigError if the address cannot be used.
 
         log: the node's event log.
@@ -54,19 +56,22 @@ class OwnPage:
                 obey=lambda order: agent.machines.find(order.machine).obey(order),
                 curves=curve_routes(partial(_read_past, agent), clock),
             ).routes()
+            answers = SensorAnswers(agent.machines)
+            routes = {**routes, **sensor_routes(answers.replace, answers.deny)}
             note_guess = guess_reporter(agent.context.observer)
             address = await nursery.start(self._server.serve, routes, note_guess)
             agent.context.observer.emit("page.ready", address=address)
 
 
-async def _read_ahead(agent: MonitoredNode) -> None:
+async def _read_ahead(agent: ShownNode) -> None:
     """So the first opening does not wait for the files of a month."""
     for machine in agent.machines.values():
-        await machine.curves()
+        if machine.predictions:  # otherwise the node is still reading the same files
+            await machine.curves()
 
 
 async def _read_past(
-    agent: MonitoredNode, name: str, since_s: float, until_s: float
+    agent: ShownNode, name: str, since_s: float, until_s: float
 ) -> MachinePast | None:
     machine = agent.machines.titled(name)
     if machine is None:

@@ -21,6 +21,7 @@ from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.machines.alarm_queries import alarm_queries
 from gossipfl.monitoring.machines.choice import choose_machine
 from gossipfl.monitoring.machines.machines import Machines
+from gossipfl.monitoring.machines.sensors import SensorAnswers
 from gossipfl.monitoring.teaching.queries import label_queries
 from gossipfl.monitoring.teaching.service import Teaching
 from gossipfl.monitoring.viewing import Viewing
@@ -115,6 +116,7 @@ class Agent:
             "latencies": self.latencies,
             **label_queries(self.teaching, self.context.name),
             **alarm_queries(self.machines),
+            **SensorAnswers(self.machines).queries(),
             "status": self.status,
             "model": self.report_model,
             "normal": self._accept,

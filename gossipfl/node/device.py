@@ -126,11 +126,17 @@ class Device(OpenedDevice):
 
     async def _open_agent(self) -> Agent:
         if self.is_pending:
-            from gossipfl.monitoring.alarms.device import watch_limits_during
+            from gossipfl.node.starting import Starting  # only addresses need it
 
-            await watch_limits_during(self._load, self.make_context())
+            node = Starting(self.make_context())
+            page = None if self._page is None else partial(self._page.run, node, self.home.events)
+            await node.run_during(self._load, partial(self._answer, node.answers()), page)
             self._end_pending()
         return self.make_agent()
+
+    async def _answer(self, answers: Mapping[str, Query]) -> None:
+        async with trio.open_nursery() as nursery:
+            await start_status(nursery, self.home.status_socket, answers, self.observer)
 
     async def _load(self) -> None:
         await self._compile()

@@ -80,6 +80,52 @@ def report_status(
     )
 
 
+def report_start(
+    context: JobContext, peers: Peers, machines: Machines, started_s: float
+) -> NodeStatus:
+    """The same for a node that has not loaded its model yet."""
+    certificate, agreement = context.credentials.certificate, context.agreement
+    job = JobStatus(
+        manifest=agreement.id.hex(),
+        model=agreement.summary(),
+        state="starting",
+        rounds=0,
+        exchanges=0,
+        readings=None,
+        accuracy=None,
+        error=None,
+        validation_loss=None,
+    )
+    return NodeStatus(
+        version=__version__,
+        name=certificate.name,
+        roles=list(certificate.roles),
+        address="",
+        cluster=agreement.cluster,
+        definition=_definition(context),
+        uptime_s=round(time.monotonic() - started_s, 1),
+        watched=report_machines(context, machines, 0),
+        job=job,
+        mode=context.progress.mode.value,
+        private=list(agreement.private),
+        samples=0,
+        loss=None,
+        best_validation_loss=None,
+        best_round=None,
+        residual=0.0,
+        links_seeded=0,
+        traffic=context.traffic.total(),
+        memory_bytes=peak_bytes(),
+        lateness=context.lateness.statistics(),
+        exchange=context.lateness.statistics(),  # nothing has been measured yet
+        events=dict(sorted(context.observer.counts.items())),
+        release=None,
+        settings_release=None,
+        members=peers.counts(),
+        neighbours=[],
+    )
+
+
 def _job(context: JobContext, model: NodeModel) -> JobStatus:
     progress = context.progress
     return JobStatus(

@@ -40,6 +40,8 @@ TIMEOUT_S: Final = 5.0
 WORK_S: Final = 60.0
 # Seconds between attempts to create the socket at its usual path.
 RETRY_S: Final = 30.0
+# A node that is starting has this query for all that it cannot answer yet. Its answer has this key.
+STARTING: Final = "is_starting"
 BACKLOG: Final = 128  # further local connections fail at once instead of waiting
 
 
@@ -145,7 +147,7 @@ async def _answer_one(
 def _look_up(request: bytes, queries: Mapping[str, Query]) -> object:
     try:
         asked = json.loads(request)
-        query = queries[asked["get"]]
+        query = queries.get(asked["get"]) or queries[STARTING]
     except (ValueError, KeyError, TypeError, RecursionError):  # JSON can be nested without limit
         return {"error": f"ask one of: {', '.join(sorted(queries))}"}
     return query(**{name: asked[name] for name in signature(query).parameters if name in asked})
@@ -181,7 +183,9 @@ async def ask(
     for socket_path in (path, *fallback_sockets(path)):
         with contextlib.suppress(OSError, trio.BrokenResourceError, ValueError):
             try:
-                return await _ask_at(socket_path, {"get": what, **more}, wait_s)
+                answer = await _ask_at(socket_path, {"get": what, **more}, wait_s)
+                if STARTING not in answer:
+                    return answer
             except trio.TooSlowError:
                 is_busy = True
     if is_busy:

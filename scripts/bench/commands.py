@@ -118,6 +118,7 @@ COMMANDS: Final[Mapping[str, str | Parts]] = {
             "card": "live_sources.card:measure",
             "restarts": "live_sources.restarts:measure",
             "commands": "live_sources.reaction:measure_commands",
+            "protection": "live_sources.protection:measure",
         },
     ),
     "tables": "tabular.accuracy:main",

@@ -81,6 +81,15 @@ def test_each_machine_has_its_own_state_also_after_a_restart():
     assert after.locate("room2") == (b"room2", "room2", "")
 
 
+def test_a_single_machine_keeps_its_name_also_after_a_restart():
+    before, after = Roster("cold", Observer()), Roster("cold", Observer())
+    before.note_admitted(b"pi1", Device("pi1", heard_s=1.0))
+    before.note_report(b"pi1", decode_report(encode_report(DeviceReport(title="freezer"))))
+    after.restore(before.encode())
+    assert [(each.name, each.device) for each in after.view(2.0).devices] == [("freezer", "pi1")]
+    assert after.locate("freezer") == after.locate("pi1") == (b"pi1", "pi1", "")
+
+
 @pytest.mark.parametrize(
     ("page", "address", "is_linked"),
     [

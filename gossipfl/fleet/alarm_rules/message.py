@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
+from gossipfl.fleet.alarm_rules.lapse import Lapse, word_lapse
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors, since
 from gossipfl.tasks.live.deviations import (
@@ -76,13 +77,19 @@ def compare(
     return ended + [SilenceChange(device, Step.BEGAN, each) for each in after if each not in before]
 
 
-def describe(change: Change | SilenceChange, origin: Origin, now_s: float) -> dict[str, Any]:
+def describe(
+    change: Change | SilenceChange | Lapse, origin: Origin, now_s: float
+) -> dict[str, Any]:
     """The fields of a message about the change. docs/reference/alarms.md lists them."""
     if isinstance(change, Change):
         if origin.hides_values:
             change = evolve(change, measured=None, expected=None)
         kind, rule, since_s, until_s = "alarm", change.rule, change.since_s, change.row_s
         (title, body), facts = _word_alarm(change, now_s), _facts(change)
+    elif isinstance(change, Lapse):
+        kind, rule, since_s, until_s = "watch", change.rule, change.since_s, now_s
+        title, body = word_lapse(change, now_s)
+        facts = {"event": change.turn.value, "column": change.column}
     else:
         silence = change.silence
         kind, rule, since_s, until_s = "silence", SILENT, silence.since_s, now_s

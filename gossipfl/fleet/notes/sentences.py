@@ -376,6 +376,18 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "The alarm “{rule}” is no class and no column, so it waits for a fault with this word.",
         about=("rule",),
     ),
+    "watch.lost": _problem(
+        "The alarm “{rule}” is no longer watched: {reason}.",
+        about=("rule",),
+        solved_by=("watch.resumed",),
+    ),
+    "watch.resumed": Sentence("The alarm “{rule}” lacks its sensor no longer.", about=("rule",)),
+    "watch.moved": Sentence("The alarm “{rule}” now watches {column}.", about=("rule",)),
+    "watch.doubted": Sentence("The alarm “{rule}” can miss something. {reason}.", about=("rule",)),
+    "watch.paused": Sentence("The alarm “{rule}” was not watched for a while.", about=("rule",)),
+    "sensor.asked": Sentence("{reason}.", about=("column",)),
+    "sensor.replaced": Sentence("{sensor} continues {column}.", about=("column",)),
+    "sensor.denied": Sentence("{sensor} does not continue {column}.", about=("column",)),
     "alarm.unbound": _problem(
         "The alarm “{rule}” watches nothing: {reason}.", about=("rule",), solved_by=("alarm.bound",)
     ),

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterable, Mapping
-from typing import Final
+from itertools import takewhile
 
 from attrs import evolve, frozen
 
@@ -20,7 +20,7 @@ from gossipfl.sources.live.driver import Value
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.tracks import Track
 
-NAMED_MAX: Final = 8
+NAMED_MAX, FOUND_MAX = 8, 200
 
 
 class NoSensor(ConfigError):
@@ -29,11 +29,15 @@ class NoSensor(ConfigError):
 
 @frozen
 class Binding:
-    """rule: as it reads for this sensor.  scale: factor and offset to the unit of the rule."""
+    """rule: as it reads for this sensor.  scale: factor and offset to the unit of the rule.
+
+    rivals: sensors that have come to fit the name too.
+    """
 
     track: Track
     rule: Rule
     scale: tuple[float, float]
+    rivals: tuple[str, ...] = ()
 
     def number(self, value: Value) -> float:
         """What `Rule.judge` takes for a reading."""
@@ -49,24 +53,28 @@ def bind(
     machine: str | None = None,
     aliases: Mapping[str, str] = {},
     units: Mapping[str, str] = {},
+    kept: str = "",
 ) -> Binding:
     """Raises NoSensor, or ConfigError if several sensors fit, or none with this name.
 
     aliases: the cluster's name of a column -> the own one.
     units: of the recorded columns. A sensor can have changed its own since.
+    kept: the sensor that the rule has watched. Only one with the very name takes its place.
     """
     waiting = parse_waiting(text)
-    given, found, refusals = waiting.subject, [], []
+    given = waiting.subject
     alias = aliases.get(Names(aliases).find(given) or "")
     names = [
         alias or find_sensor(given, tracks, [machine]) or given,
         *([without_machine(given, machine)] if machine else []),
     ]
-    for track in next(filter(None, (_named(name, tracks) for name in names)), []):
-        try:
-            found.append(_binding(text, waiting, track, units.get(track.name) or track.unit))
-        except ConfigError as error:
-            refusals.append(str(error))
+    fitting = next(filter(None, (_named(name, tracks) for name in names)), [])
+    found, refusals = _try(text, waiting, fitting, units)
+    is_exact = len(fitting) == 1 and any(map(Names([fitting[0].name]).find, names))
+    is_named = any(f" {name_words(each)} " in f" {name_words(kept)} " for each in names)
+    if kept in tracks and is_named and not is_exact:
+        for own in _try(text, waiting, [tracks[kept]], units)[0]:
+            return evolve(own, rivals=tuple(x.track.name for x in found if x.track.name != kept))
     if len(found) == 1:
         return found[0]
     if found:
@@ -78,6 +86,19 @@ def bind(
         raise ConfigError(refusals[0])
     hint = f"; {suggest(given, list(tracks))[:300]}" if tracks else ""
     raise NoSensor(f"no sensor {given!r} has appeared so far{hint}")
+
+
+def _try(
+    text: str, waiting: Rule, tracks: Iterable[Track], units: Mapping[str, str]
+) -> tuple[list[Binding], list[str]]:
+    """The sensors that suit a rule, up to FOUND_MAX, and why the others do not."""
+    found, refusals = list[Binding](), []
+    for track in takewhile(lambda _: len(found) < FOUND_MAX, tracks):
+        try:
+            found.append(_binding(text, waiting, track, units.get(track.name) or track.unit))
+        except ConfigError as error:
+            refusals.append(str(error))
+    return found, refusals
 
 
 def _named(name: str, tracks: Mapping[str, Track]) -> list[Track]:

@@ -1,13 +1,10 @@
 """The alarms of all machines of a node."""
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Final
+from collections.abc import Mapping, Sequence
 
-import trio
 from attrs import evolve
 
 from gossipfl.common.machine_names import kept_prefix
-from gossipfl.errors import GossipFLError
 from gossipfl.fleet.alarm_rules.board import REMOVED, Board
 from gossipfl.fleet.states import State
 from gossipfl.fleet.view import Condition
@@ -17,10 +14,7 @@ from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.monitoring.alarms.reporter import Reporter
 from gossipfl.monitoring.alarms.rules import rules_of_machines
 from gossipfl.monitoring.alarms.service import Alarms
-from gossipfl.runtime.service import run_together, running
-
-# Seconds that the start waits for a message or a program, which it would otherwise interrupt.
-REPORT_S: Final = 5.0
+from gossipfl.runtime.service import run_together
 
 
 class DeviceAlarms:
@@ -32,6 +26,7 @@ class DeviceAlarms:
         Raises ConfigError.
         """
         self._context, self._outlets = context, Outlets(context)
+        self._unsuited: dict[str, dict[str, str]] = {}
         # A rule whose task the operator has dropped must not stop the node.
         is_defined = context.definitions is not None and context.definitions.number > 0
         agreements = context.agreement, *context.manifests
@@ -41,7 +36,8 @@ class DeviceAlarms:
         self.machines = {}
         for name in context.machines:
             own, predictions = context.of_machine(name), [job[name] for job in jobs]
-            self.machines[name] = Alarms(own, self._outlets, rules[own.machine], predictions)
+            suited, unsuited = rules[own.machine], self._unsuited.get(own.machine, {})
+            self.machines[name] = Alarms(own, self._outlets, suited, predictions, unsuited)
         self._end_removed()
         dispatcher = self._outlets.dispatcher
         dispatcher.fading = lambda: {x for each in self.machines.values() for x in each.fading}
@@ -61,6 +57,7 @@ class DeviceAlarms:
 
     def _note_unsuited(self, machine: str, rule: str, reason: str) -> None:
         own = self._context.of_machine(machine)
+        self._unsuited.setdefault(machine, {})[" ".join(rule.split())] = reason
         own.observer.emit("alarm.unbound", rule=rule, reason=reason)
         problem = State(Condition.TROUBLED, f"The alarm “{rule}” watches nothing: {reason}.")
         own.progress.source_problems += (problem,)
@@ -78,20 +75,3 @@ class DeviceAlarms:
         finally:
             for alarms in self.machines.values():
                 alarms.keep(can_wait=True)
-
-
-async def watch_limits_during(load: Callable[[], Awaitable[None]], context: JobContext) -> None:
-    """Applies the limits while rows and kernels are loaded. Raises the GossipFLError of `load`.
-
-    The store has the state of the alarms afterwards.
-    """
-    alarms, refusal = DeviceAlarms(context), None
-    async with running(alarms, writers=[context.journal.run]):
-        try:
-            await load()
-        except GossipFLError as error:  # raised below, so that it is in no group
-            refusal = error
-        with trio.move_on_after(REPORT_S):
-            await alarms.finish()
-    if refusal is not None:
-        raise refusal

@@ -2,44 +2,48 @@
 
 import math
 from collections import deque
+from collections.abc import Collection, Iterable
 from typing import Final
 
 import numpy as np
 import trio
 from attrs import evolve
 
+from gossipfl.common.listing import first_names
 from gossipfl.common.suggestion import is_misspelt
+from gossipfl.data.cells.words import name_words
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import UNKNOWN, Rule
+from gossipfl.fleet.alarm_rules.lapse import Watch
 from gossipfl.fleet.alarm_rules.rows import Judged
 from gossipfl.jobs.context import JobContext
-from gossipfl.monitoring.alarms.binding import Binding, NoSensor, bind
+from gossipfl.monitoring.alarms.binding import NAMED_MAX, Binding, NoSensor, bind
+from gossipfl.monitoring.alarms.inbox import WAITING_MAX, Inbox, Reading
 from gossipfl.monitoring.alarms.readings import with_reading
 from gossipfl.monitoring.alarms.senses import Doubts
-from gossipfl.sources.live.driver import Value
+from gossipfl.monitoring.alarms.sensor_watch import watch_of_fault, watch_of_sensor
+from gossipfl.monitoring.alarms.watching import FormerColumn
 from gossipfl.sources.live.feed import GRACE_S, Feed
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.tracks import Track
 
-# Readings of one sensor that wait to be judged. The oldest are dropped.
-WAITING_MAX: Final = 10_000
+# While new names keep arriving, the search for sensors may take this share of the time.
+BINDING_SHARE: Final = 0.2
 # Seconds after the start in which a sensor may be absent without a word.
 PATIENCE_S: Final = 10.0
 # Seconds for which new readings wait for the history before them.
 HISTORY_S: Final = 15.0
-
-Reading = tuple[float, Value]
+_DROPPED: Final = "Its readings have come faster than the node could judge them"
 
 
 class Limits:
     """The board has each rule as it is written, and a `Binding` has its meaning.
 
-    news: set by a reading that may matter. `look` replaces it.
     problems: rule -> why it watches nothing.
     """
 
-    def __init__(self, context: JobContext, board: Board) -> None:
+    def __init__(self, context: JobContext, board: Board, former: FormerColumn) -> None:
         """board: restored."""
         assert context.job.recorder is not None
         self._context, self._board, self._recorder = context, board, context.job.recorder
@@ -51,16 +55,16 @@ class Limits:
         self._faults: dict[Rule, ConfigError] = {}
         self._said: dict[Rule, type[ConfigError]] = {}
         self._crossed: dict[Rule, tuple[Rule, float]] = {}  # the bound rule, and its reading
-        # Sensors whose type is known and that no rule watches have no entry, but are in `_idle`.
-        self._waiting: dict[Track, deque[Reading]] = {}
-        self._idle: set[Track] = set()
+        self._former, self._had_sensor = former, set[Rule]()
+        self._inbox = Inbox.of(self._recorder.listener) if self._rules else Inbox()
+        self._bind_s = -math.inf
         # Readings of a history, by the name of their sensor, and the new ones that wait for it.
         self._past: dict[str, deque[Reading]] = {}
         self._held: dict[Rule, list[Reading]] = {}
         self._sensors: object = None
         self._doubts = Doubts(context)
         self._started_s = trio.current_time()
-        self.news = trio.Event()
+        self._await(self._rules)
         self.problems: dict[str, str] = {}
 
     @property
@@ -68,18 +72,15 @@ class Limits:
         """Whether a history or the readings after it have not been judged yet."""
         return bool(self._held or self._past)
 
-    def take(self, track: Track) -> None:
-        """Note the reading that has just arrived."""
-        if self._rules and track not in self._idle and track.at_s is not None:
-            if track not in self._waiting:
-                self._waiting[track] = deque(maxlen=WAITING_MAX)
-            self._waiting[track].append((track.at_s, track.value))
-            self.news.set()
+    @property
+    def news(self) -> trio.Event:
+        """Set by a reading that may matter. `look` replaces it."""
+        return self._inbox.news
 
     def take_past(self, twin: Track) -> None:
         """Note a reading of a history."""
         live = self._recorder.listener.table.tracks.get(twin.name)
-        if self._rules and live not in self._idle and twin.at_s is not None:
+        if self._rules and live not in self._inbox.idle and twin.at_s is not None:
             if twin.name not in self._past:
                 self._past[twin.name] = deque(maxlen=WAITING_MAX)
             self._past[twin.name].append((twin.at_s, twin.value))
@@ -103,16 +104,40 @@ class Limits:
             for rule, each in self._bound.items()
         }
 
+    def watches(
+        self, silent: Collection[str], after_s: float | None, wall_s: float
+    ) -> dict[str, Watch]:
+        """What each rule does now. See `watch_of_sensor`."""
+        found = {
+            rule.text: watch_of_fault(fault, was_bound=rule in self._had_sensor, after_s=after_s)
+            for rule, fault in self._faults.items()
+        }
+        for rule, each in self._bound.items():
+            doubts = {"dropped": _DROPPED} if each.track.name in self._inbox.has_dropped else {}
+            if each.rivals:
+                rivals = first_names(each.rivals, NAMED_MAX)
+                doubts["rivals"] = f"Its name also fits {rivals}. Write one rule for each sensor"
+            found[rule.text] = watch_of_sensor(
+                each.track,
+                self._recorder.listener,
+                doubts,
+                silent=silent,
+                after_s=after_s,
+                wall_s=wall_s,
+            )
+        return found
+
     def look(self, now_s: float, wall_s: float) -> list[Change]:
         """Judge the new readings, and the time that has passed.
 
         now_s: time on a clock that is never set.  wall_s: Unix time of the readings.
         """
-        self.news = trio.Event()
         if not self._rules:
             return []
-        waiting, self._waiting = self._waiting, {}
-        changes = self._bind(now_s, wall_s, waiting)
+        waiting, may_bind = self._inbox.take(), now_s >= self._bind_s
+        changes = self._bind(now_s, wall_s, waiting) if may_bind else []
+        if may_bind:
+            self._bind_s = now_s + (trio.current_time() - now_s) / BINDING_SHARE
         feeds, name = self._recorder.listener.feeds, self._context.name
         for rule, binding in self._bound.items():
             readings = [*self._held.pop(rule, ()), *waiting.get(binding.track, ())]
@@ -131,8 +156,12 @@ class Limits:
         if not any(each.awaits_history(HISTORY_S) for each in feeds):
             self._past.clear()
         watched = {each.track for each in self._bound.values()}
-        self._idle |= {each for each in waiting.keys() - watched if each.value is not None}
-        self._idle -= watched
+        others = {track: own for track, own in waiting.items() if track not in watched}
+        if may_bind:
+            self._inbox.idle |= {each for each in others if each.value is not None}
+        else:  # one of them can be the sensor that a rule waits for
+            self._inbox.waiting |= others
+        self._inbox.idle -= watched
         self._note_problems(now_s)
         return changes
 
@@ -142,14 +171,24 @@ class Limits:
         listener, name = self._recorder.listener, self._context.name
         source = self._context.job.source
         aliases = dict(self._recorder.renamed) if source is None else source.own_names
+        continued = self._recorder.replacements.continued
+        aliases = continued | {key: continued.get(own, own) for key, own in aliases.items()}
         kinds = [
-            (each, each.unit, each.is_number, each.is_switch, len(each.words), each.sense)
+            (
+                each,
+                each.name,
+                each.unit,
+                each.is_number,
+                each.is_switch,
+                len(each.words),
+                each.sense,
+            )
             for each in listener.table
         ]
         if (kinds, aliases) == self._sensors:
             return []
         self._sensors, changes = (kinds, aliases), list[Change]()
-        self._idle &= {*listener.table}
+        self._inbox.idle &= {*listener.table}
         units = {each.name: each.unit for each in self._recorder.columns}
         for key, text in self._context.config.unit:
             own = find_sensor(aliases.get(key, key), listener.table.tracks, [listener.machine])
@@ -158,6 +197,7 @@ class Limits:
         for rule in self._rules:
             before = self._bound.pop(rule, None)
             self._faults.pop(rule, None)
+            former, is_settled = self._former(rule.text)
             try:
                 found = bind(
                     rule.text,
@@ -165,22 +205,30 @@ class Limits:
                     machine=listener.machine,
                     aliases=aliases,
                     units=units,
+                    kept=former * is_settled,
                 )
             except ConfigError as error:
                 self._faults[rule] = error
                 changes += self._board.reset(name, rule) if before else []
                 continue
             self._bound[rule], track = found, found.track
-            if before is None or before.track is not track:
+            self._had_sensor.add(rule)
+            former = before.track.name if before else former
+            if before is None or former != track.name:
                 self._said.pop(rule, None)
                 self._tell_bound(rule.text, track.name)
-                changes += self._board.reset(name, rule) if before else []
+                changes += self._board.reset(name, rule) if former not in ("", track.name) else []
                 self._held.pop(rule, None)
                 self._skip_absence(rule, now_s, wall_s)
             is_other = before is None or (before.track, before.rule) != (track, found.rule)
             if is_other and track not in waiting and track.value_at(wall_s) is not None:
                 waiting[track] = deque([(wall_s, track.value)])
+        self._await(rule for rule, fault in self._faults.items() if isinstance(fault, NoSensor))
         return changes
+
+    def _await(self, rules: Iterable[Rule]) -> None:
+        """Keep room for the sensors of these rules."""
+        self._recorder.listener.table.awaited = tuple(name_words(x.subject) for x in rules)
 
     def _tell_bound(self, rule: str, column: str) -> None:
         """Unless the limits before these have just said so, as at a start or a new definition."""

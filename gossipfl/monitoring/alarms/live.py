@@ -8,17 +8,23 @@ import trio
 from gossipfl.common.listing import join_names
 from gossipfl.fleet.alarm_rules.board import Board, Change
 from gossipfl.fleet.alarm_rules.language import Rule, parse_silence
+from gossipfl.fleet.alarm_rules.lapse import Lapse, Turn, Watch
+from gossipfl.fleet.alarm_rules.message import SILENT
 from gossipfl.fleet.states import State
+from gossipfl.fleet.succession import word_question
 from gossipfl.fleet.view import Condition, Silence
 from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.alarms.limits import Limits
 from gossipfl.monitoring.alarms.outages import Outages
 from gossipfl.monitoring.alarms.readings import KEPT
+from gossipfl.monitoring.alarms.watching import Watching
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.live.overview import notes
 
 # Seconds between two looks without a reading, and at least with many.
 TICK_S, PAUSE_S = 1.0, 0.05
+# Seconds between two looks for replaced sensors.
+ASK_S: Final = 2.0
 # Seconds for which a connection may bring no reading at all.
 MUTE_S: Final = 120.0
 # Seconds for which it may bring only sensors that `--machine` or `only=` leave out.
@@ -35,14 +41,16 @@ class LiveReadings:
     reported: the silences at the end of the former run.
     """
 
-    def __init__(self, context: JobContext, board: Board) -> None:
+    def __init__(self, context: JobContext, board: Board, watching: Watching) -> None:
         """board: restored."""
         assert context.job.recorder is not None
         self._context, self._recorder = context, context.job.recorder
         self._listener = self._recorder.listener
-        self._limits = Limits(context, board)
+        self._limits = Limits(context, board, watching.column_of)
+        self._watching, self._after_s = watching, parse_silence(context.config.silence)
+        self._asked: list[Lapse] = []
         _, known = context.saved.kept.get(KEPT) or (None, None)
-        self._outages = Outages(self._listener, parse_silence(context.config.silence), known)
+        self._outages = Outages(self._listener, self._after_s, known)
         self.reported = self._outages.present
         self._obstacle = ""
         self._has_warned = False
@@ -55,9 +63,29 @@ class LiveReadings:
     def limits(self) -> dict[str, Rule]:
         return self._limits.bound()
 
+    def watches(self) -> dict[str, Watch]:
+        silent = {each.column for each in self.silences}
+        return self._limits.watches(silent, self._after_s, self._listener.now_s())
+
+    def take_questions(self) -> list[Lapse]:
+        """Those about replaced sensors that have come up since the last call."""
+        asked, self._asked = self._asked, []
+        return asked
+
+    async def ask(self) -> None:
+        """Look for replaced sensors until cancelled. It can wait for the disk."""
+        replacements, context = self._recorder.replacements, self._context
+        while True:
+            await trio.sleep(ASK_S)
+            replacements.look(wall_s := self._listener.now_s())
+            # The message has the likeliest successor of a column, and the page has all.
+            for each in {x.column: x for x in reversed(await replacements.take_unasked())}.values():
+                reason = " ".join(word_question(each, context.machine))
+                about = {"device": context.name, "rule": SILENT, "column": each.column}
+                self._asked.append(Lapse(**about, turn=Turn.ASKED, since_s=wall_s, reason=reason))
+
     async def run(self, announce: Callable[[list[Change]], None]) -> None:
         """Until cancelled.  announce: is called after each look."""
-        self._listener.subscribers.append(self._limits.take)
         self._listener.past_subscribers.append(self._limits.take_past)
         try:
             tick_s = kept_s = trio.current_time()
@@ -79,7 +107,6 @@ class LiveReadings:
                 with trio.move_on_at(tick_s):
                     await self._limits.news.wait()
         finally:
-            self._listener.subscribers.remove(self._limits.take)
             self._listener.past_subscribers.remove(self._limits.take_past)
 
     async def wait_for_history(self) -> None:
@@ -124,7 +151,9 @@ class LiveReadings:
             yield _problem(f"On this device, {self._listener.clock_problem}")
         if self._recorder.failure:
             yield _problem(f"New rows are only in memory: {self._recorder.failure}")
-        unbound = [*self._limits.problems.items()]
+        for question in self._recorder.replacements.questions[:1]:
+            yield _problem(*word_question(question, self._context.machine))
+        unbound = [*(self._watching.lost | self._limits.problems).items()]
         for rule, reason in unbound[:UNBOUND_MAX]:
             yield _problem(f"The alarm “{rule}” watches nothing: {reason}")
         if others := [f"“{rule}”" for rule, _ in unbound[UNBOUND_MAX:]]:

@@ -34,6 +34,12 @@ class Predicted:
         jobs = (rules for job, rules in self._rules.items() if job.rounds < USEFUL_ROUNDS)
         return [rule.text for rules in jobs for rule in rules]
 
+    @property
+    def served(self) -> list[str]:
+        """The texts of the rules whose model predicts."""
+        jobs = (rules for job, rules in self._rules.items() if job.backlog.is_open and job.latest)
+        return [rule.text for rules in jobs for rule in rules]
+
     async def read(self) -> None:
         """Let the models predict the new rows. An untrained one would raise false alarms."""
         for job, rules in self._rules.items():

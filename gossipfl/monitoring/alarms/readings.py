@@ -13,6 +13,7 @@ from gossipfl.data.streaming.signals import SensorReadings, Signals
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.held import LogClock
 from gossipfl.fleet.alarm_rules.language import UNKNOWN, Rule, parse_silence
+from gossipfl.fleet.alarm_rules.lapse import Lapse, Watch
 from gossipfl.fleet.alarm_rules.rhythm import LEAST_S
 from gossipfl.fleet.alarm_rules.rows import Judged, Verdicts
 from gossipfl.fleet.alarm_rules.silence import SilenceWatch
@@ -71,6 +72,14 @@ class Readings:
     def limits(self) -> dict[str, Rule]:
         """See `Crossings.note`."""
         return {rule.text: rule for rule in self._rules}
+
+    def watches(self) -> dict[str, Watch]:
+        """Rows wait in their file, and a column that lacks readings is a silence."""
+        return {rule.text: Watch(column=without_unit(rule.subject)) for rule in self._rules}
+
+    def take_questions(self) -> list[Lapse]:
+        """See `LiveReadings`. A file has no sensors."""
+        return []
 
     async def look(self, now_s: float, wall_s: float) -> list[Change]:
         """Judge all new rows. The board must not be used meanwhile.

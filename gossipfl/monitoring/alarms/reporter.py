@@ -7,7 +7,8 @@ import trio
 from attrs import evolve
 
 from gossipfl.fleet.alarm_rules.board import REMOVED, UNRULED, Board, Change
-from gossipfl.fleet.alarm_rules.message import SilenceChange
+from gossipfl.fleet.alarm_rules.lapse import Lapse, Turn
+from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.jobs.context import ALARMS
 from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.runtime.context import Context
@@ -33,7 +34,7 @@ class Reporter:
         ended = board.restore(alarms, trio.current_time())
         self.report([evolve(each, cause=cause or each.cause) for each in ended])
 
-    def report(self, changes: Sequence[Change | SilenceChange]) -> None:
+    def report(self, changes: Sequence[Notice]) -> None:
         """Announce changes, in their order."""
         if not changes:
             return
@@ -42,7 +43,7 @@ class Reporter:
         self._outlets.announce([evolve(x, device=self._title or x.device) for x in changes])
         self.store()
 
-    def _emit(self, change: Change | SilenceChange) -> None:
+    def _emit(self, change: Notice) -> None:
         if isinstance(change, Change):
             self._observer.emit(
                 f"alarm.{change.step.value}",
@@ -53,6 +54,9 @@ class Reporter:
                 word=change.fault.word if change.fault else None,
             )
             return
+        if isinstance(change, Lapse):
+            self._emit_lapse(change)
+            return
         silence = change.silence
         self._observer.emit(
             f"silence.{change.step.value}",
@@ -60,6 +64,21 @@ class Reporter:
             source=silence.source.value,
             what=silence.column or _NAMES[silence.source],
             since_s=round(silence.since_s),
+        )
+
+    def _emit_lapse(self, lapse: Lapse) -> None:
+        if lapse.turn is Turn.ASKED:
+            self._observer.emit(
+                "sensor.asked", column=lapse.column, reason=lapse.reason.rstrip(".")
+            )
+            return
+        self._observer.emit(
+            f"watch.{lapse.turn.name.lower()}",
+            peer=lapse.device,
+            rule=lapse.rule,
+            column=lapse.column,
+            since_s=round(lapse.since_s),
+            reason=lapse.reason.rstrip(".") or None,
         )
 
     def store(self, *, can_wait: bool = False) -> None:

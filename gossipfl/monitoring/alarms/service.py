@@ -5,9 +5,11 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 import trio
+from attrs import evolve
 
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step, without_flood
 from gossipfl.fleet.alarm_rules.language import Rule
+from gossipfl.fleet.alarm_rules.lapse import Lapse
 from gossipfl.fleet.alarm_rules.message import compare
 from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.fleet.view import Alarm, Limit
@@ -21,6 +23,7 @@ from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.monitoring.alarms.predicted import Predicted
 from gossipfl.monitoring.alarms.readings import Readings
 from gossipfl.monitoring.alarms.reporter import Reporter
+from gossipfl.monitoring.alarms.watching import Watching
 from gossipfl.tasks.teaching.labels import Fault
 from gossipfl.tasks.teaching.words import key_of
 
@@ -42,7 +45,7 @@ BRIEF_S: Final = 90.0
 
 
 def _open_readings(
-    context: JobContext, board: Board, early: Mapping[str, Rule]
+    context: JobContext, board: Board, early: Mapping[str, Rule], watching: Watching
 ) -> "Readings | LiveReadings":
     """early: see `find_limits`."""
     job = context.job
@@ -54,7 +57,7 @@ def _open_readings(
         return Readings(context, board, source_for(context.config, early.values()), early.values())
     from gossipfl.monitoring.alarms.live import LiveReadings  # files need no such code
 
-    return LiveReadings(context, board)
+    return LiveReadings(context, board, watching)
 
 
 class Alarms:
@@ -70,8 +73,9 @@ class Alarms:
         outlets: Outlets,
         rules: Sequence[Rule],
         predictions: Sequence[Predictions] = (),
+        unsuited: Mapping[str, str] = {},
     ) -> None:
-        """context: of the machine.  predictions: of each job."""
+        """context: of the machine.  predictions: of each job.  unsuited: see `Watching`."""
         self._context = context
         self.fault: Fault | None = None
         self.words: Sequence[str] = ()
@@ -81,7 +85,8 @@ class Alarms:
             if rule.doubt:
                 context.observer.emit("data.warning", warning=f"alarm {rule.text!r}: {rule.doubt}")
         self._reporter = Reporter(context, self._board, outlets, title=context.title)
-        self._readings = _open_readings(context, self._board, early)
+        self._watching = Watching(context, self._board.texts, unsuited)
+        self._readings = _open_readings(context, self._board, early, self._watching)
         self._crossings = Crossings(context, self._board.texts)
         self._dispatcher = outlets.dispatcher
         self.desk = Desk(context, self._dispatcher, self._board.texts)
@@ -119,7 +124,8 @@ class Alarms:
             Change(device=title, rule=x.rule, step=Step.BEGAN, since_s=x.since_s, row_s=x.since_s)
             for x in self._board.of(self._context.name)
         )
-        return [*compare(title, (), self._context.progress.silences), *alarms]
+        lapses = (evolve(each, device=title) for each in self._watching.lasting)
+        return [*compare(title, (), self._context.progress.silences), *alarms, *lapses]
 
     @property
     def fading(self) -> list[tuple[str, str]]:
@@ -163,6 +169,7 @@ class Alarms:
                     self._context.observer.emit("alarm.untaught", rule=text)
             if not isinstance(self._readings, Readings):
                 nursery.start_soon(self._readings.run, self._announce_live)
+                nursery.start_soon(self._readings.ask)
                 nursery.start_soon(self._keep_durations)
             kept_s = -math.inf
             while True:
@@ -186,6 +193,7 @@ class Alarms:
         """Store the state.  can_wait: see `Kept`."""
         self._readings.keep(can_wait=can_wait)
         self._foresight.keep()
+        self._watching.keep(can_wait=can_wait)
         self._reporter.store(can_wait=can_wait)
 
     async def _keep_durations(self) -> None:
@@ -233,6 +241,12 @@ class Alarms:
         if before != self._context.progress.silences:
             self._readings.keep(can_wait=False)
 
+    def _find_lapses(self) -> list[Lapse]:
+        found = self._readings.take_questions()
+        if self._watching.is_due:
+            found += self._watching.look(self._readings.watches(), self._predicted.served)
+        return found
+
     def _announce(self, changes: list[Change]) -> bool:
         """Returns whether anything has changed."""
         context, now_s = self._context, trio.current_time()
@@ -243,7 +257,7 @@ class Alarms:
                 self._brief[change.rule] = now_s + BRIEF_S, alarm
         silences = compare(context.name, context.progress.silences, self._readings.silences)
         context.progress.silences = self._readings.silences
-        self._reporter.report([*silences, *changes])
+        self._reporter.report([*silences, *self._find_lapses(), *changes])
         if changes:
             self._crossings.note(changes, self._readings.limits)
         if self._beyond.look(self.desk.windows):

@@ -65,7 +65,7 @@ class Machine:
     @property
     def can_accept(self) -> bool:
         """Whether a job detects anomalies."""
-        return self._detecting.task.can_accept
+        return any(each.task.can_accept for each in self.predictions)
 
     @property
     def _detecting(self) -> Predictions:

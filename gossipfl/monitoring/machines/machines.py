@@ -63,6 +63,11 @@ class Machines(Mapping[str, Machine]):
         for alarms in self._alarms.machines.values() if self._alarms else ():
             alarms.words = self.words
 
+    async def finish(self) -> None:
+        """See `DeviceAlarms.finish`."""
+        if self._alarms is not None:
+            await self._alarms.finish()
+
     async def run(self) -> None:
         """Watch the alarms of all machines until cancelled."""
         if self._alarms is not None:

@@ -91,6 +91,7 @@ def live_status(recorder: "Recorder", limits: dict[str, str]) -> LiveStatus:
             machine=recorder.listener.machine,
         ),
         limits=limits,
+        successions=[*recorder.replacements.questions],
     )
 
 

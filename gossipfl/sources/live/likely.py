@@ -127,6 +127,9 @@ def likely_pairs(census: Census, now_s: float) -> Iterator[tuple[Track, Track]]:
         later = [each for each in (*living, *foreign) if _follows(old, each)]
         later.sort(key=lambda each: each.first_s)
         found = [x.track for x in later[:COMPARED_MAX] if _resembles(old.track, x.track)]
+        # A device that has the old key needs no other one.
+        same = {_device(each) for each in found if _key(each) == _key(old.track)} - {""}
+        found = [x for x in found if _key(x) == _key(old.track) or _device(x) not in same]
         found.sort(key=partial(_distance, old.track))
         yield from ((old.track, each) for each in found[:CANDIDATES_MAX])
 
@@ -160,6 +163,10 @@ def _gap(old: Track, new: Track) -> float:
     factor, offset = scale_between(new.unit, old.unit) or (1.0, 0.0)
     before, after = old.recent[-1], new.value * factor + offset
     return abs(after - before) / max(abs(before), abs(after), 1e-9)
+
+
+def _device(track: Track) -> str:
+    return track.origin[1].rpartition(".")[0]
 
 
 def _key(track: Track) -> str:

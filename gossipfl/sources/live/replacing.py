@@ -1,7 +1,9 @@
 """Asks the owner about replaced and renamed sensors, and carries out the answers."""
 
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final, Protocol
 
 import trio
 from attrs import evolve
@@ -14,25 +16,39 @@ from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Observer
 from gossipfl.sources.live.carry_over import days_with, read_as
 from gossipfl.sources.live.columns import RecordedColumn
+from gossipfl.sources.live.day import Line
 from gossipfl.sources.live.expiry import VALID_MIN_S
 from gossipfl.sources.live.likely import Census, likely_pairs, misfit
+from gossipfl.sources.live.listener import Listener
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.recording import read_note
 from gossipfl.sources.live.successors import ENTRIES_MAX, SUCCESSORS, Successors
 from gossipfl.sources.live.table import RENAMED
 from gossipfl.sources.live.tracks import Track
 
-if TYPE_CHECKING:
-    from gossipfl.sources.live.recorder import Recorder
-
 QUESTIONS_MAX: Final = 8
+
+
+class Recorded(Protocol):
+    """What the replacements need of a `Recorder`."""
+
+    listener: Listener
+    folder: Path
+    card: Path
+
+    @property
+    def known_columns(self) -> Mapping[str, RecordedColumn]: ...
+
+    async def keep(self, name: str, content: bytes) -> None: ...
+
+    async def complete(self, lines: list[Line]) -> None: ...
 
 
 class Replacements:
     """Of one machine.  questions: those that are open, as of the last `look`."""
 
     def __init__(
-        self, recorder: "Recorder", observer: Observer, run_blocking: RunBlocking, started_s: float
+        self, recorder: Recorded, observer: Observer, run_blocking: RunBlocking, started_s: float
     ) -> None:
         """recorder: with its restored tracks.  started_s: Unix time."""
         self._recorder, self._listener = recorder, recorder.listener

@@ -17,6 +17,8 @@ from gossipfl.sources.live.driver import Sensor, Sink, Value
 from gossipfl.sources.mqtt.route import DIAGNOSTIC, EVENT, Describe, Trait
 
 COLUMNS_MAX: Final = 20_000
+# One in this number more is kept for the sensors that the node needs.
+SPARE_PART: Final = 100
 OFFLINE_MAX: Final = 20_000
 # Descriptions and scopes of one column.
 _SOURCES_MAX: Final = 40
@@ -70,9 +72,14 @@ class Columns:
     def find(self, name: str, owner: str) -> Column | None:
         """The column with this name, which can be new. None beyond the limit."""
         column = self._columns.get(name)
-        if column is None and len(self._columns) < COLUMNS_MAX:
+        if column is None and self._has_room(name):
             column = self._columns[name] = Column(Sensor(name), owner)
         return column
+
+    def _has_room(self, name: str) -> bool:
+        """A flood of names must not lock out a sensor that the node needs."""
+        beyond = len(self._columns) - COLUMNS_MAX
+        return beyond < 0 or (beyond < COLUMNS_MAX // SPARE_PART and self._sink.uses(Sensor(name)))
 
     def decide(
         self, column: Column, describe: Describe | None, raw: object, beside: Collection[str]

@@ -12,6 +12,7 @@ import pytest
 from gossipfl.cluster.releases.rollout import Phase
 from gossipfl.data.readers.text.encoding import scan_file
 from gossipfl.fleet.alarm_rules.board import Step
+from gossipfl.fleet.alarm_rules.lapse import Turn
 from gossipfl.fleet.notes.notes import FIELD_MAX, Note, write_notes
 from gossipfl.fleet.notes.sentences import ANOMALY, INTERRUPTED, ROUND, SENTENCES
 from gossipfl.protocol.membership.effects import LogEvent
@@ -33,6 +34,7 @@ COMPOSED = {
     }
     | {"course.passed", "course.adopted", "groups.passed", "groups.adopted"},
     "alarm.*": {f"alarm.{step.value}" for step in Step},
+    "watch.*": {turn.value for turn in Turn} - {"sensor.asked"},
     "silence.*": {"silence.began", "silence.ended"},
     "*.refused": {
         f"{subject}.refused"

@@ -55,13 +55,30 @@ class Node(Rig):
                 journal=SimpleNamespace(put=lambda each: self.kept.update({each.name: each.value})),
                 environment=SimpleNamespace(wall_clock=self.clock, run_blocking=run_inline),
             )
-            outlets = Outlets(context)
-            nursery.start_soon(outlets.run)
-            self.alarms = Alarms(context, outlets, open_rules(self.config, DRAFT))
-            nursery.start_soon(self.alarms.run)
-            await trio.sleep(0.1)
+            self._nursery, self._outlets = nursery, Outlets(context)
+            nursery.start_soon(self._outlets.run)
+            await self._start_alarms()
             yield
             nursery.cancel_scope.cancel()
+
+    async def _start_alarms(self) -> None:
+        async def run(alarms, scope):
+            with scope:
+                await alarms.run()
+
+        self.alarms = Alarms(self.context, self._outlets, open_rules(self.config, DRAFT))
+        self._scope = trio.CancelScope()
+        self._nursery.start_soon(run, self.alarms, self._scope)
+        await trio.sleep(0.1)
+
+    @asynccontextmanager
+    async def replacing_alarms(self):
+        """None run during the block, as when the node has loaded its model."""
+        self._scope.cancel()
+        await trio.sleep(0.1)
+        yield
+        self.context.saved.kept.update(self.kept)
+        await self._start_alarms()
 
     @property
     def on(self) -> list[str]:

@@ -11,6 +11,7 @@ import { LabelForm } from "./labels.js";
 import { drawHours, showAlarms, showAnswer, showFault, showPrediction, showSilences } from "./prediction.js";
 import { offers } from "./server.js";
 import { Spectrum } from "./spectrum.js";
+import { Successors } from "./successors.js";
 import { now } from "./words.js";
 
 // Hours between two marks of the time axis.
@@ -60,6 +61,7 @@ class Panel {
     this.forecast = new Forecast(signal);
     this.spectrum = new Spectrum(signal);
     this.delivery = new Delivery(name);
+    this.successors = new Successors(name);
     this.owner = html("span", { class: "more" });
     this.says = html("div", { class: "says" });
     this.advice = html("div", { class: "advice" });
@@ -73,13 +75,15 @@ class Panel {
     this.parts = [
       html("a", { href: "#", class: "back" }, "All devices"),
       html("div", { class: "name" }, html("h2", { id: "device-name", tabindex: "-1" }, name), this.owner),
-      this.delivery.element, this.says, this.advice, html("div", { class: "actions" }, this.answers, this.link, this.delivery.opener), this.drawings, this.form.element,
+      this.delivery.element, this.says, this.advice, this.successors.element,
+      html("div", { class: "actions" }, this.answers, this.link, this.delivery.opener), this.drawings, this.form.element,
     ];
   }
 
   show(device, words, stretch) {
     this.event = presentEvent(device);
     this.form.setWords(words);
+    this.successors.show(device.successions ?? []);
     this.events.follow(device);
     this.delivery.show(device);
     this.curves?.follow(device.reading_s, this.event, stretch);
