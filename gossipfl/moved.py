@@ -80,6 +80,7 @@ MOVED: Final = {
     "gossipfl.node.links.defining": "gossipfl.jobs.defining",
     "gossipfl.node.links.viewing": "gossipfl.monitoring.viewing",
     "gossipfl.node.loop.undefined": "gossipfl.jobs.undefined",
+    "gossipfl.node.machines.past": "gossipfl.sources.past",
     "gossipfl.node.microcontrollers": "gossipfl.microcontrollers",
     "gossipfl.node.runtime": "gossipfl.runtime",
     "gossipfl.node.sensors": "gossipfl.runtime.conditions",

@@ -172,8 +172,8 @@ def _unsummed(columns: Sequence[Compared], needed: Sequence[str]) -> list[Wait]:
     """The wait for columns whose range no group has added. Raises TooFewRows if it is a must."""
     names = [each.column.name for each in columns if each.reason == NO_RANGE]
     reason = (
-        f"no group has added up the range of {join_names(names)} yet, for which each of its devices "
-        f"has to answer with {READINGS_MIN} readings"
+        f"no group has added up the range of {join_names(names)} yet, for which each of its "
+        f"devices has to answer with {READINGS_MIN} readings"
     )
     if names and (all(x.reason for x in columns) or any(find_name(x, names) for x in needed)):
         raise TooFewRows(reason)

@@ -14,8 +14,8 @@ from gossipfl.fleet.alarm_rules.levels import Levels
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.monitoring.alarms.readings import with_reading
-from gossipfl.monitoring.machines.past import Past
 from gossipfl.runtime.state.saved import Kept
+from gossipfl.sources.past import Past
 from gossipfl.tasks.live.predictions import NewestRow, Prediction
 
 # Name under which the store keeps the levels.

@@ -10,7 +10,7 @@ from gossipfl.data.streaming.curves import Curves
 from gossipfl.errors import ConfigError
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
-from gossipfl.monitoring.machines.past import Past
+from gossipfl.sources.past import Past
 from gossipfl.tasks.live.predictions import Episode, NewestRow, Stretch
 from gossipfl.tasks.teaching.labels import Fault
 

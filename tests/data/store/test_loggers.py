@@ -9,7 +9,7 @@ import msgpack
 import pytest
 import trio
 
-from gossipfl.monitoring.machines.past import Past
+from gossipfl.sources.past import Past
 from gossipfl.sources.source import Source
 from gossipfl.tasks.reading import infer_schema
 

@@ -10,9 +10,9 @@ import trio
 
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.windows import Windowing
-from gossipfl.monitoring.machines import past as module
-from gossipfl.monitoring.machines.past import KEPT_S, Past
+from gossipfl.sources import past as module
 from gossipfl.sources.live.columns import RecordedColumn
+from gossipfl.sources.past import KEPT_S, Past
 from gossipfl.sources.source import Source
 from gossipfl.tasks.reading import propose_schema
 
