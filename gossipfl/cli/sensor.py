@@ -35,8 +35,8 @@ def command(
     if len(sensors) != bool(column):
         raise ConfigError("write: gossipfl sensor COLUMN --replaced-by SENSOR")
     what = "replace sensor" if replaced_by else "deny sensor" if column else "sensors"
-    names = {"column": column, "sensor": next(iter(sensors), None), "machine": machine}
-    answer = ask_node(state, what, works=True, **names)
+    sensor = next(iter(sensors), None)
+    answer = ask_node(state, what, works=True, column=column, sensor=sensor, machine=machine)
     if "lines" not in answer:
         error = str(answer.get("error"))
         is_old = error.startswith("ask one of")

@@ -1,6 +1,6 @@
 """A node as a fleet of its machines, for its own page."""
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -50,6 +50,9 @@ class ShownNode(Protocol):
     context: JobContext
     peers: Peers
     machines: Machines
+
+    @property
+    def jobs(self) -> Sequence[RunningJob]: ...
 
     @property
     def teaching(self) -> _Taught: ...

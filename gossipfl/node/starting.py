@@ -55,6 +55,8 @@ class _Vitals:
 class Starting:
     """A `ShownNode` without a model and without links."""
 
+    jobs = ()
+
     def __init__(self, context: JobContext) -> None:
         """Raises ConfigError."""
         self.context, self.peers, self.machines = context, Peers(context), Machines(context, ())

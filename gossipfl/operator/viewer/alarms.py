@@ -13,7 +13,9 @@ from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.absence import Absences
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import Rule, parse_silence
+from gossipfl.fleet.alarm_rules.lapse import Lapse
 from gossipfl.fleet.alarm_rules.message import Origin, SilenceChange
+from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.fleet.roster import Roster
 from gossipfl.fleet.view import DeviceView, FleetView, Silent, sort_devices
 from gossipfl.jobs.context import JobContext
@@ -100,8 +102,10 @@ class FleetAlarms:
     def _view(self) -> FleetView:
         return self._roster.view(self._wall_clock())
 
-    def _is_sent(self, change: Change | SilenceChange, address: int) -> bool:
+    def _is_sent(self, change: Notice, address: int) -> bool:
         """The device's own message is the better one, because it has the readings."""
+        if isinstance(change, Lapse):
+            return False
         report = self._roster.report_of(change.device)
         if isinstance(change, Change):
             return address in report.addresses and change.rule in report.rules

@@ -65,7 +65,7 @@ class Replacements:
 
     def look(self, now_s: float) -> None:
         """Find the present `questions`. One stands for all values of a device."""
-        found, covered = [], {*self._table.successors.denied}
+        found, covered = list[Succession](), {*self._table.successors.denied}
         for old, new in likely_pairs(self._census(), now_s):
             if (old.name, self._name(new)) not in covered and len(found) < QUESTIONS_MAX:
                 others = self._siblings(old, new)
