@@ -63,7 +63,7 @@ class Levels:
             array += np.bincount(places[counts], added, SLOTS)
         self.newest_s = end_s
 
-    def ahead(self, seconds: float) -> tuple[Exact, Exact]:
+    def expected(self, seconds: float) -> tuple[Exact, Exact]:
         """Unix times and values: the newest level, and those of these seconds if it has a trend."""
         from gossipfl.tasks.forecasting.trend import Trend  # most nodes have no such rule
 

@@ -72,7 +72,7 @@ class Foresight:
     def _paths(self, limit: Rule, seconds: float) -> Iterator[tuple[Exact, Exact]]:
         """Unix times and expected values: first by the trend, which begins with the level."""
         levels = self._board.levels[limit.text]
-        yield levels.ahead(seconds)
+        yield levels.expected(seconds)
         for job in self._jobs:
             if not (job.latest and job.task.targets and limit.subject in job.task.targets.measured):
                 continue

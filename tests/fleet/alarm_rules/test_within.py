@@ -13,7 +13,7 @@ TANK = Subjects(readings={"level": "%"}, predicted={"level": "%", "wear": ""}, f
 
 
 def days_left(levels, days):
-    times, values = levels.ahead(days * DAY)
+    times, values = levels.expected(days * DAY)
     return (times[values < 10][0] - levels.newest_s) / DAY if (values < 10).any() else None
 
 
@@ -71,4 +71,4 @@ def test_a_sudden_leak_becomes_the_trend(within_h, leaked_h):
 def test_a_level_without_a_trend_stays():
     times, levels = START + np.arange(0.0, 20 * DAY, 600), Levels(7 * DAY)
     levels.take(times, 14 + 3 * np.sin(times * 2 * np.pi / DAY) + np.cos(times))
-    assert len(levels.ahead(7 * DAY)[1]) == 1
+    assert len(levels.expected(7 * DAY)[1]) == 1
