@@ -44,6 +44,10 @@ _REASONS: Final = {
     **dict.fromkeys(("number", "select", "text"), SETTING),
     **dict.fromkeys(("event", "button", "scene", "device_automation", "tag"), EVENT),
 }
+_DESCRIBED: Final = ("sensor", *_SWITCHES, *_REASONS)
+# The keys of one entity that name topics with readings, also abbreviated, and how many count.
+_READ_TOPIC: Final = re.compile(r"(?!availability|json_attr|set_|.*(?:command|cmd)_).+_t(?:opic)?")
+_TOPICS_MAX: Final = 20
 _PLATFORMS: Final = frozenset(
     {
         *("device", "sensor", *_SWITCHES, *_REASONS, "climate", "cover", "fan", "light", "lock"),
@@ -87,7 +91,9 @@ def route(levels: Levels) -> Route | None:
     for place in (1, -4, -3):
         if levels[place] in _PLATFORMS:
             return Route(has_values=False, descriptions=partial(_descriptions, levels[place]))
-    return Route(has_values=False) if levels[0] == PREFIX else None
+    if levels[0] != PREFIX:
+        return None
+    return Route(has_values=False, descriptions=partial(_descriptions, levels[1]))
 
 
 def _spelled_out(config: object) -> dict[str, Any]:
@@ -110,7 +116,9 @@ def _of_entity(platform: str, config: dict[str, Any]) -> Iterator[Description]:
     topic, command = _topic(config, config, "state_topic"), _topic(config, config, "command_topic")
     if command and command != topic:
         yield Description(command, (), left_out(COMMAND))
-    if not topic or platform not in ("sensor", *_SWITCHES, *_WITH_STATE, *_REASONS):
+    if platform not in _DESCRIBED:
+        yield from _unsupported(platform, config)
+    if not topic or platform not in (*_DESCRIBED, *_WITH_STATE):
         return
     doubts, mode = list[str](), _class(config, "availability_mode") or "latest"
     template, text = _template(config, "value_template"), str(config.get("value_template"))
@@ -134,6 +142,16 @@ def _of_entity(platform: str, config: dict[str, Any]) -> Iterator[Description]:
     is_told = is_reading and _kind(platform, config) != "diagnostic"
     for path in paths:
         yield Description(topic, path, trait, is_shown, entries, mode, tuple(doubts) * is_told)
+
+
+def _unsupported(platform: str, config: dict[str, Any]) -> Iterator[Description]:
+    """Names the platform for the topics with its readings, such as `current_temperature_topic`."""
+    if platform == "update" or config.get("entity_category") in ("config", "diagnostic"):
+        return  # they have no readings
+    doubt = f"the platform {platform[:40]!r}, {_AS_SENT}"
+    for key in [key for key in config if _READ_TOPIC.fullmatch(key)][:_TOPICS_MAX]:
+        if is_topic(topic := _topic(config, config, key)):
+            yield Description(topic, None, Trait(), doubts=(doubt,))
 
 
 def _template(config: dict[str, Any], key: str) -> Template | str:

@@ -90,13 +90,14 @@ class Availability:
 class Description:
     """What a message, such as one of discovery, says about a value in another topic.
 
+    path: None if nothing applies but the doubts.
     exists: the column is shown before its first value.
     mode: how several entries of `availability` combine: `all`, `any` or `latest`.
     doubts: what is not supported, and the consequence.
     """
 
     topic: str
-    path: JsonPath
+    path: JsonPath | None
     trait: Trait
     exists: bool = False
     availability: tuple[Availability, ...] = ()

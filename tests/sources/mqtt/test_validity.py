@@ -111,6 +111,24 @@ def test_what_is_not_supported_is_named_and_not_guessed(keys, named):
 
 
 @pytest.mark.parametrize(
+    ("platform", "keys", "is_named"),
+    [
+        ("climate", {"~": "room", "curr_temp_t": "~/a", "mode_stat_t": "~/b"}, True),
+        ("light", {"brightness_state_topic": "room/a"}, True),
+        ("cover", {"stat_t": "room/a"}, True),
+        ("lawn_mower", {"activity_state_topic": "room/a"}, True),
+        ("fan", {"stat_t": "other/a", "pct_cmd_t": "room/b", "avty_t": "room/up"}, False),
+        ("update", {"stat_t": "room/a"}, False),
+    ],
+)
+def test_another_platform_is_named_once_if_its_readings_are_used(platform, keys, is_named):
+    described = (message(f"homeassistant/{platform}/{each}/config", keys) for each in "xy")
+    sink = Replay(*described, "room/a 12", pattern="room/#")
+    assert sink.shown == {"room.a": 12}
+    assert [f"the platform {platform!r}" in each for each in sink.warnings] == [True] * is_named
+
+
+@pytest.mark.parametrize(
     ("keys", "payload", "shown", "kind"),
     [
         ({"val_tpl": "{{ value | int(base=16) / 10 }}"}, "01A0", 41.6, None),

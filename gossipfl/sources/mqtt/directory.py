@@ -1,0 +1,125 @@
+"""What is known of each topic of a broker: its route, and the columns of its values."""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from attrs import define, field
+
+from gossipfl.data.records.documents.leaves import Rules, joined
+from gossipfl.sources.live.driver import Sink
+from gossipfl.sources.mqtt.columns import COLUMNS_MAX, Column, Columns
+from gossipfl.sources.mqtt.families.router import Router
+from gossipfl.sources.mqtt.route import (
+    COMMAND,
+    Route,
+    dotted,
+    skipped,
+)
+from gossipfl.sources.mqtt.topics import beginnings, compile_filter, is_topic
+from gossipfl.sources.mqtt.wishes import Wishes
+
+# Topics with a status or descriptions that are subscribed to one by one.
+RELATED_MAX: Final = 2000
+# Last levels that add nothing to a name.
+OWN_LEVEL: Final = re.compile(r"/(?:value|state)$")
+
+
+@define(eq=False)
+class Topic:
+    """One whose values are used.
+
+    rules: made with the first message that is more than a number.
+    parents: the keys that have had keys below them.
+    skipped: the keys that are known to be left out.
+    latest: its last document, whether that was old, and its time.
+    is_bad: the topic beside it reports a bad quality.
+    texts: the number of its payloads that were text, or -1 if it is binary.
+    """
+
+    text: str
+    route: Route
+    rules: Rules | None = None
+    columns: dict[str, Column] = field(factory=dict)
+    parents: set[str] = field(factory=set)
+    skipped: frozenset[str] = frozenset()
+    latest: tuple[object, bool, float] | None = None
+    is_bad: bool = False
+    texts: int = 0
+
+
+class Directory:
+    """topics: an unused one costs only its key. Its text is `Route.status`.
+
+    places: the names of its device and area, for each topic that has been described.
+    commands: the topics whose messages are no readings.  related: see `Decoder`.
+    """
+
+    def __init__(self, sink: Sink, pattern: str, wishes: Wishes) -> None:
+        self.sink, self.filter, self.wishes = sink, compile_filter(pattern), wishes
+        self.columns, self.router = Columns(sink, wishes.keeps), Router()
+        self.topics: dict[str, Topic | str] = {}
+        self.places: dict[str, tuple[str, ...]] = {}
+        self.commands: set[str] = set()
+        self.related: dict[str, None] = {}
+        self._said: set[str] = set()
+
+    def say_once(self, limit: str, sentence: str) -> None:
+        if limit not in self._said and len(self._said) < 100:
+            self._said.add(limit)
+            self.sink.warn(sentence)
+
+    def find_route(self, topic: str) -> Route:
+        bridges = self.router.bridges
+        route = self.router.route(topic)
+        if bridges != self.router.bridges:  # earlier topics can belong to the new one
+            base = topic.rpartition("/bridge/")[0] + "/"
+            for earlier in [each for each in self.topics if each.startswith(base)]:
+                for column in self.forget(earlier):
+                    column.is_decided = False
+        if topic in self.commands:
+            route = skipped([topic], COMMAND)
+        if self.wishes.keeps(topic) and route.reason:
+            return Route(name=dotted(topic.split("/")))
+        return route
+
+    def forget(self, topic: str) -> list[Column]:
+        """Its route is found again with its next message. Returns the columns that it has had."""
+        known = self.topics.pop(topic, None)
+        columns = known.columns.values() if isinstance(known, Topic) else ()
+        return [column for column in columns if column.owner in (topic, OWN_LEVEL.sub("", topic))]
+
+    def wants(self, route: Route, places: Sequence[str]) -> bool:
+        return not route.name or self.sink.wants(route.name, places)
+
+    def relate(self, topics: Sequence[str], *, again: bool = False) -> None:
+        """again: its retained message may have passed unread. A subscription repeats it."""
+        for topic in topics:
+            if is_topic(topic) and (again or not self.filter.fullmatch(topic)):
+                if len(self.related) < RELATED_MAX:
+                    self.related[topic] = None
+                elif topic not in self.related:
+                    sentence = "some devices lack their status and units; use the filter #"
+                    self.say_once("related", f"more than {RELATED_MAX} subscriptions: {sentence}")
+
+    def column(self, topic: str, route: Route, key: str, owner: str = "") -> Column | None:
+        """If another topic has its short name, it has all levels of its own topic in the name."""
+        owner = route.owner or owner or OWN_LEVEL.sub("", topic)
+        name = joined(route.name, key) or "value"
+        column = self.columns.find(name, owner)
+        full = joined(topic.replace("/", "."), key)
+        if full == name and column is not None and column.owner != owner and owner.endswith("/"):
+            full += "_2"
+        if column is not None and column.owner != owner and full != name:
+            self.say_once(name, f"two topics give the name {name}, so that of {topic} is {full}")
+            column = self.columns.find(full, owner)
+        if column is None:
+            remedy = "give a narrower filter, or select some with ?only=NAMES"
+            self.say_once("columns", f"more than {COLUMNS_MAX} different values; {remedy}")
+            return None
+        self.columns.watch(column, beginnings(topic) if route.scopes is None else route.scopes)
+        return column
+
+
+def is_used(known: Topic | str | None) -> bool:
+    return isinstance(known, Topic) and bool(known.columns)
