@@ -406,7 +406,7 @@ def _with_scales(
         schema = attrs.evolve(schema, target_scale=measure_scale(examples.targets.astype("f4")))
     is_short = schema.scaled_width <= (SCALED_FEATURES if schema.front_end else SCALED)
     may_default = spec.standardise is None and is_short
-    is_default = may_default and cluster.privacy
+    is_default = may_default and bool(cluster.privacy)
     if cluster.secure_aggregation and not cluster.privacy:
         is_default = _needs_example(schema, examples, spec, may_default=may_default)
     if spec.standardise == "example" or is_default:

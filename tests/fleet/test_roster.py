@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from gossipfl.cli.output.fleet_list import _quality
+from gossipfl.cli.output.fleet_list import _quality, print_fleet
 from gossipfl.fleet.roster import Device, Roster
 from gossipfl.fleet.states import DAY_S
 from gossipfl.fleet.view import Condition, DeviceView
@@ -151,3 +151,14 @@ def test_the_error_of_a_chip_is_shown_beside_the_same_as_now_with_its_trend(rost
     send(roster, ATTIC, evolve(WELL, accuracy=None, loss=None, error=0.25, naive_error=0.5))
     assert show(roster, "attic").trend == (0.25,)
     assert _quality(show(roster, "attic")) == "error 0.25 (same as now: 0.5)"
+
+
+def test_the_list_shows_how_the_error_of_a_chip_falls(roster: Roster, capsys) -> None:
+    for minute in range(11):
+        error = 1 - minute / 16
+        vitals = evolve(WELL, accuracy=None, error=error, naive_error=1.0)
+        send(roster, ATTIC, vitals, NOW_S + 60 * minute)
+        send(roster, SHED, WELL, NOW_S + 60 * minute)
+    print_fleet(roster.view(NOW_S + 600))
+    (line,) = (each for each in capsys.readouterr().out.splitlines() if "over the rounds" in each)
+    assert line == "attic: error over the rounds: 1, 0.875, 0.75, 0.625, 0.5, 0.375"

@@ -1,15 +1,11 @@
 """Prints the devices of a gateway."""
 
-from typing import Final
-
 from rich.table import Table
 
 from gossipfl.cli.output.durations import describe_duration
+from gossipfl.cli.output.fleet_list import describe_errors
 from gossipfl.cli.output.terminal import make_console
 from gossipfl.microcontrollers.gateway.status import DeviceScore, GatewayStatus
-
-# Errors that show the course over the rounds.
-ERRORS_SHOWN: Final = 6
 
 
 def print_devices(gateway: GatewayStatus) -> None:
@@ -45,11 +41,8 @@ def _describe_score(score: DeviceScore) -> list[str]:
     if score.error is not None:
         naive = f', "the same as now" {score.naive_error:.3g}{unit}' if score.naive_error else ""
         lines.append(f"error {score.error:.3g}{unit}{naive}; {score.checked:,} predictions checked")
-    if (last := len(score.errors) - 1) > 0:
-        places = sorted({last * i // (ERRORS_SHOWN - 1) for i in range(ERRORS_SHOWN)})
-        lines.append(
-            "error over the rounds: " + ", ".join(f"{score.errors[i]:.3g}" for i in places)
-        )
+    if course := describe_errors(score.errors):
+        lines.append(course)
     if score.unusual:
         newest = ", also the newest" * score.is_unusual
         lines.append(f"readings far from their prediction: {score.unusual:,}{newest}")

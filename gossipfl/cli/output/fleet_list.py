@@ -1,6 +1,7 @@
 """Prints the devices of a cluster, for `gossipfl watch`."""
 
 import sys
+from collections.abc import Sequence
 from typing import Final
 
 from rich.table import Table
@@ -23,6 +24,8 @@ WIDTH: Final = 160
 _DAY_S: Final = 86_400
 # Devices that answer report at least every 90 s.
 _REPORTED_S: Final = 150
+# Errors that show the course over the rounds.
+ERRORS_SHOWN: Final = 6
 
 
 def print_fleet(view: FleetView) -> None:
@@ -49,10 +52,20 @@ def print_fleet(view: FleetView) -> None:
             texts = {name: texts.popitem()[1]}
         for subject in filter(texts.get, texts):
             console.print(f"{subject}: {texts[subject]}", markup=False)
+        if devices[name][0].naive_error and (course := describe_errors(devices[name][0].trend)):
+            console.print(f"{name}: {course}", markup=False)
         if page := devices[name][0].page:
             console.print(f"{name} draws its readings at {page}", markup=False)
     for text in filter(None, (view.unshown, view.notice)):
         console.print(text)
+
+
+def describe_errors(errors: Sequence[float]) -> str:
+    """Some of these errors at equal distances, with the first and the last. "" for a single one."""
+    if (last := len(errors) - 1) < 1:
+        return ""
+    places = sorted({last * i // (ERRORS_SHOWN - 1) for i in range(ERRORS_SHOWN)})
+    return "error over the rounds: " + ", ".join(f"{errors[i]:.3g}" for i in places)
 
 
 def _cells(device: DeviceView, now_s: float) -> tuple[str, ...]:
