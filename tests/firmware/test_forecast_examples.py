@@ -11,6 +11,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.microcontrollers.library import library_files, write_library
 from gossipfl.protocol.devices.keys import print_code
+from gossipfl.protocol.devices.messages import Report
 from tests.firmware import test_values
 from tests.firmware.device import CODE, session_for
 from tests.firmware.library import COMPILER
@@ -22,6 +23,7 @@ from tests.firmware.test_libraries import (
     STUBS,
     WARNINGS,
     build_sketch,
+    check_pause,
     needs_compilers,
     sensor_flags,
 )
@@ -70,15 +72,19 @@ def set_up(example: Path, port: int, faster: dict[str, str]) -> None:
 
 @needs_compilers
 @pytest.mark.soak
-def test_the_sketch_learns_from_the_sensor_of_the_chip(tmp_path: Path) -> None:
+@pytest.mark.parametrize("ds18b20", [0, 1])
+def test_the_sketch_learns_from_its_sensor(tmp_path: Path, ds18b20: int) -> None:
     write_library(tmp_path / "gossipfl", library_files("arduino", FACTS))
     sketch = tmp_path / "gossipfl/examples/Temperature/Temperature.ino"
     with gateway_socket() as wire:
         faster = {"= 60000": "= 1000", "now, elapsedMs": "now, 900000"}
+        if ds18b20:
+            faster["// #define DS18B20_PIN"] = "#define DS18B20_PIN"
         set_up(sketch, wire.getsockname()[1], faster)
         program = build_sketch(tmp_path / "gossipfl", sketch, tmp_path)
         messages = exchange(program, wire, tmp_path, session_for(PLAN), 2)
     assert any(getattr(each, "checked", 0) for each in messages)
+    assert max(getattr(each, "left_out", 0) for each in messages) == 2 * ds18b20
 
 
 @needs_compilers
@@ -114,6 +120,32 @@ def test_the_example_for_esp_idf_compiles_with_standins_for_its_headers(
     flags += [f"-DCONFIG_SENSOR_DS18B20={ds18b20}", "-DCONFIG_SENSOR_PIN=4"]
     source = tmp_path / "examples/esp-idf/main/main.c"
     subprocess.run([COMPILER, *WARNINGS, *flags, source], check=True)
+
+
+@needs_compilers
+@pytest.mark.soak
+@pytest.mark.parametrize("ds18b20", [0, 1])
+def test_the_example_for_esp_idf_learns_and_keeps_the_time_through_deep_sleep(
+    tmp_path: Path, ds18b20: int
+) -> None:
+    """It is awake for half an hour at a time, so each of its examples spans a sleep."""
+    write_library(tmp_path / "idf", library_files("esp-idf", FACTS))
+    write_library(tmp_path / "arduino", library_files("arduino", FACTS))  # the same C files
+    sketch, standins = tmp_path / "Boot.ino", STANDINS.parent / "esp-idf"
+    sketch.write_text('extern "C" void boot();\nvoid setup() { boot(); }\nvoid loop() {}\n')
+    paths = tmp_path / "idf/examples/esp-idf/main", tmp_path / "arduino/src", STUBS
+    with gateway_socket() as wire:
+        flags = [f"-I{path}" for path in (*paths, standins / "stubs")]
+        flags += sensor_flags(wire.getsockname()[1], awake_s=1800, sleep_s=1800)
+        flags += [f"-DCONFIG_SENSOR_DS18B20={ds18b20}", "-DCONFIG_SENSOR_PIN=4"]
+        example = tmp_path / "example.o"
+        source = standins / "thermometer.c"
+        subprocess.run([COMPILER, *WARNINGS, *flags, "-c", source, "-o", example], check=True)
+        program = build_sketch(tmp_path / "arduino", sketch, tmp_path, example)
+        messages = exchange(program, wire, tmp_path, session_for(PLAN), 4)
+    check_pause(messages)
+    report = [each for each in messages if isinstance(each, Report)][-1]
+    assert (report.naive_error, report.left_out) == (pytest.approx(0.1, abs=0.005), 2)
 
 
 @pytest.mark.skipif(MICROPYTHON is None, reason=NO_MICROPYTHON)

@@ -53,7 +53,7 @@ def arduino(tmp_path: Path) -> Path:
     return tmp_path / "gossipfl"
 
 
-def build_sketch(library: Path, sketch: Path, folder: Path) -> Path:
+def build_sketch(library: Path, sketch: Path, folder: Path, *linked: Path) -> Path:
     """Builds a sketch like Arduino: all sources below src, and the sketch as C++."""
     source, program = folder / f"{sketch.stem}.cpp", folder / sketch.stem
     source.write_text(f'#include <Arduino.h>\n#line 1 "{sketch}"\n{sketch.read_text()}')
@@ -68,7 +68,7 @@ def build_sketch(library: Path, sketch: Path, folder: Path) -> Path:
         subprocess.run([*c, *flags, *paths, "-c", *files], check=True, cwd=objects)
         files = [library / "src" / "GossipFLDevice.cpp", STANDINS / "board.cpp"]
         subprocess.run([*cpp, *flags, *paths, "-c", *files], check=True, cwd=objects)
-    command = [*cpp, *flags, *paths, source, *objects.glob("*.o"), "-o", program]
+    command = [*cpp, *flags, *paths, source, *linked, *objects.glob("*.o"), "-o", program]
     subprocess.run(command, check=True)
     return program
 
@@ -274,10 +274,12 @@ sys.modules["network"] = Module(WLAN=WLAN, STA_IF=0)
 WARNINGS = ["-std=gnu17", "-Wall", "-Wextra", "-Werror", "-Wno-unused-parameter"]
 
 
-def sensor_flags(port: int, code: str = print_code(CODE)) -> list[str]:
+def sensor_flags(
+    port: int, code: str = print_code(CODE), awake_s: int = 5, sleep_s: int = 1
+) -> list[str]:
     """The settings of the examples for ESP-IDF and Zephyr, as definitions."""
     settings = {"GATEWAY": '"127.0.0.1"', "GATEWAY_PORT": port, "CODE": f'"{code}"'}
-    settings |= {"CHANNEL": 0, "BUTTON": 0, "AWAKE_S": 5, "SLEEP_S": 1}
+    settings |= {"CHANNEL": 0, "BUTTON": 0, "AWAKE_S": awake_s, "SLEEP_S": sleep_s}
     return [f"-DCONFIG_SENSOR_{name}={value}" for name, value in settings.items()]
 
 
