@@ -180,8 +180,7 @@ async def test_no_sum_or_difference_is_that_of_one_device(
 
 
 def count_all_rows(patch):
-    all_rows = property(lambda data: data.seen)
-    patch.setattr(TrainingData, "_seen_training", all_rows)
+    patch.setattr(TrainingData, "_count_summed", lambda data: (data.seen, 0))
 
 
 def share_without_rows(patch):

@@ -259,8 +259,9 @@ class GroupRounds(Rounds):
     def _summary(self) -> Summary:
         moments = self._sharing.own if self.group.terms.inputs else None
         pledge = pledge_of(self._learner, self._private)
-        weight = self._inputs.weight or self._learner.samples
-        return Summary(max(1, weight), self._seen, moments, self._held, pledge)
+        samples = max(1, self._learner.samples)
+        weight = self._inputs.weight or samples
+        return Summary(weight, self._seen, moments, self._held, pledge, divisor=samples)
 
     def _share_statistics(self, seat: Seat) -> Answer:
         rows = self._summary()

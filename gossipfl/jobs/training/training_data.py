@@ -23,6 +23,7 @@ from gossipfl.gossip.links.sharing import Sharing
 from gossipfl.gossip.mixing.training import Inputs
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quality import ROWS_MIN
+from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.training_rows import TrainingRows
 
 # The validation rows are renewed once as many have arrived as this share of them. Losses on
@@ -32,6 +33,8 @@ JUDGES_GROWTH: Final = 0.1
 OWNER_BYTES: Final = 8
 # Rows of several machines that are copied for these statistics.
 MIXED_MAX: Final = 10_000
+# Name under which the store keeps the argument of `half_for`, and its length.
+HALF, HALF_BYTES = "summed half", 8
 
 ReplaceRows = Callable[[Dataset | None, Dataset | None], None]
 T = TypeVar("T")
@@ -83,7 +86,8 @@ class TrainingData(Inputs):
         self._judges = self._judged_at = 0
         self._changing = trio.Lock()  # threads read and extend the rows
         # A cluster with a file has its first model for ever, so that one can sum all rows.
-        self._half_for = manifest.id if manifest.has_groups and context.begins_early else None
+        sums_half = manifest.has_groups and context.begins_early
+        self._half_for = _secret_of_half(context) if sums_half else None
         own, (self.summed, self.weight) = self._summary(), self._count_summed()
         if own is not None:
             sharing.note_own(own)
@@ -266,3 +270,12 @@ class TrainingData(Inputs):
         for raw, prepared in pairs:
             if raw is not None and prepared is not None:
                 prepared.features[:] = prepare(self._basis, raw, scale, is_copy=True).features
+
+
+def _secret_of_half(context: JobContext) -> bytes:
+    """It reaches the disk before any share leaves, because the `Census` is queued after it."""
+    secret: bytes | None = context.saved.kept.get(HALF)
+    if secret is None:
+        secret = context.environment.random_bytes(HALF_BYTES)
+        context.journal.put(Kept(HALF, secret))
+    return secret

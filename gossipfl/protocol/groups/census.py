@@ -5,6 +5,7 @@ sums have *editions*. A seat stores its numbers for an edition before it sends t
 to the next edition only with enough new rows. Once it knows the totals, it only passes these on.
 """
 
+import math
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 from typing import Any, Final
@@ -36,7 +37,7 @@ class Summary:
 
     samples: its weight.  moments: None if none are shared.
     seen: the rows that these two stand for, also those that a full sample has dropped.
-    held: the rows that it trains on now.
+    held: the rows that it trains on now.  divisor: of its private steps.
     """
 
     samples: int
@@ -44,6 +45,7 @@ class Summary:
     moments: Moments | None
     held: int = Factory(lambda self: self.samples, takes_self=True)
     pledge: Pledge = Factory(Pledge)
+    divisor: int = Factory(lambda self: self.samples, takes_self=True)
 
 
 @frozen
@@ -166,9 +168,8 @@ def unsummable(count: int, scales: Sequence[tuple[float, float]]) -> list[int]:
 
 def _is_cut(count: int, mean: Exact, variance: Exact) -> NDArray[np.bool_]:
     sums, squares = count * np.abs(mean), count * (variance + mean**2)
-    return np.logical_or(
-        sums > _limit(SUM) / 2 ** SUM[1], squares > _limit(SQUARES) / 2 ** SQUARES[1]
-    )
+    sum_max, squares_max = (math.ldexp(_limit(each), -each[1]) for each in (SUM, SQUARES))
+    return np.asarray((sums > sum_max) | (squares > squares_max), np.bool_)
 
 
 def add_statistics(shares: Sequence[bytes], inputs: int, edition: int, group: bytes) -> Totals:

@@ -13,6 +13,9 @@ of two sums, is that of one device because the others had nothing to add.
 | its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
 | its rows are in the sums of another task too | Each task sums its own half: `half_for`. |
 
+The rule is about rows. It does not hide a column for which only one seat has readings. The other
+limits are in docs/reference/secure-aggregation.md.
+
 Each seat writes a `Pledge` into its nonce. The call that begins a session has all nonces, and the
 masks depend on that call. So a host can change a pledge only for all seats alike.
 """
@@ -51,13 +54,16 @@ def has_grown(then: int, now: int) -> bool:
     return now - then >= max(COUNT_MIN, GROWTH * then)
 
 
-def half_for(manifest_id: bytes, rows: int) -> Indices:
+def half_for(secret: bytes, rows: int) -> Indices:
     """The places of about half of these rows. Further rows do not change them.
 
     The statistics of two tasks or definitions would otherwise differ only in the rows that one of
     them lacks, and a single device can have all of those.
+
+    secret: random, and stored for as long as the task's `Census`. The id of the manifest would not
+        do: its editions begin again if a definition returns to it, and members know its halves.
     """
-    salt = np.uint64(int.from_bytes(manifest_id[:8]))
+    salt = np.uint64(int.from_bytes(secret[:8]))
     return np.flatnonzero(mixed(np.arange(rows, dtype=np.uint64) ^ salt) & np.uint64(1))
 
 

@@ -100,13 +100,13 @@ class Seat:
         self.pledges: list[Pledge] = []
         self._rounds = self._steps = 0  # that it has trained in the session
         self.due: Literal["statistics", "update"] | None = None
-        self.sums = self._samples = 0
+        self.sums = self._divisor = 0
         self._calls: deque[Call] = deque(maxlen=RECENT)
         self._share: GroupShare | None = None
 
     def receive(self, call: Call, rows: Summary) -> Answer | None:
         """Returns the answer if it needs no work. Raises RemoteProtocolError."""
-        self._samples, may_share = rows.samples, self.may_share(rows)
+        self._divisor, may_share = rows.divisor, self.may_share(rows)
         if not may_share or self._has_other_steps(rows.pledge) or self._is_ambiguous(call):
             self.session = self.due = self._share = None
             self._calls.clear()
@@ -256,7 +256,7 @@ class Seat:
         """
         assert self.totals is not None
         total = self.totals.samples
-        own = min(self.census.samples, total) if self.terms.corrects else self._samples
+        own = min(self.census.samples, total) if self.terms.corrects else self._divisor
         return np.float32(max(1, own) / total)
 
     def _take(self, work: str) -> None:
