@@ -140,6 +140,7 @@ nav:
           - reference/delivery.md
           - reference/privacy.md
           - reference/secure-aggregation.md
+          - reference/disclosure.md
       - Microcontrollers:
           - reference/firmware.md
           - reference/chip-forecasts.md

@@ -9,6 +9,7 @@ import attrs
 from gossipfl.cli import node
 from gossipfl.common.options import flag_of
 from gossipfl.config import KEYS, NodeConfig
+from gossipfl.fleet.audit.outflow import write_table
 from gossipfl.microcontrollers.gateway.settings import AGENT_KEYS, GatewayConfig
 from gossipfl.node.seeding import NODE_KEYS
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
@@ -92,6 +93,11 @@ def print_sections(fields: Fields, sections: Mapping[str, Sequence[str]], rest: 
         print_table({name: fields[name] for name in chosen if name in fields})
 
 
+def print_outflow() -> None:
+    """The table of SECURITY.md."""
+    print(write_table())
+
+
 def print_table(fields: Fields) -> None:
     """Key, default and help of each setting."""
     print("| key | default | |\n| --- | --- | --- |")
@@ -122,4 +128,5 @@ def escaped(text: object) -> str:
 
 
 if __name__ == "__main__":
-    {"settings": print_settings, "conflicts": print_conflicts}[sys.argv[1]]()
+    pages = {"settings": print_settings, "conflicts": print_conflicts, "outflow": print_outflow}
+    pages[sys.argv[1]]()

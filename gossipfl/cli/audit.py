@@ -2,6 +2,7 @@
 
 import re
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,16 +12,23 @@ import click
 from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.durations import describe_moment
 from gossipfl.cli.output.plain import print_json
+from gossipfl.cli.support.watching import ask_node
 from gossipfl.cluster.draft import Draft
 from gossipfl.common.paths import expand
+from gossipfl.data.cells.words import clean_text
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.audit.chain import Entry, Span
+from gossipfl.fleet.audit.outflow import Outflow, list_outflow
 from gossipfl.fleet.audit.trail import Terms
 from gossipfl.fleet.audit.verification import Problem, Report, verify
 from gossipfl.node.checks.learning_check import stored_agreement
+from gossipfl.runtime.environment import run_inline
+from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.audit_table import read_chain
 from gossipfl.runtime.state.definition import NO_MODEL
 from gossipfl.runtime.state.home import Home, is_locked
+from gossipfl.runtime.state.protections import Disclosures
+from gossipfl.runtime.status_socket import read_answer
 
 # Fewer digits could match another hash by chance.
 DIGITS_MIN: Final = 8
@@ -37,6 +45,8 @@ _NOTED: Final = re.compile(rf"[0-9a-f]{{{DIGITS_MIN},64}}")
 @AS_JSON
 def command(state: Path, since: str | None, as_json: bool) -> None:
     """Show which releases, settings and privacy terms the model was trained with, and since when.
+
+    It also lists what leaves this device, to whom, and in which form.
 
     The node adds the model after each round to a chain of hashes. This command verifies the chain.
     The exit status is 1 if something does not verify.
@@ -61,17 +71,45 @@ def command(state: Path, since: str | None, as_json: bool) -> None:
     if since is not None and noted is None:
         problems.append(Problem(entry=0, text=_missing(report, since)))
     newest = closed[-1].hash.hex() if closed else None
+    leaves = _find_outflow(home, is_running=is_running)
     if as_json:
         answer = {"entries": len(report.entries), "periods": [*map(_plain, report.spans)]}
         print_json(
-            answer | {"noted": noted and noted.number, "newest": newest, "problems": problems}
+            answer
+            | {"leaves": leaves}
+            | {"noted": noted and noted.number, "newest": newest, "problems": problems}
         )
     elif not report.entries and not problems and isinstance(stored_agreement(home), Draft):
         click.echo(f"The chain begins with training, and {NO_MODEL}.")
     else:
         _print(report, problems, noted, newest)
+    if leaves and not as_json:
+        _print_outflow(leaves)
     if problems:
         sys.exit(1)
+
+
+def _find_outflow(home: Home, *, is_running: bool) -> list[Outflow]:
+    """Only a running node knows its settings. Without one, the list names their conditions."""
+    with suppress(StateError):
+        if is_running and "leaves" in (answer := ask_node(home.path, "outflow")):
+            return [read_answer(Outflow, each) for each in answer["leaves"]]
+    if (agreement := stored_agreement(home)) is None:
+        return []
+    released = Disclosures(home.path, Observer(), run_inline).released
+    return list_outflow(
+        attrs.evolve(agreement.protection, released=frozenset(released)), {}, released
+    )
+
+
+def _print_outflow(leaves: list[Outflow]) -> None:
+    click.echo("\nWhat leaves this device:")
+    for each in (each for each in leaves if each.leaves):
+        click.echo(f"  {each.what}")
+        click.echo(f"      to {each.to}: {clean_text(each.form)}")
+    click.echo("What does not:")
+    for each in (each for each in leaves if not each.leaves):
+        click.echo(f"  {each.what}\n      {each.form}")
 
 
 def _missing(report: Report, since: str) -> str:

@@ -26,6 +26,7 @@ SECTIONS: Final = {
         "normal",
         "label",
         "sensor",
+        "disclose",
         "doctor",
         "service",
         "audit",

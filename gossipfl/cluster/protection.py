@@ -1,6 +1,8 @@
 """Decides in which form each thing that depends on a device's rows may leave the device.
 
 Code that sends such a thing asks `Protection.is_plain`, and never tests for a measure itself.
+The device's owner can release some things that a measure hides. Code that sends those asks
+`JobContext.protection`, which has the releases.
 """
 
 from collections.abc import Mapping
@@ -23,7 +25,8 @@ Item = Literal[
     "outlines",  # their ranges, states and gaps, and the length of the recording
     "profiles",  # normal readings and thresholds of anomaly detection
     "signatures",  # of labels, with their words
-    "predictions",  # with alarms and faults
+    "predictions",  # with faults
+    "alarms",  # their rules, which of them hold, and silences
     "scores",  # loss, accuracy and drift, and each visible decision that follows from them
     "verdicts",  # whether a released model is worse on the device's rows
 ]
@@ -40,6 +43,7 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "profiles": ("never", "the privacy budget does not cover normal readings"),
         "signatures": ("never", "the privacy budget does not cover labels"),
         "predictions": ("never", "predictions reveal what the rows say"),
+        "alarms": ("never", "the privacy budget does not cover alarms"),
         "scores": ("never", "scores are computed from the rows without noise"),
         "verdicts": ("noised", "validation rows have a privacy budget of their own"),
     },
@@ -52,11 +56,23 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "profiles": ("never", "a profile describes the readings of one device"),
         "signatures": ("never", "secure aggregation cannot sum labels"),
         "predictions": ("never", "predictions reveal what one device's rows say"),
+        "alarms": ("never", "an alarm reveals the state of one machine"),
         "scores": ("never", "a score describes the rows of one device"),
         "verdicts": ("noised", "each device signs its own verdict, so no sum can hide it"),
     },
 }
 _UNLISTED: Final[Rule] = "never", "no rule allows it"
+
+# An item, and the key of one thing of its kind. The key is "" if there is only one.
+Release = tuple[Item, str]
+# The only items that an owner can release, and what each release discloses.
+RELEASABLE: Final[Mapping[Item, str]] = {
+    "alarms": "Viewers will see this device's alarm rules, which of its machines has an alarm or "
+    "silent sensors, and since when",
+    "signatures": "All members of the cluster will learn that this device has had “{word}”, which "
+    "sensors reacted, and roughly how much",
+}
+_RELEASED: Final = "the device's owner has released it"
 
 
 @frozen
@@ -65,6 +81,7 @@ class Protection:
 
     privacy: Privacy = Factory(Privacy)
     secure_aggregation: bool = False
+    released: frozenset[Release] = frozenset()
 
     @property
     def measures(self) -> frozenset[str]:
@@ -77,11 +94,14 @@ class Protection:
         """The same, as the table of conflicts names them."""
         return {each.replace("-", "_") for each in self.measures}
 
-    def rules(self, item: Item) -> dict[Form, str]:
+    def rules(self, item: Item, key: str = "") -> dict[Form, str]:
         """The forms that the item must have together, and their reasons.
 
         "never" overrides all others, and applies if a measure has no rule for the item.
+        key: see `Release`.
         """
+        if self.is_released(item, key):
+            return {"plain": _RELEASED}
         found: dict[Form, str] = {}
         for measure in sorted(self.measures):
             found.setdefault(*RULES[measure].get(item, _UNLISTED))
@@ -91,6 +111,15 @@ class Protection:
             found.pop("plain", None)
         return found or {"plain": "the cluster has neither " + " nor ".join(MEASURES.values())}
 
-    def is_plain(self, item: Item) -> bool:
+    def is_plain(self, item: Item, key: str = "") -> bool:
         """Whether the item may leave the device as it is."""
-        return "plain" in self.rules(item)
+        return "plain" in self.rules(item, key)
+
+    def is_released(self, item: Item, key: str = "") -> bool:
+        """Whether the owner lets it leave although a measure would hide it."""
+        return bool(self.measures) and item in RELEASABLE and (item, key) in self.released
+
+    def disclosure(self, item: Item, word: str = "") -> str:
+        """One sentence about what a release of the item discloses.  word: that of a label."""
+        budget = ", outside the privacy budget" if self.privacy else ""
+        return f"{RELEASABLE[item].format(word=word)}{budget}."

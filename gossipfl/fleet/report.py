@@ -54,6 +54,8 @@ class DeviceReport:
     """rules: the device's own alarms.  addresses: keys of those to which it sends its messages.
 
     title: the name of its only machine, or "". Viewers of earlier releases refuse it as a `name`.
+    releases_alarms: its owner shows alarms and silences, which the cluster's protection hides. The
+        silences are in the vitals of each machine, also of the only one.
     """
 
     machines: tuple[MachineReport, ...] = (MachineReport(),)
@@ -62,16 +64,21 @@ class DeviceReport:
     rules: tuple[str, ...] = ()
     addresses: tuple[int, ...] = ()
     title: str = ""
+    releases_alarms: bool = False
 
     def urgent(self) -> object:
         """The part whose changes are sent at once."""
-        return self.words, [
-            (
-                *(each.vitals.troubles, each.alarms, each.fault, each.answer),
-                [(task, found.classes) for task, found in each.tasks],
-            )
-            for each in self.machines
-        ]
+        return (
+            self.words,
+            self.releases_alarms,
+            [
+                (
+                    *(each.vitals.troubles, each.alarms, each.fault, each.answer),
+                    [(task, found.classes) for task, found in each.tasks],
+                )
+                for each in self.machines
+            ],
+        )
 
 
 def encode_report(report: DeviceReport) -> bytes:
@@ -100,8 +107,8 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     ]
     rules = [each[:TEXT_MAX] for each in report.rules[:LISTED_MAX]]
     words = report.words[:LISTED_MAX]
-    title = [report.title] if report.title else []
-    return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *title)))
+    more = [report.title, True] if report.releases_alarms else [*filter(None, [report.title])]
+    return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *more)))
 
 
 def decode_report(packed: bytes) -> DeviceReport:
@@ -119,6 +126,7 @@ def decode_report(packed: bytes) -> DeviceReport:
             rules=tuple(map(readable, rules[:LISTED_MAX])),
             addresses=tuple(each for each in addresses[:LISTED_MAX] if type(each) is int),
             title=readable(more[0]).replace("/", "-") if more and "" in names else "",
+            releases_alarms=more[1:2] == [True],
         )
 
 

@@ -90,9 +90,19 @@ class Roster:
     """
 
     def __init__(
-        self, cluster: str, log: Log, targets: Targets | None = None, unshown: str = ""
+        self,
+        cluster: str,
+        log: Log,
+        targets: Targets | None = None,
+        unshown: str = "",
+        *,
+        hides_alarms: bool = False,
     ) -> None:
-        """targets: what the models of the cluster predict.  unshown: see `explain_unshown`."""
+        """targets: what the models of the cluster predict.  unshown: see `explain_unshown`.
+
+        hides_alarms: whether devices do, until their owners release them.
+        """
+        self._hides_alarms = hides_alarms
         self._cluster = cluster
         self._log = log
         self._targets, self._unshown = targets, unshown
@@ -364,6 +374,11 @@ class Roster:
                 device.vitals, troubles=own.troubles, reading_s=own.reading_s, silent_s=own.silent_s
             )
             device = evolve(device, vitals=vitals, predictions=())
+        elif device.report.releases_alarms:
+            troubles = device.vitals.troubles | own.troubles
+            vitals = evolve(device.vitals, troubles=troubles, silent_s=own.silent_s)
+            device = evolve(device, vitals=vitals)
+        has_machines = not {"seed", "viewer"} & {*device.roles}
         near = (starts.get(start) for start in device.vitals.neighbours)
         names = (self._devices[member].name for member in near if member is not None)
         alarms, outlooks = machine.alarms, {} if device.is_silent else dict(machine.outlooks)
@@ -381,6 +396,7 @@ class Roster:
             ),
             alarms=alarms,
             alarm_rules=device.report.rules,
+            hides_alarms=self._hides_alarms and has_machines and not device.report.releases_alarms,
             fault=machine.fault,
             answer=machine.answer,
             page=device.report.page,

@@ -31,6 +31,7 @@ SOME_UNSHOWN: Final = (
     "Some devices show no predictions: their owners keep them there, or they have none yet."
 )
 _ONLY_THERE: Final = "only the device itself shows what its model says, with `gossipfl status`"
+_RELEASE: Final = "Its owner can release its alarms there: `gossipfl disclose alarms`"
 _MINUTE_S: Final = 60
 # Compressed data without a header.
 RAW: Final = -15
@@ -47,7 +48,7 @@ def explain_unshown(agreement: Agreement, *, is_definition: bool = False) -> str
     """Why members get no predictions of each other, and how to get them. Empty if they do."""
     if not agreement.protection.is_plain("predictions"):
         reason = "is private" if agreement.promises_privacy else "uses secure aggregation"
-        return f"This cluster {reason}, so {_ONLY_THERE}."
+        return f"This cluster {reason}, so {_ONLY_THERE}. {_RELEASE}."
     if isinstance(agreement, Draft):
         return "The cluster has no model yet, so there are no predictions."
     if not isinstance(agreement, Manifest):

@@ -9,6 +9,7 @@ from attrs import Factory, evolve, field, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
+from gossipfl.cluster.protection import Protection
 from gossipfl.common.machine_names import kept_prefix
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
@@ -17,6 +18,7 @@ from gossipfl.runtime.durations import SAMPLES_MAX, Durations
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.journal import Journal
+from gossipfl.runtime.state.protections import Disclosures
 
 if TYPE_CHECKING:
     from gossipfl.data.schema_inference.outline import Outline
@@ -59,12 +61,25 @@ class JobContext(Context):
     bulk: trio.Lock = Factory(trio.Lock)
     further: tuple[FurtherJob, ...] = ()
     privacy: PrivacyRecords | None = field()
+    disclosures: Disclosures = field()
     _of_machines: dict[str, "JobContext"] = field(init=False, factory=dict)
 
     @privacy.default
     def _find_privacy(self) -> PrivacyRecords | None:
         jobs = self.job, *(each.job for each in self.further)
         return next(filter(None, (each.privacy for each in jobs)), None)
+
+    @disclosures.default
+    def _open_disclosures(self) -> Disclosures:
+        return Disclosures(self.config.state, self.observer, self.run_blocking)
+
+    @property
+    def protection(self) -> Protection:
+        """That of the cluster, with what this device's owner has released."""
+        agreed = self.agreement.protection
+        if not agreed.measures:
+            return agreed
+        return evolve(agreed, released=frozenset(self.disclosures.released))
 
     def of_further(self, further: FurtherJob) -> "JobContext":
         """The context of a further job, with its name, store and `progress`. Its events name it.

@@ -7,12 +7,15 @@ from typing import Final
 import trio
 
 from gossipfl.config import NodeConfig
+from gossipfl.monitoring.disclosing import Disclosing
 from gossipfl.monitoring.machines.sensors import SensorAnswers
 from gossipfl.monitoring.own_fleet import OwnFleet, ShownNode
 from gossipfl.monitoring.page.curve_routes import MachinePast, curve_routes
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
+from gossipfl.monitoring.page.outflow_routes import outflow_routes
 from gossipfl.monitoring.page.sensor_routes import sensor_routes
 from gossipfl.monitoring.page.server import NoteGuess, PageServer
+from gossipfl.monitoring.teaching.service import Teaching
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.throttled_events import ThrottledEvents
 from gossipfl.tasks.teaching.labels import NORMAL
@@ -47,6 +50,8 @@ class OwnPage:
             nursery.start_soon(_read_ahead, agent)
             first = agent.machines.first
             accept = first.accept if first.can_accept and len(agent.machines) == 1 else None
+            teaching = agent.teaching if isinstance(agent.teaching, Teaching) else None
+            disclosing = Disclosing(agent.context, teaching)
             routes = FleetRoutes(
                 fleet,
                 self._server.token,
@@ -55,6 +60,7 @@ class OwnPage:
                 labelling=agent.teaching,
                 obey=lambda order: agent.machines.find(order.machine).obey(order),
                 curves=curve_routes(partial(_read_past, agent), clock),
+                outflow=outflow_routes(disclosing.describe, disclosing.change),
             ).routes()
             answers = SensorAnswers(agent.machines)
             routes = {**routes, **sensor_routes(answers.replace, answers.deny)}

@@ -21,6 +21,8 @@ from gossipfl.tasks.forecasting.energy import describe_day
 
 # Seconds after the end of an event for which its answer is shown.
 ANSWER_S: Final = 86_400.0
+# A silence can hide any alarm, so it is released with them.
+SILENCES: Final = Trouble.NO_ROWS | Trouble.NO_READINGS
 NO_VIEWER: Final = (
     "only a viewer can give labels from another computer: admit this one with `gossipfl cluster "
     "admit NAME --role viewer`"
@@ -42,14 +44,26 @@ class Viewed:
         config, alarms = self._context.config, self._machines.first.alarms
         is_shown, only = self._context.shares_predictions, self._machines.first
         has_words = self._context.agreement.protection.is_plain("signatures")
+        is_released = reader.is_viewer and self._context.protection.is_released("alarms")
+        describe = self._report_alarms if is_released else self._report
         return DeviceReport(
-            machines=tuple([await self._report(each) for each in self._machines.values()]),
+            machines=tuple([await describe(each) for each in self._machines.values()]),
+            releases_alarms=is_released,
             title=only.title if len(self._machines) == 1 and only.title != only.name else "",
             words=self._machines.words if has_words else (),
             page=await self._context.run_blocking(public_page, config),
-            rules=alarms.rules if alarms is not None and is_shown else (),
+            rules=alarms.rules if alarms is not None and (is_shown or is_released) else (),
             # Other members could test their guesses of a secret address with them.
             addresses=tuple(map(address_key, config.alarm_url or ())) if reader.is_viewer else (),
+        )
+
+    async def _report_alarms(self, machine: Machine) -> MachineReport:
+        found, own = await self._report(machine), await self._vitals.read(machine)
+        troubles = found.vitals.troubles | own.troubles & SILENCES
+        return evolve(
+            found,
+            vitals=evolve(found.vitals, troubles=troubles, silent_s=own.silent_s),
+            alarms=() if machine.alarms is None else machine.alarms.shown,
         )
 
     async def _report(self, machine: Machine) -> MachineReport:

@@ -32,6 +32,7 @@ from gossipfl.runtime.status_socket import Answer, Query
 
 if TYPE_CHECKING:
     from gossipfl.fleet.status import NodeStatus
+    from gossipfl.monitoring.disclosing import Disclosing
     from gossipfl.monitoring.viewed import Viewed
 
 # Seconds that a status waits for new predictions on a slow or busy device.
@@ -117,10 +118,23 @@ class Agent:
             **label_queries(self.teaching, self.context.name),
             **alarm_queries(self.machines),
             **SensorAnswers(self.machines).queries(),
+            "outflow": lambda: self._open_disclosing().describe(),
+            "disclose": self._disclose,
             "status": self.status,
             "model": self.report_model,
             "normal": self._accept,
         }
+
+    def _open_disclosing(self) -> "Disclosing":
+        from gossipfl.monitoring.disclosing import Disclosing  # few nodes are ever asked
+
+        return Disclosing(self.context, self.teaching)
+
+    async def _disclose(self, name: str = "", key: str | None = None) -> Answer:
+        try:
+            return {"done": await self._open_disclosing().change(str(name), key)}
+        except GossipFLError as error:
+            return {"error": str(error)}
 
     async def _accept(self, from_s: float | None = None, machine: str | None = None) -> Answer:
         if not any(job.context.job.has_model for job in self.jobs):

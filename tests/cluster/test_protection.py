@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import get_args
 
 import pytest
+from attrs import evolve
 
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
@@ -26,6 +27,7 @@ TABLE = {
     "profiles": ("plain", "never", "never", "never"),
     "signatures": ("plain", "never", "never", "never"),
     "predictions": ("plain", "never", "never", "never"),
+    "alarms": ("plain", "never", "never", "never"),
     "scores": ("plain", "never", "never", "never"),
     "verdicts": ("plain", "noised", "noised", "noised"),
 }
@@ -37,6 +39,19 @@ def test_each_item_leaves_in_the_form_of_the_table(item):
         assert " ".join(protection.rules(item)) == forms
         assert protection.is_plain(item) == (forms == "plain")
         assert all(len(reason.split()) > 3 for reason in protection.rules(item).values())
+
+
+@pytest.mark.parametrize("protection", [PRIVATE, SUMMED, BOTH])
+def test_a_release_opens_one_thing_and_only_alarms_or_a_label(protection):
+    everything = frozenset((item, "one") for item in get_args(Item))
+    released = evolve(protection, released=everything)
+    for item in get_args(Item):
+        assert released.rules(item, "other") == released.rules(item) == protection.rules(item)
+        is_opened = released.rules(item, "one") != protection.rules(item)
+        assert is_opened == (item in ("alarms", "signatures"))
+    sentence = released.disclosure("signatures", "iced {word}")
+    assert (sentence.count("."), "“iced {word}”" in sentence) == (1, True)
+    assert ("outside the privacy budget" in sentence) == bool(protection.privacy)
 
 
 def test_the_manual_has_the_table():

@@ -4,6 +4,7 @@ A group needs three devices, so a third one takes room3. With `-s`, the comparis
 figures. A cluster takes three minutes, and one of processor time.
 """
 
+import re
 import shutil
 import sys
 from collections.abc import AsyncIterator
@@ -23,16 +24,25 @@ from tests.examples.test_tutorial import COMMANDS, Owner, until
 pytestmark = [pytest.mark.soak, pytest.mark.skipif(MOSQUITTO is None, reason=NO_BROKER)]
 DEVICES = "pi1", "pi2", "pi3"
 SWITCH = "--secure-aggregation"
+RELEASES = (
+    "gossipfl disclose label 1 --state pi1",
+    "gossipfl status --state pi2",
+    "gossipfl disclose alarms --state pi2",
+    "gossipfl audit --state pi1",
+    "gossipfl journal --state pi1",
+    "gossipfl disclose label 1 --take-back --state pi1",
+)
 
 
 def commands() -> list[str]:
-    """Those of the tutorial from `cluster create` to the first label, for three devices."""
-    _, create, admit1, admit2, node1, node2, define, _, label, _ = COMMANDS
+    """The tutorial's from `cluster create` to the first label for three devices, then RELEASES."""
+    _, create, admit1, admit2, node1, node2, define, watch, label, _ = COMMANDS
     node3 = node2.replace("pi2", "pi3").replace("room4,room5", "room3")
     for port in ("7412", "8082"):
         node3 = node3.replace(port, "0")
     admissions = admit1, admit2, admit2.replace("pi2", "pi3")
-    return [create, *admissions, node1.replace(",room3", ""), node2, node3, define, label]
+    nodes = node1.replace(",room3", ""), node2, node3
+    return [create, *admissions, *nodes, define, label, watch, *RELEASES]
 
 
 @asynccontextmanager
@@ -84,9 +94,25 @@ async def test_five_rooms_get_alarms_and_forecasts_from_sums(folder, environment
         statuses = await trained(folder, 20)
         for task in (each for status in statuses for each in status["tasks"]):
             assert (task["group"]["state"], task["group"]["members"]) == ("training", [*DEVICES])
-        assert "room2, “iced evaporator”" in await owner.type()
+        said = await owner.type()
+        assert "room2, “iced evaporator”" in said
+        assert "`gossipfl disclose label 1` releases it" in said
         assert {each["machine"] for each in phone.documents} == {"room4"}
+        await owner.keep_running("watch", "")
+        await owner.logged("watch", "http://")
+        assert "unusual" not in await owner.sees("cannot see the alarms of pi., pi. and pi.")
         assert "iced evaporator" not in (folder / "pi2.log").read_text("utf-8")
+
+        assert "has had “iced evaporator”" in await owner.type("--yes")
+        await owner.logged("pi2", "fault.s")
+        assert re.search("room4.*iced evaporator", await owner.type())
+        await owner.type("--yes")
+        assert "alarms of pi1 and pi3" in await owner.sees("Alarm at room4: unusual")
+        assert "only what you have released: label 1 (“iced evaporator”)" in await owner.type()
+        assert "You released label 1" in await owner.type()
+        await owner.type()
+        await owner.logged("pi1", "disclosure.ended")
+        assert not owner.left
 
 
 async def test_sums_give_about_the_errors_of_a_plain_cluster(folder, environment):

@@ -18,6 +18,7 @@ from gossipfl.fleet.view import (
     FleetView,
 )
 from gossipfl.learning.quality import ROWS_MIN
+from gossipfl.monitoring.page.sentence import describe_hidden
 
 # Columns of a list that is not printed on a terminal, so that no cell is cut.
 WIDTH: Final = 160
@@ -35,6 +36,9 @@ def print_fleet(view: FleetView) -> None:
     console = make_console(width=None if sys.stdout.isatty() else WIDTH, highlight=False)
     if any(device.predictions or device.alarms or device.silences for device in view.devices):
         console.print(draw_machines(view, console.width))
+    else:
+        for sentence in describe_hidden(view):
+            console.print(sentence, style="bold yellow", markup=False)
     headings = "device", "state", "last seen", "quality", "drift", "rounds", "release", "version"
     table = Table(*headings, "certificate", box=None, pad_edge=False)
     # The worst machine of a device stands for it.
@@ -43,8 +47,9 @@ def print_fleet(view: FleetView) -> None:
         devices.setdefault(each.device or each.name, []).append(each)
     order = dict.fromkeys(each.device or each.name for each in view.devices)
     for name in order:
-        style = "yellow" if devices[name][0].condition in PROBLEMS else ""
-        table.add_row(name, *_cells(devices[name][0], view.now_s), style=style)
+        worst = devices[name][0]
+        style = "yellow" if worst.condition in PROBLEMS or worst.hides_alarms else ""
+        table.add_row(name, *_cells(worst, view.now_s), style=style)
     console.print(table)
     for name in order:
         texts = {e.name: f"{e.problem} {e.advice} {remark_on(e)}".strip() for e in devices[name]}
@@ -71,7 +76,7 @@ def describe_errors(errors: Sequence[float]) -> str:
 def _cells(device: DeviceView, now_s: float) -> tuple[str, ...]:
     until_s = device.certificate_until_s
     return (
-        device.condition.value,
+        device.condition.value + ", alarms hidden" * device.hides_alarms,
         _seen(device, now_s),
         _quality(device),
         "" if device.drift is None else f"{device.drift:.2f}",

@@ -201,6 +201,8 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "label.corrected": Sentence("Label {number} is now “{word}”, {period}.", about=_LABEL),
     "label.withdrawn": Sentence("You withdrew label {number}: “{word}”.", about=_LABEL),
     "label.unused": Sentence("Label {number} teaches nothing now: {reason}.", about=_LABEL),
+    "disclosure.began": Sentence("You released {what}. {sentence}", about=("what",)),
+    "disclosure.ended": Sentence("The release of {what} ended: {reason}.", about=("what",)),
     "labels.damaged": _problem(
         "The file with this device's labels was damaged, and is now {aside}.",
         "Restore a backup, or import an export with `gossipfl label --import`.",

@@ -58,7 +58,8 @@ class Feed:
 
 
 def _needs_attention(device: DeviceView) -> bool:
-    return bool(device.alarms or device.fault) or device.is_unusual or device.condition in PROBLEMS
+    is_doubtful = device.hides_alarms or device.is_unusual or device.condition in PROBLEMS
+    return bool(device.alarms or device.fault) or is_doubtful
 
 
 def _describe(device: DeviceView) -> dict[str, Any]:

@@ -53,6 +53,7 @@ class FleetRoutes:
         labelling: Labelling | None = None,
         obey: Obey | None = None,
         curves: Routes | None = None,
+        outflow: Routes | None = None,
     ) -> None:
         """token: the server's. steering: what the page can change.
 
@@ -61,6 +62,7 @@ class FleetRoutes:
         labelling: takes what people say about the machines.
         obey: acknowledges and snoozes alarms.
         curves: the route `/curves`, which only the page of a device has.
+        outflow: those about what leaves that device.
         """
         self._fleet, self._update_s = fleet, update_s
         self._offers: dict[str, Routes | None] = {
@@ -69,8 +71,9 @@ class FleetRoutes:
             "labels": label_routes(labelling) if labelling else None,
             "alarms": alarm_routes(obey) if obey else None,
             "curves": curves,
+            "outflow": outflow,
         }
-        self._token = token if steering or accept or labelling or obey else ""
+        self._token = token if steering or accept or labelling or obey or outflow else ""
 
     def routes(self) -> Routes:
         """The handlers by method and path."""
@@ -123,6 +126,8 @@ class FleetRoutes:
     async def _check_health(self, _: Request) -> Response:
         """Programs that watch services expect 200 or 503."""
         view = self._fleet.view()
-        is_well = view.devices and not any(each.condition in PROBLEMS for each in view.devices)
+        is_well = view.devices and not any(
+            each.condition in PROBLEMS or each.hides_alarms for each in view.devices
+        )
         status = HTTPStatus.OK if is_well else HTTPStatus.SERVICE_UNAVAILABLE
         return say(status, describe_fleet(view), *CHANGING)

@@ -35,7 +35,14 @@ def describe_faults(view: FleetView) -> list[str]:
     """
     away = [each for each in view.devices if each.condition is Condition.SILENT and each.silences]
     absence = [f"{_describe_problem(away, view.now_s)}."] if away else []
-    return [*absence, *describe_silences(view), *describe_words(view), *describe_alarms(view)]
+    known = *describe_silences(view), *describe_words(view), *describe_alarms(view)
+    return [*absence, *known, *describe_hidden(view)]
+
+
+def describe_hidden(view: FleetView) -> list[str]:
+    """A sentence about the devices whose alarms a viewer cannot see, if there are any."""
+    names = [each.name for each in by_device(view.devices) if each.hides_alarms]
+    return [f"This computer cannot see the alarms of {join_names(names)}."] if names else []
 
 
 def describe_fleet(view: FleetView) -> str:

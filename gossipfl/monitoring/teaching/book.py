@@ -43,6 +43,12 @@ class Entry:
         """Whether its word is not NORMAL."""
         return self.label.word != NORMAL
 
+    @property
+    def release_key(self) -> str:
+        """See `Release`. Each change by a person gives another one, and so needs a new consent."""
+        label = self.label
+        return f"{label.number} {label.given_s} {label.since_s} {label.word}"
+
     def changing(self, **fields: object) -> Self:
         """With other fields of the label."""
         return evolve(self, label=evolve(self.label, **fields))  # type: ignore[arg-type]

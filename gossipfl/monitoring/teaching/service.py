@@ -94,10 +94,21 @@ class Teaching(Labeller):
             number, sentence = self._accepted
             is_its = number == entry.label.number
             return sentence if is_its else "Rows like these count as normal on this machine"
-        rules = self._context.agreement.protection.rules("signatures")
+        rules = self._context.protection.rules("signatures", entry.release_key)
         if "plain" in rules:
             return "It teaches all machines of the cluster"
-        return f"It teaches only this device, because {' and '.join(rules.values())}"
+        return (
+            f"It teaches only this device, because {' and '.join(rules.values())}. "
+            f"`gossipfl disclose label {entry.label.number}` releases it to the others"
+        )
+
+    async def publish_again(self) -> None:
+        """The owner has released a label, or taken one back."""
+        async with self._lock:
+            try:
+                await self._keep(self.book)  # the next list needs a higher edition
+            except StateError:
+                self._note_change()
 
     async def _studied(self, number: int) -> None:
         with trio.move_on_after(ANSWER_S):
@@ -110,8 +121,9 @@ class Teaching(Labeller):
         taught = [each for each in book.entries if each.signature]
         self._lessons = choose_lessons((x.label.number, x.label.word, x.signature) for x in taught)
         if not self._is_behind():
-            is_shared = self._context.agreement.protection.is_plain("signatures")
-            self.spreading.publish(book.edition, self._lessons if is_shared else ())
+            is_plain = self._context.protection.is_plain
+            shared = {x.label.number for x in taught if is_plain("signatures", x.release_key)}
+            self.spreading.publish(book.edition, tuple(x for x in self._lessons if x[0] in shared))
         uses = self.uses()
         words = spellings(word for _, word in uses)
         machines = {each.label.number: each.label.machine for each in taught}
@@ -185,6 +197,9 @@ class Teaching(Labeller):
             await self.update(lambda book: book.recovering(own.edition, own.lessons))
             if count := len(self.book.entries) - before:
                 self._observer.emit("labels.recovered", labels=count)
+        for item, key in self._context.protection.released:
+            if item == "signatures" and all(x.release_key != key for x in self.book.entries):
+                await self._context.disclosures.end((item, key), "it was changed or withdrawn")
         for label in self.book.taken_back:
             if label.machine in self._machines:
                 await self._machines[label.machine].take_back(label.since_s, label.until_s)

@@ -60,6 +60,7 @@ class Viewer:
             context.observer,
             context.job.task.targets,
             explain_unshown(agreement),
+            hides_alarms=not agreement.protection.is_plain("alarms"),
         )
         if context.manifests:
             self._note_tasks(context.manifests)

@@ -29,10 +29,11 @@ ARRIVING: Final = "arriving"
 LEAVING: Final = "leaving"
 FORMER: Final = "former"
 ADMISSION: Final = "admission.join"
+DISCLOSED: Final = "disclosed"  # the owner's consent holds for one cluster
 # The other files that belong to a cluster. All others belong to the device or to its readings.
 FILES: Final = (
     *("state.db", "state.db-wal", "state.db-shm", "state.db.backup"),
-    *("revocations", "release", "groups", "definition", "definition.adopted", "jobs"),
+    *("revocations", "release", "groups", "definition", "definition.adopted", "jobs", DISCLOSED),
 )
 
 

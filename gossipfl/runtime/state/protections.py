@@ -1,17 +1,66 @@
-"""Keeps a device out of clusters that protect its rows less than its owner expects."""
+"""What a device stores about the protection of its rows.
 
+It stays out of clusters that protect them less than its owner expects, and keeps what the owner has
+released.
+"""
+
+import json
+from collections.abc import Mapping
 from contextlib import suppress
+from functools import cached_property
+from pathlib import Path
 from typing import Final
 
+import trio
+
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.protection import MEASURES, SECURE_AGGREGATION
+from gossipfl.cluster.protection import MEASURES, RELEASABLE, SECURE_AGGREGATION, Release
 from gossipfl.common.files import read_present, write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError
+from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.moving import DISCLOSED
 
 FILE_MAX: Final = 1000
+DISCLOSED_MAX: Final = 2**22
+
+
+class Disclosures:
+    """What the owner has released to the present cluster. Each change is stored, then logged."""
+
+    def __init__(self, directory: Path, observer: Observer, run_blocking: RunBlocking) -> None:
+        self._path, self._observer = directory / DISCLOSED, observer
+        self._run_blocking, self._lock = run_blocking, trio.Lock()
+
+    @cached_property
+    def released(self) -> Mapping[Release, str]:
+        """Each with its name for people. A damaged file releases nothing."""
+        with suppress(StateError, ValueError, TypeError, RecursionError):
+            rows = json.loads(read_present(self._path, DISCLOSED_MAX))
+            return {(item, str(key)): str(name) for item, key, name in rows if item in RELEASABLE}
+        return {}
+
+    async def begin(self, release: Release, name: str, sentence: str) -> None:
+        """sentence: what the owner has agreed to. Raises StateError."""
+        async with self._lock:
+            if release not in self.released:
+                await self._keep({**self.released, release: name})
+                self._observer.emit("disclosure.began", what=name, sentence=sentence)
+
+    async def end(self, release: Release, reason: str) -> None:
+        """Raises StateError."""
+        async with self._lock:
+            if (name := self.released.get(release)) is not None:
+                await self._keep({key: x for key, x in self.released.items() if key != release})
+                self._observer.emit("disclosure.ended", what=name, reason=reason)
+
+    async def _keep(self, released: Mapping[Release, str]) -> None:
+        content = json.dumps([(*release, name) for release, name in released.items()]).encode()
+        with trio.CancelScope(shield=True):
+            await self._run_blocking(write_private, self._path, content)
+        self.released = released
 
 
 def check_protections(config: NodeConfig, home: Home, agreement: Agreement) -> None:

@@ -7,9 +7,13 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.protection import Protection
+from gossipfl.fleet.audit.outflow import list_outflow
 from gossipfl.fleet.view import Alarm, Condition, Silence, Silent
+from gossipfl.monitoring.disclosing import Choice, Overview
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.monitoring.page.messages import Request, Routes, Send, Stream
+from gossipfl.monitoring.page.outflow_routes import outflow_routes
 from gossipfl.monitoring.page.server import PageServer
 from gossipfl.tasks.live.predictions import Prediction
 from tests.monitoring.page.browser import PROGRAM, open_browser
@@ -116,8 +120,20 @@ async def test_the_owner_of_an_unusual_machine_can_say_that_this_was_normal() ->
         calls.append("accept")
         return "1 event counts as normal from now on"
 
+    async def describe() -> Overview:
+        is_released = len(calls) == 2
+        choice = Choice(
+            name="alarms", title="it", key="k", sentence=HOSTILE, is_released=is_released
+        )
+        return Overview(tuple(list_outflow(Protection(secure_aggregation=True), {}, {})), (choice,))
+
+    async def change(name: str, key: str | None) -> str:
+        calls.append(f"{name} {key}")
+        return "Done"
+
     def routes(server: PageServer) -> Routes:
-        return FleetRoutes(fleet, server.token, accept=accept).routes()
+        outflow = outflow_routes(describe, change)
+        return FleetRoutes(fleet, server.token, accept=accept, outflow=outflow).routes()
 
     shown_text = "document.querySelector('#device').textContent"
     async with serving(routes) as (_, port), open_browser() as tab:
@@ -130,6 +146,18 @@ async def test_the_owner_of_an_unusual_machine_can_say_that_this_was_normal() ->
         await tab.wait(f"{shown_text}.includes('learning what is normal')")
         assert "62 %" in await tab.run(shown_text)
         assert await tab.run("document.querySelector('#device .action').hidden")
+
+        await tab.run("document.querySelector('#outflow summary').click()")
+        for words in ("Release it", "Take back it", "Release it"):
+            await tab.wait(f"document.querySelector('#outflow button')?.textContent === '{words}…'")
+            if len(calls) < 3:
+                await tab.run("document.querySelector('dialog')?.remove()")
+                await tab.run("document.querySelector('#outflow button').click()")
+                said = await tab.run("document.querySelector('dialog p').textContent")
+                assert (said == HOSTILE) == (words == "Release it")
+                await tab.run("document.querySelector('dialog .main').click()")
+        assert calls[1:] == ["alarms k", "alarms None"]
+        assert "group: summed" in await tab.run("document.querySelector('#outflow').textContent")
         assert tab.complaints == []
 
 

@@ -110,6 +110,12 @@ async def test_health_is_a_status_and_a_line() -> None:
         fleet.change("bath", condition=Condition.TROUBLED)
         answer = await ask(port, "/healthz")
         assert (answer.status, answer.text) == (503, "2 of 3 devices learn; bath has a problem.\n")
+        fleet.change("bath", condition=Condition.LEARNING, hides_alarms=True)
+        answer = await ask(port, "/healthz")
+        assert (answer.status, answer.text) == (
+            503,
+            "This computer cannot see the alarms of bath.\n",
+        )
 
 
 def test_numbers_that_json_lacks_are_unknown() -> None:

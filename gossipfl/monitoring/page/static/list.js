@@ -61,7 +61,8 @@ class Row {
     const problem = device.problem || device.advice;
     if (problem !== this.problemText) this.problem.replaceChildren(...prose(problem).filter(Boolean));
     this.problemText = problem;
-    setText(this.state, device.condition);
+    setText(this.state, device.condition + (device.hides_alarms ? ", alarms hidden" : ""));
+    this.element.classList.toggle("hides-alarms", device.hides_alarms);
     setText(this.heard, seen(device));
     this.heard.title = moment(device.heard_s);
     const [text, meaning] = quality(device);

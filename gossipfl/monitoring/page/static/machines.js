@@ -97,7 +97,7 @@ class Row {
     const heard = condition === "silent" || !predictions.length ? seen(device) : "";
     // The list of devices has it too, but is folded away.
     const problem = condition === "troubled" && !silences.length ? device.problem : "";
-    const content = JSON.stringify([problem, predictions, alarms, silences, fault, device.answer, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()]);
+    const content = JSON.stringify([problem, predictions, alarms, silences, fault, device.answer, device.hides_alarms, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()]);
     if (content === this.content) return;
     this.content = content;
     this.emphasiseChange([...labelsOf(device)].join("\n"));
@@ -113,7 +113,7 @@ class Row {
       ...predictions.slice(0, SHOWN_MAX).map((each) => showPrediction(device, each)),
       predictions.length > SHOWN_MAX ? html("p", { class: "more" }, `and ${predictions.length - SHOWN_MAX} more`) : null,
       condition !== "silent" && !predictions.length
-        ? html("p", { class: "more" }, heard === "never" ? "not seen yet" : "no prediction") : null,
+        ? html("p", { class: "more" }, heard === "never" ? "not seen yet" : device.hides_alarms ? "alarms hidden" : "no prediction") : null,
     ].filter((part) => part));
   }
 

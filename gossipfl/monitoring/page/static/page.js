@@ -8,6 +8,7 @@ import { focusRow, showList } from "./list.js";
 import { closeForm, showMachine } from "./machine.js";
 import { focusMachine, showMachines } from "./machines.js";
 import { showMesh } from "./mesh.js";
+import { offerOutflow } from "./outflow.js";
 import { get, offers } from "./server.js";
 import { showReleases } from "./steering.js";
 import { setClock } from "./words.js";
@@ -236,5 +237,6 @@ addEventListener("keydown", ({ key, target }) => {
 });
 document.addEventListener("visibilitychange", connect);
 setInterval(() => document.hidden || show(true), TICK_MS);
+offerOutflow();
 receive(JSON.parse(find("fleet").textContent));
 connect();

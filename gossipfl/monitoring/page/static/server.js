@@ -6,7 +6,7 @@ const NO_ANSWER = "gossipfl does not answer. Is it still running?";
 // Milliseconds after which a request counts as lost.
 const READ_MS = 60_000;
 
-/** Whether the server has a group of routes: steering, normal, labels, alarms or curves. */
+/** Whether the server has a group of routes: steering, normal, labels, alarms, curves or outflow. */
 export function offers(name) {
   return OFFERS.includes(name);
 }

@@ -79,7 +79,7 @@ const withdrawal = {
 };
 
 /** Explains a change. The server's answer takes the place of the explanation. */
-function openDialog({ title, text, action, path, name, isGrave, file }) {
+export function openDialog({ title, text, action, path, name, key, isGrave, file, onDone }) {
   const explanation = html("p", { role: "status" }, text);
   const cancel = button("Cancel", () => dialog.close());
   const confirm = button(action, async () => {
@@ -88,7 +88,8 @@ function openDialog({ title, text, action, path, name, isGrave, file }) {
       return;
     }
     confirm.disabled = true;
-    const { isDone, sentence } = await post(path, { name }, file?.files[0]);
+    const { isDone, sentence } = await post(path, { name, key }, file?.files[0]);
+    onDone?.();
     setText(explanation, sentence);
     explanation.className = isDone ? "" : "failed";
     confirm.hidden = isDone;

@@ -1,0 +1,188 @@
+"""Lists what leaves a device, to whom, and in which form: for audit, page and SECURITY.md.
+
+`Protection` decides each form. tests/fleet/audit/test_outflow.py fails for a message or a
+connection that no `Flow` names.
+"""
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Final
+
+from attrs import frozen
+
+from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.cluster.protection import RELEASABLE, Item, Protection, Release
+
+
+class Need(StrEnum):
+    """What a flow needs beside the consent of the protection. Each can follow "only"."""
+
+    STATISTICS = "if the cluster shares statistics"
+    ANOMALIES = "in anomaly detection"
+    PREDICTIONS = "with --show-predictions and without --hide-predictions"
+    GROUPS = "with secure aggregation"
+    MDNS = "with multicast DNS"
+    MESSAGES = "with --alarm-url, --alarm-receiver or --alarm-command"
+    VALUES = "with alarm messages and without --alarm-hide-values"
+    MQTT = "with --mqtt"
+    PAGE = "with --page"
+    ADDRESSES = "with an address in --data"
+    APP = "with an app or an environment"
+    GATEWAY = "on a gateway"
+    BOARD = "on a microcontroller"
+    UPLOAD = "on a microcontroller, if its firmware and --allow-sample-upload allow it"
+
+
+@frozen
+class Flow:
+    """carriers: names of messages between nodes, of those of microcontrollers after "device.", of
+        alarm messages after "alarm.", or paths of the modules that connect.
+    item: None if no protection changes the flow.
+    """
+
+    what: str
+    to: str
+    carriers: str
+    item: Item | None = None
+    need: Need | None = None
+
+
+_WATCHERS: Final = "members that watch"
+_MODELS: Final = "Request Reply Resync GroupJoin GroupBegin GroupShare GroupSum"
+_MOMENTS: Final = "KnownMoments MomentsWanted MomentsUpdate GroupJoin GroupBegin GroupShare"
+_NOTICES: Final = "alarm.Change alarm.SilenceChange alarm.Lapse"
+_RECEIVERS: Final = "the services and the program for alarms"
+FLOWS: Final = (
+    Flow("Updates of the model, and the model itself", "neighbours, seeds and its group",
+         f"{_MODELS} Mismatch", "updates"),
+    Flow("The number of training rows", "neighbours, seeds and its group", _MODELS, "row count"),
+    Flow("Mean and variance of each input", "all members", _MOMENTS, "statistics", Need.STATISTICS),
+    Flow("Names and units of the columns, and the interval of the rows", "viewers",
+         "OfferWanted Offer", "sensors"),
+    Flow("Ranges, states and gaps of the columns", "viewers", "RangesWanted Offer", "outlines"),
+    Flow("Usual readings, errors and thresholds", "neighbours", "UsualErrors", "profiles",
+         Need.ANOMALIES),
+    Flow("The word of each label of a fault, and how its sensors reacted", "all members",
+         "KnownWords WordsWanted WordsUpdate Report", "signatures"),
+    Flow("Predictions and recognised faults", _WATCHERS, "Vitals Report UsualErrors", "predictions",
+         Need.PREDICTIONS),
+    Flow("Labels with their machines and times", "viewers", "LabelRequest LabelAnswer",
+         "predictions", Need.PREDICTIONS),
+    Flow("Alarm rules, and which machine has an alarm since when", _WATCHERS, "Report", "alarms",
+         Need.PREDICTIONS),
+    Flow("Which machine has silent sensors, and since when", _WATCHERS, "Vitals Report", "alarms"),
+    Flow("Quality, drift, problems with data, the time of the newest row, and free disk space",
+         _WATCHERS, "Vitals Report", "scores"),
+    Flow("Whether a released model is worse on this device", "all members", "ReleaseUpdate",
+         "verdicts"),
+    Flow("Version, activity, rounds, traffic, battery, neighbours, names of machines, and the "
+         "address of the page; for viewers also checksums of the addresses for alarms", _WATCHERS,
+         "ReportWanted Vitals Report"),
+    Flow("Its role, rounds and private steps, why it waits, and whether its rows have grown by a "
+         "tenth", "its group; its role and why it waits also to other members",
+         "GroupState GroupJoin GroupBegin Vitals Offer", need=Need.GROUPS),
+    Flow("Name, certificate, network addresses, and signs of life", "all members",
+         "Hello Refusal Ping Pong PingRequest PingResult Members transports/ node/device.py"),
+    Flow("What the operator has signed, and which of it the device has", "neighbours and viewers",
+         "Revocations Renewal KnownDefinition DefinitionUpdate KnownRelease ReleaseUpdate "
+         "PartsWanted ReleasePart"),
+    Flow("Sizes and times of the encrypted messages", "the network, and seeds that relay",
+         "Fragment JobFrame RelayOpen RelayFrame RelayClose"),
+    Flow("A random id, a tag of the cluster, its addresses and port", "the local network",
+         "transports/mdns_port.py", need=Need.MDNS),
+    Flow("Alarms, silences and lost rules, with names, times and words for faults", _RECEIVERS,
+         f"{_NOTICES} monitoring/alarms/hook.py monitoring/alarms/apprise_service.py "
+         "monitoring/alarms/program.py", need=Need.MESSAGES),
+    Flow("The column of an alarm, one reading, and its expected value", _RECEIVERS, "alarm.Change",
+         need=Need.VALUES),
+    Flow("State, quality, alarms, predictions, words, and today's energy of each step",
+         "the MQTT broker and its clients", "monitoring/home_assistant/ runtime/mqtt/",
+         need=Need.MQTT),
+    Flow("Readings, curves, predictions, alarms, labels, journal and metrics",
+         "visitors of its page", "monitoring/page/", need=Need.PAGE),
+    Flow("Logins, subscriptions, and requests for readings", "its sensors and their brokers",
+         "sources/", need=Need.ADDRESSES),
+    Flow("Whatever the owner's own code sends", "any address", "adapters/", need=Need.APP),
+    Flow("The model, training settings, and answers", "its microcontrollers",
+         "device.Grant device.Orders device.Reply device.Chunk device.GoodNight device.Refusal "
+         "device.Taken device.Noted microcontrollers/gateway/", need=Need.GATEWAY),
+    Flow("A board's own updates, number of samples, errors, count of unusual values, limits, "
+         "battery and pauses", "its gateway",
+         "device.Key device.Hello device.Offer device.Fetch device.Sleep device.Report",
+         need=Need.BOARD),
+    Flow("A board's training samples", "its gateway", "device.Samples", need=Need.UPLOAD),
+)  # fmt: skip
+
+
+@frozen(kw_only=True)
+class Outflow:
+    """A flow on one device.
+
+    leaves: whether it can leave at all.  form: such as "summed", or why it does not leave.
+    """
+
+    what: str
+    to: str
+    leaves: bool
+    form: str
+
+
+def list_outflow(
+    protection: Protection, needs: Mapping[Need, bool], released: Mapping[Release, str]
+) -> list[Outflow]:
+    """needs: those of which it is known whether they hold. The forms name the others.
+
+    released: the names of the owner's releases, for people.
+    """
+    known = {Need.GROUPS: protection.secure_aggregation, **needs}
+    found = []
+    for flow in FLOWS:
+        if flow.need in (Need.BOARD, Need.UPLOAD):  # a board has neither audit nor page
+            continue
+        rules = protection.rules(flow.item) if flow.item else {"plain": ""}
+        names = [
+            name
+            for release, name in released.items()
+            if release[0] == flow.item and protection.is_released(*release)
+        ]
+        leaves, to, form = True, flow.to, " and ".join(rules)
+        if names:
+            to = _released_to(flow)
+            form = f"plain, but only what you have released: {', '.join(names)}"
+        elif "never" in rules:
+            leaves, form = False, f"never, because {rules['never']}"
+        elif flow.need and not known.get(flow.need):
+            leaves = flow.need not in known
+            form = f"{form}, only {flow.need}" if leaves else f"only {flow.need}"
+        found.append(Outflow(what=flow.what, to=to, leaves=leaves, form=form))
+    return found
+
+
+def _released_to(flow: Flow) -> str:
+    return "viewers" if flow.to == _WATCHERS else flow.to
+
+
+def write_table() -> str:
+    """The table of SECURITY.md, in Markdown."""
+    private = Protection(Privacy(epsilon=1))
+    columns = Protection(), private, Protection(secure_aggregation=True)
+    lines = [
+        "| what | to whom | ordinary | `--privacy` | `--secure-aggregation` | carried by |",
+        "| --- | --- | --- | --- | --- | --- |",
+    ]
+    for flow in FLOWS:
+        to = f"{flow.to}, only {flow.need}" if flow.need else flow.to
+        carriers = ", ".join(each for each in flow.carriers.split() if "/" not in each)
+        cells = flow.what, to, *(_cell(flow, each) for each in columns), carriers
+        lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join(lines)
+
+
+def _cell(flow: Flow, protection: Protection) -> str:
+    if flow.need is Need.GROUPS and not protection.secure_aggregation:
+        return "never"
+    if flow.item is None:
+        return "plain"
+    if flow.item in RELEASABLE and not protection.is_plain(flow.item):
+        return f"only if released, to {_released_to(flow)}"
+    return " and ".join(protection.rules(flow.item))

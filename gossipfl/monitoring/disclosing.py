@@ -1,0 +1,133 @@
+"""Lets a device's owner release what its cluster hides, and lists what leaves the device."""
+
+from hashlib import blake2b
+
+from attrs import define, frozen
+
+from gossipfl.cluster.protection import Release
+from gossipfl.common.addresses import Addresses
+from gossipfl.errors import ConfigError
+from gossipfl.fleet.audit.outflow import Need, Outflow, list_outflow
+from gossipfl.jobs.context import JobContext
+from gossipfl.monitoring.teaching.service import Teaching
+
+
+@frozen(kw_only=True)
+class Choice:
+    """One thing that the owner can release or take back.
+
+    name: as commands have it.  title: the same for people.  sentence: what a release discloses.
+    key: returns with the consent, which thus cannot apply to a label that has changed meanwhile.
+    obstacle: why it cannot be released now, or "".
+    """
+
+    name: str
+    title: str
+    key: str
+    sentence: str
+    is_released: bool
+    obstacle: str = ""
+
+
+@frozen
+class Overview:
+    """The answer to the query "outflow". Without a protection there are no choices."""
+
+    leaves: tuple[Outflow, ...]
+    choices: tuple[Choice, ...]
+
+
+@define(eq=False)
+class Disclosing:
+    """_teaching: None while the node starts."""
+
+    _context: JobContext
+    _teaching: Teaching | None
+
+    async def describe(self) -> Overview:
+        """What leaves the device with its present settings."""
+        context, choices = self._context, await self._choices()
+        names = {release: each.title for release, each in choices.items() if each.is_released}
+        known = context.disclosures.released if self._teaching is None else names
+        leaves = list_outflow(context.protection, _needs(context), known)
+        return Overview(tuple(leaves), tuple(choices.values()))
+
+    async def change(self, name: str, key: str | None) -> str:
+        """Release the choice with this name and key, or take it back without a key.
+
+        Returns a sentence. Raises ConfigError or StateError.
+        """
+        choices, disclosures = await self._choices(), self._context.disclosures
+        choice = find_choice(tuple(choices.values()), name, is_release=key is not None)
+        release = next(each for each in choices if choices[each] is choice)
+        if key is None:
+            await disclosures.end(release, "you took it back")
+            done = f"This device keeps {choice.title} to itself"
+        elif key == choice.key:
+            await disclosures.begin(release, choice.title, choice.sentence)
+            done = f"Released {choice.title}. To take it back: gossipfl disclose {name} --take-back"
+        else:
+            raise ConfigError(f"{name} has changed since the question: ask again")
+        if self._teaching is not None and release[0] == "signatures":
+            await self._teaching.publish_again()
+        return done
+
+    async def _choices(self) -> dict[Release, Choice]:
+        protection, found = self._context.protection, dict[Release, Choice]()
+
+        def add(release: Release, name: str, title: str, word: str = "", unfit: str = "") -> None:
+            found[release] = Choice(
+                name=name,
+                title=title,
+                key=blake2b(repr(release).encode(), digest_size=8).hexdigest(),
+                sentence=protection.disclosure(release[0], word),
+                is_released=protection.is_released(*release),
+                obstacle=unfit,
+            )
+
+        if not protection.measures:
+            return found
+        add(("alarms", ""), "alarms", "the state of alarms")
+        if self._teaching is not None:
+            unused = {each.number: each.unused for each in await self._teaching.labels()}
+            for entry in (each for each in self._teaching.book.entries if each.is_fault):
+                number, word = entry.label.number, entry.label.word
+                name, reason = f"label {number}", unused.get(number)
+                unfit = f"{name} teaches nothing now: {reason}" if reason else ""
+                add(("signatures", entry.release_key), name, f"{name} (“{word}”)", word, unfit)
+        return found
+
+
+def find_choice(choices: tuple[Choice, ...], name: str, *, is_release: bool) -> Choice:
+    """Raises ConfigError unless the owner can release it, or take it back."""
+    if not choices:
+        raise ConfigError(
+            "this cluster has neither secure aggregation nor differential privacy, so there is "
+            "nothing to release: `gossipfl audit` lists what leaves the device"
+        )
+    choice = next((each for each in choices if each.name == name), None)
+    if choice is None:
+        raise ConfigError(
+            f"{name[:40]!r} is neither 'alarms' nor a label of a fault on this device: `gossipfl "
+            "disclose` lists what you can release"
+        )
+    if is_release and choice.obstacle:
+        raise ConfigError(choice.obstacle)
+    return choice
+
+
+def _needs(context: JobContext) -> dict[Need, bool]:
+    """Those that the node's settings and its cluster decide."""
+    config = context.config
+    has_messages = bool(config.alarm_url or config.alarm_receiver or config.alarm_command)
+    agreements = context.agreement, *context.manifests
+    return {
+        Need.STATISTICS: any(each.pools_statistics for each in agreements),
+        Need.PREDICTIONS: context.shares_predictions,
+        Need.MDNS: config.mdns,
+        Need.MESSAGES: has_messages,
+        Need.VALUES: has_messages and not config.alarm_hide_values,
+        Need.MQTT: config.mqtt is not None,
+        Need.PAGE: config.page is not None,
+        Need.ADDRESSES: isinstance(config.data, Addresses) or bool(context.job.recorders),
+    }
