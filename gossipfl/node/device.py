@@ -126,7 +126,7 @@ class Device(OpenedDevice):
 
     async def _open_agent(self) -> Agent:
         if self.is_pending:
-            from gossipfl.node.starting import Starting  # only addresses need it
+            from gossipfl.node.early_node import Starting  # only addresses need it
 
             node = Starting(self.make_context())
             page = None if self._page is None else partial(self._page.run, node, self.home.events)
