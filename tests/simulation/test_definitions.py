@@ -12,8 +12,10 @@ from gossipfl.cluster.offer import decode_offer
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError, Untrusted
+from gossipfl.fleet.alarm_rules.lapse import Lapse
 from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.fleet.view import Condition
+from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.viewer.offers import Standing
@@ -271,7 +273,9 @@ async def test_limits_on_a_file_work_before_the_definition_and_begin_once(cluste
     assert (len(a.found("alarm.began")), a.found("alarm.ended")) == (1, [])
 
 
-async def test_the_alarms_of_a_viewer_follow_each_definition(cluster, autojump_clock):
+async def test_the_alarms_of_a_viewer_follow_each_definition(cluster, autojump_clock, monkeypatch):
+    told = []
+    monkeypatch.setattr(Outlets, "announce", lambda _, changes: told.extend(changes))
     (a,) = admit(cluster, "a")
     a.config.data.write_text("x,y,z,side\n" + "1,2,3,right\n-1,3,4,left\n" * 30)
     values = evolve(FIRST, schema=Schema(columns=("x", "y"), target="z"), show_predictions=True)
@@ -282,6 +286,9 @@ async def test_the_alarms_of_a_viewer_follow_each_definition(cluster, autojump_c
         await viewer.take_definition(cluster.sign(2, values))
         await until(lambda: not shown(viewer)["a"].alarms, within_s=10)
         assert "watches nothing: no class or column 'right'" in viewer.view().notice
+        await viewer.take_definition(cluster.sign(3, evolve(FIRST, show_predictions=True)))
+        await until(lambda: "watches nothing" not in viewer.view().notice, within_s=10)
+    assert [x.turn.value for x in told if isinstance(x, Lapse)] == ["watch.lost", "watch.resumed"]
 
 
 async def test_an_alarm_that_a_definition_lacks_is_a_problem(cluster, autojump_clock):

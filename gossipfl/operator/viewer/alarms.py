@@ -13,15 +13,17 @@ from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.absence import Absences
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import Rule, parse_silence
-from gossipfl.fleet.alarm_rules.lapse import Lapse
+from gossipfl.fleet.alarm_rules.lapse import MODEL, Coverage, Key, Lapse, Watch
 from gossipfl.fleet.alarm_rules.message import Origin, SilenceChange
 from gossipfl.fleet.delivery.notices import Notice
+from gossipfl.fleet.delivery.routes import rule_text
 from gossipfl.fleet.roster import Roster
 from gossipfl.fleet.view import DeviceView, FleetView, Silent, sort_devices
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.monitoring.alarms.link import is_local
 from gossipfl.monitoring.alarms.outlets import Outlets
+from gossipfl.monitoring.alarms.policy import written_rules
 from gossipfl.monitoring.alarms.reporter import Reporter
 from gossipfl.monitoring.alarms.rules import open_rules
 from gossipfl.monitoring.alarms.service import KEEP_S
@@ -32,6 +34,8 @@ from gossipfl.tasks.live.predictions import NewestRow
 INTERVAL_S: Final = 5.0
 # Name under which the store keeps the silences, and the usual pauses of devices.
 KEPT: Final = "absences"
+# The same for the rules that have watched, and those that have stopped.
+WATCHED: Final = "watched"
 
 
 class FleetAlarms:
@@ -54,11 +58,13 @@ class FleetAlarms:
         after_s = parse_silence(context.config.silence)
         self._absences = Absences(after_s, context.saved.kept.get(KEPT))
         self._journal = context.journal
+        self._coverage = Coverage(self._cluster, context.saved.kept.get(WATCHED))
         self.revision, self.problem = 0, ""
 
     def note_tasks(self, manifests: Sequence[Manifest]) -> None:
         """The cluster has a new definition. Rules that do not suit it rest until the next one."""
         rules: dict[str, Rule] = {}
+        watches: dict[Key, Watch] = {}
         self.problem = ""
         for text in self._config.alarm:
             alone = attrs.evolve(self._config, alarm=(text,))
@@ -68,7 +74,13 @@ class FleetAlarms:
                 reason = str(error).removeprefix("alarm: ").removeprefix(f"alarm {text!r}: ")
                 self.problem = f"The alarm “{text}” watches nothing: {reason}."
                 self._observer.emit("alarm.unbound", rule=text, reason=reason)
-        self._reporter.report(self._board.use([*rules.values()]))
+                watches |= {
+                    (rule_text(each), True): Watch(lack=reason) for _, each in written_rules(alone)
+                }
+        watches |= {(text, True): Watch(column=MODEL) for text in rules}
+        lapses = self._coverage.look(watches, 0.0, self._wall_clock())
+        self._journal.put(Kept(WATCHED, self._coverage.encode()))
+        self._reporter.report([*self._board.use([*rules.values()]), *lapses])
         self.revision += 1
 
     def add_to(self, view: FleetView) -> FleetView:
