@@ -6,6 +6,7 @@ import trio
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.lapse import MODEL, Coverage, Lapse, Turn, Watch
 from gossipfl.fleet.alarm_rules.message import Origin, describe
+from gossipfl.fleet.delivery.orders import Action, Order
 from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.sources.live import table
 from gossipfl.sources.live.driver import Backlog, Sensor
@@ -104,6 +105,31 @@ async def test_an_expired_value_is_exactly_one_message_and_its_end(
         await node.send(20, {"air": 4}, "")
         await node.send(10, {"air": 4, name: 80}, "")
         assert (node.take(), node.problems) == (events[1:], "")
+
+
+async def test_a_loss_follows_the_policy_of_its_rule_across_restarts(
+    tmp_path, monkeypatch, autojump_clock
+):
+    node, sent = Node(tmp_path, monkeypatch), []
+    monkeypatch.setattr(Outlets, "_send", lambda _, posts: sent.extend(posts))
+    monkeypatch.setattr("gossipfl.monitoring.alarms.outlets.open_outlets", lambda _: ([], None))
+    rule, guard = "battery < 10; to guard; repeat 4 min", ["guard=http://127.0.0.1/"]
+
+    async def send(seconds: int, values: dict) -> list[tuple]:
+        sent.clear()
+        await Owner.send(node, seconds, {"air": 4, **values}, "")
+        return [(x.receiver, x.notice.turn, x.is_reminder) for post in sent for x in post.parts]
+
+    async with node.watch(rule, alarm_receiver=guard):
+        await send(30, {"battery": 80})
+        assert await send(200, {}) == [("guard", Turn.LOST, False)]
+    async with node.watch(rule):
+        assert await send(240, {}) == [("guard", Turn.LOST, True)]
+        order = Order(action=Action.ACKNOWLEDGE, machine="attic")
+        node._outlets.dispatcher.take([order])
+    async with node.watch(rule):
+        assert await send(300, {}) == []
+        assert await send(10, {"battery": 80}) == [("guard", Turn.RESUMED, False)]
 
 
 async def test_a_sensor_that_is_absent_after_a_start_is_a_message_until_its_rule_is_removed(
