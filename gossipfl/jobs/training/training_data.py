@@ -34,7 +34,7 @@ OWNER_BYTES: Final = 8
 # Rows of several machines that are copied for these statistics.
 MIXED_MAX: Final = 10_000
 # Name under which the store keeps the argument of `half_for`, and its length.
-HALF, HALF_BYTES = "summed half", 8
+HALF, HALF_BYTES = "summed half", 16
 
 ReplaceRows = Callable[[Dataset | None, Dataset | None], None]
 T = TypeVar("T")

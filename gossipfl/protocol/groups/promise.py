@@ -20,6 +20,7 @@ Each seat writes a `Pledge` into its nonce. The call that begins a session has a
 masks depend on that call. So a host can change a pledge only for all seats alike.
 """
 
+import hashlib
 from collections.abc import Iterable
 from typing import Final
 
@@ -27,7 +28,6 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Indices
-from gossipfl.data.known_rows import mixed
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.protocol.wire.groups import NONCE_BYTES
 
@@ -63,8 +63,8 @@ def half_for(secret: bytes, rows: int) -> Indices:
     secret: random, and stored for as long as the task's `Census`. The id of the manifest would not
         do: its editions begin again if a definition returns to it, and members know its halves.
     """
-    salt = np.uint64(int.from_bytes(secret[:8]))
-    return np.flatnonzero(mixed(np.arange(rows, dtype=np.uint64) ^ salt) & np.uint64(1))
+    drawn = np.frombuffer(hashlib.shake_128(secret).digest(rows // 8 + 1), np.uint8)
+    return np.flatnonzero(np.unpackbits(drawn, count=rows))
 
 
 @frozen
