@@ -108,6 +108,18 @@ def test_a_round_equals_that_of_a_node_and_leaves_faults_out(kind: str, start: S
     assert {each.samples for each in wire.messages if isinstance(each, Offer)} == {11}
 
 
+@pytest.mark.parametrize("kind", ["floats"])
+def test_a_round_with_a_smaller_batch_goes_as_far_as_that_of_a_node(start: Start) -> None:
+    manifest = evolve(SQUARED, training=evolve(SQUARED.training, batch_size=64, learning_rate=0.01))
+    wire = connect(start(ROWS), manifest)
+    wire.run_until(lambda look: look.open)
+    first, rows = manifest.initial_model(), prepare(manifest.input_basis(), DATA, SCALE)
+    trainer = Trainer(manifest.model(), rows, None, manifest.training, seed=0)
+    expected = trainer.fit(first, np.zeros_like(first)).parameters
+    found = wire.device.vector("x", first.size)
+    assert np.linalg.norm(found - expected) < 0.3 * np.linalg.norm(expected - first)
+
+
 @LANGUAGES
 def test_a_device_learns_from_a_ring_and_predicts_in_the_units_of_the_data(start: Start) -> None:
     device = start("ring")

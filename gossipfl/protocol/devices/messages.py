@@ -24,6 +24,7 @@ from gossipfl.protocol.wire.messages import (
 BATTERY_UNKNOWN: Final = 255
 LAYERS_MAX: Final = 16
 INTERVAL_S_MAX: Final = 604_800
+STEPS_MAX: Final = 65_535
 RATE_MIN: Final = 2.0**-30
 MOMENTUM_MAX: Final = 1 - 2.0**-10
 # Not zeros, which are the digest of a new link at the gateway.
@@ -238,7 +239,7 @@ class Orders(Message):
     LAYOUT = struct.Struct("<BHHIffHB8sI")
     rotate: int = field(validator=integer(0, 1))
     batch: int = field(validator=integer(1, 65_535))
-    steps: int = field(validator=integer(1, 65_535))
+    steps: int = field(validator=integer(1, STEPS_MAX))
     interval_s: int = field(validator=integer(0, INTERVAL_S_MAX))
     learning_rate: float = field(validator=_real(RATE_MIN, 10))
     momentum: float = field(validator=_real(0, MOMENTUM_MAX))

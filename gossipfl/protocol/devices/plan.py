@@ -27,6 +27,7 @@ from gossipfl.protocol.devices.messages import (
     OTHER_VALUES,
     PREDICTS_VALUES,
     RATE_MIN,
+    STEPS_MAX,
     Hello,
     Orders,
 )
@@ -131,13 +132,16 @@ class DevicePlan:
             # Without momentum, a step has to go as far as a gradient moves the model in total with
             # momentum.
             rate = min(10.0, rate / (1 - settings.momentum))
-        batch = min(settings.batch_size, hello.batch_max)
-        if self.has_values:  # a smaller batch has more noise, which their error shows at once
+        batch, steps = min(settings.batch_size, hello.batch_max), settings.local_steps
+        if self.has_values:
+            # A smaller batch has more noise, which their error shows at once. So steps are shorter,
+            # and more of them let a round see as many rows and go as far as that of a node.
             rate = max(RATE_MIN, rate * batch / settings.batch_size)
+            steps = min(STEPS_MAX, round(steps * settings.batch_size / batch))
         return Orders(
             rotate=int(rotate),
             batch=batch,
-            steps=settings.local_steps,
+            steps=steps,
             interval_s=self.interval_s,
             learning_rate=float(np.float32(rate)),
             momentum=settings.momentum if hello.momentum else 0.0,

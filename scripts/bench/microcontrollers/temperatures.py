@@ -62,6 +62,8 @@ UNSEEN: Final = {
     "water": (("Tp",), 1),
 }
 TARGET, TABLE_ROUNDS, TABLE_ROWS, TABLE_SEEDS = "t_ret_sec", 150, 2000, 3
+# The error after a single round differs by several percent between runs.
+TESTED_ROUNDS: Final = 30
 DAYS, LATE_DAYS = 14, 7
 FLOATS_MAX, INTEGERS_MAX = 1.05, 1.15
 # The firmware of release 0.4.0 for the same part, as scripts/bench/firmware measures it.
@@ -198,11 +200,15 @@ def measure_regression(logs: Sequence[Log], folder: Path, figures: Figures) -> N
     built = [compile_for(facts, folder, "-O2", f"-DGFL_FIXED_POINT={n}") for n in (0, 1)]
 
     def error(manifest: Manifest, firmware: Firmware | None) -> float:
-        """Of the models that the gateway's nodes, or the ordinary ones, have at the end."""
+        """Of the models that the gateway's nodes, or the ordinary ones, have in the last rounds."""
 
         async def play(rig: GatewayRig) -> list[np.ndarray]:
-            await trio.sleep(TABLE_ROUNDS)
-            return [each.running.mixer.replica.average for each in rig.cluster.devices]
+            await trio.sleep(TABLE_ROUNDS - TESTED_ROUNDS)
+            models = []
+            for _ in range(TESTED_ROUNDS):
+                await trio.sleep(1)
+                models += [x.running.mixer.replica.average.copy() for x in rig.cluster.devices]
+            return models
 
         chips = [
             ValueDevice(firmware, facts, device_rows(part, has_values=True)[0], manifest.seed + n)
@@ -212,7 +218,7 @@ def measure_regression(logs: Sequence[Log], folder: Path, figures: Figures) -> N
         errors = [
             predict(manifest.model(), model, prepare(manifest.input_basis(), test, scale).features)
             - test.targets
-            for model, test in zip(models, tests, strict=True)
+            for model, test in zip(models, tests * TESTED_ROUNDS, strict=True)
         ]
         return float(np.sqrt(np.mean(np.square(errors))))
 
