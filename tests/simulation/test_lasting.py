@@ -1,7 +1,11 @@
 """What a node has told others outlasts its restarts and its first definition."""
 
+import pkgutil
+from importlib import import_module
+
 from gossipfl.jobs.context import ALARMS
-from gossipfl.monitoring.alarms import crossings, outlets, readings
+from gossipfl.monitoring import alarms
+from gossipfl.monitoring.alarms import outlets
 from gossipfl.monitoring.home_assistant.shown import TOPICS
 from gossipfl.runtime.state.definition import is_lasting
 from tests.simulation.cluster import until
@@ -9,8 +13,12 @@ from tests.simulation.drafted import Drafted
 
 
 def test_what_alarms_and_entities_keep_does_not_depend_on_a_model():
-    for name in (ALARMS, outlets.MESSAGES, outlets.RUNS, readings.KEPT, crossings.KEPT, TOPICS):
-        assert is_lasting(name)
+    modules = pkgutil.iter_modules(alarms.__path__, f"{alarms.__name__}.")
+    constants = [item for each in modules for item in vars(import_module(each.name)).items()]
+    kept = {x for name, x in constants if name.startswith("KEPT") and isinstance(x, str)}
+    assert {"delivery", "silence"} <= kept
+    for name in (ALARMS, outlets.MESSAGES, outlets.RUNS, TOPICS, *kept):
+        assert is_lasting(name), f"add {name!r} to LASTING"
         assert is_lasting(f"room1/{name}")
     assert not is_lasting("alarms/drift")
 

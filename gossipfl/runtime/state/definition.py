@@ -27,11 +27,12 @@ NO_MODEL: Final = (
 MACHINES: Final = "machines"
 # Folder with the database of the definition before the present one.
 EARLIER: Final = "earlier"
-# What services keep in the database that does not depend on the model: alarms with their unsent
-# messages, what is known about other members, what the MQTT broker has got, and the device's group
-# with its shares of ranges.
+# What services keep in the database that does not depend on the model: all of the alarms, what
+# is known about other members, what the MQTT broker has got, and the device's group with its shares
+# of ranges.
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
+    *("beyond limits", "delivery", "levels", "watched"),
     *("members", "fleet", "absences", "mqtt topics", MACHINES),
     *("groups", "own group", "ranges"),
 )
