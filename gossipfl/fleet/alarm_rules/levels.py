@@ -77,7 +77,8 @@ class Levels:
         for period in sorted(PERIODS, reverse=True) if seconds >= WEEK_S else PERIODS:
             trend = Trend(levels[SLOTS % period :].reshape(1, -1, period))
             if trend.is_there[0]:
-                path = trend.values(0 * leads, leads)
+                faster = _acceleration(levels, period, float(trend.rate[0]))
+                path = trend.values(0 * leads, leads) + faster * (leads + 1) / period
                 break
         return newest_s + self._slot_s * np.arange(len(path) + 1), np.append(means[-1], path)
 
@@ -86,3 +87,13 @@ class Levels:
 
     def _slot(self, time_s: float) -> int:
         return int(time_s // self._slot_s)
+
+
+def _acceleration(levels: Exact, period: int, rate: float) -> float:
+    """By how much each of the last two periods has outrun the rate, or 0.
+
+    The rate is a mean of many periods, so it would lag behind a leak.
+    """
+    way = math.copysign(1, rate)
+    excess = float(np.min(np.diff(levels[-2 * period - 1 :: period]) * way)) - abs(rate)
+    return way * excess if excess > 0 else 0.0

@@ -68,6 +68,16 @@ def test_a_sudden_leak_becomes_the_trend(within_h, leaked_h):
     assert days_left(levels, within_h / 24) is not None
 
 
+@pytest.mark.parametrize("within_h", [3, 12, 48])
+def test_a_leak_that_has_lasted_as_long_as_the_rule_replaces_a_slow_trend(within_h):
+    ago = np.arange(20 * DAY, -1, -120)
+    leaked = np.maximum(1.1 - ago / 3600 / within_h, 0)
+    values = 48 + 0.5 * ago / DAY - 20 * leaked + np.random.default_rng(0).normal(0, 0.15, len(ago))
+    levels = Levels(within_h * 3600)
+    levels.take(START - ago, values)
+    assert days_left(levels, within_h / 24) == pytest.approx(0.8 * within_h / 24, rel=0.15)
+
+
 def test_a_level_without_a_trend_stays():
     times, levels = START + np.arange(0.0, 20 * DAY, 600), Levels(7 * DAY)
     levels.take(times, 14 + 3 * np.sin(times * 2 * np.pi / DAY) + np.cos(times))
