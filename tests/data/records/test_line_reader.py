@@ -209,6 +209,7 @@ def test_shorter_lines_count_if_they_repeat_or_come_through_a_pipe():
         ("2031-05-06 08:15:01 1 2", "names=air,wet", "air=1; wet=2"),
         ("DATA,1,2", "names=air,wet", "air=1; wet=2"),
         ("ST,GS,+ 2.5kg", "names=silo", "silo=2.5kg"),
+        ("    10.30 GN\n-  450.38 GN", "names=load", "load=10.3GN; load=-450.38GN"),
         ("p: 1,013", "decimal=comma", "p=1.013"),
         ("p: 1,013", "decimal=point", "p=1013"),
         ("id:7,air:3", "by=", "air=3"),
@@ -272,3 +273,11 @@ def test_a_garbled_message_of_the_board_does_not_end_the_stream(stream, options)
 @pytest.mark.parametrize("unit", ["mW", "MPa", "Nm", "µA"])
 def test_a_number_keeps_a_unit_that_is_not_converted(unit):
     assert read_value(f"5 {unit}") == (5, unit)
+
+
+@pytest.mark.parametrize(
+    ("line", "pattern"),
+    [("-  4.5 GN", "{v1} GN"), ("W:- 4.5/x", "W:{v1}/x"), ("Tank - 4.5/x", "Tank - {v1}/x")],
+)
+def test_a_proposed_pattern_keeps_a_padded_sign_with_its_number(line, pattern):
+    assert propose(line) == f"pattern={pattern}"

@@ -21,7 +21,9 @@ _IDENTIFIER: Final = (
 _VALUE: Final = re.compile(
     rf"(?P<id>{_IDENTIFIER})"
     rf"|(?P<skipped>{MOMENT.pattern}|\d+(?:\.\d+){{2,}}|(?<=\*)[\dA-F]{{2}}$|\b0x[\da-fA-F]+)"
-    r"|(?:(?<![\w-])[-+])?(?:\d+\.\d+|(?<![A-Za-z\d])\d+|\d\d+)"
+    # Instruments pad between sign and digits. Behind a word, a lone sign is a dash.
+    r"|(?:(?:^|(?<=[,;:=])|(?<=[,;:=] ))[-+] |(?<![\w-])[-+])?"
+    r"(?:\d+\.\d+|(?<![A-Za-z\d])\d+|\d\d+)"
 )
 
 

@@ -272,6 +272,7 @@ class LineReader:
 
     def _fields(self, text: str, had_time: bool) -> list[Field] | None:
         """None for a line without values."""
+        text = re.sub(r"^([-+]) +(?=[\d.,]+ *[^\W\d]+$)", r"\1", text)  # a padded amount
         is_row = self._columns.is_named and not re.search(r"[^\W\d] *[:=]|^\$|\d\(", text)
         found = None if is_row and not self._columns.only_name else parse_instrument(text)
         if found and found[0].name == "weight" and self._columns.only_name:
