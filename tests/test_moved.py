@@ -4,6 +4,7 @@ import subprocess
 import sys
 from importlib import import_module
 from importlib.machinery import PathFinder
+from pathlib import Path
 from pkgutil import iter_modules
 from types import ModuleType
 
@@ -44,6 +45,12 @@ def test_a_module_that_moved_is_gone(old):
     if package not in MODULES:
         left = PathFinder.find_spec(old, import_module(package).__path__)
         assert left is None or left.origin is None  # a folder without code
+
+
+def test_no_module_has_a_former_name_which_would_hide_it():
+    package = Path(__file__).parents[1] / "gossipfl"
+    paths = (each.relative_to(package.parent).with_suffix("") for each in package.rglob("*.py"))
+    assert not [each for each in paths if new_module(".".join(each.parts))]
 
 
 def test_a_module_that_became_a_package_keeps_its_names():

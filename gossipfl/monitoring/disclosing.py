@@ -2,6 +2,7 @@
 
 from hashlib import blake2b
 
+import trio
 from attrs import define, frozen
 
 from gossipfl.cluster.protection import Release
@@ -60,17 +61,18 @@ class Disclosing:
         choices, disclosures = await self._choices(), self._context.disclosures
         choice = find_choice(tuple(choices.values()), name, is_release=key is not None)
         release = next(each for each in choices if choices[each] is choice)
-        if key is None:
-            await disclosures.end(release, "you took it back")
-            done = f"This device keeps {choice.title} to itself"
-        elif key == choice.key:
-            await disclosures.begin(release, choice.title, choice.sentence)
-            done = f"Released {choice.title}. To take it back: gossipfl disclose {name} --take-back"
-        else:
+        if key not in (None, choice.key):
             raise ConfigError(f"{name} has changed since the question: ask again")
-        if self._teaching is not None and release[0] == "signatures":
-            await self._teaching.publish_again()
-        return done
+        with trio.CancelScope(shield=True):  # the list must follow, also if the caller has left
+            if key is None:
+                await disclosures.end(release, "you took it back")
+            else:
+                await disclosures.begin(release, choice.title, choice.sentence)
+            if self._teaching is not None and release[0] == "signatures":
+                await self._teaching.publish_again()
+        if key is None:
+            return f"This device keeps {choice.title} to itself"
+        return f"Released {choice.title}. To take it back: gossipfl disclose {name} --take-back"
 
     async def _choices(self) -> dict[Release, Choice]:
         protection, found = self._context.protection, dict[Release, Choice]()
