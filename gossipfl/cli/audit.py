@@ -103,13 +103,10 @@ def _find_outflow(home: Home, *, is_running: bool) -> list[Outflow]:
 
 
 def _print_outflow(leaves: list[Outflow]) -> None:
-    click.echo("\nWhat leaves this device:")
-    for each in (each for each in leaves if each.leaves):
-        click.echo(f"  {each.what}")
-        click.echo(f"      to {each.to}: {clean_text(each.form)}")
-    click.echo("What does not:")
-    for each in (each for each in leaves if not each.leaves):
-        click.echo(f"  {each.what}\n      {each.form}")
+    for heading, does in (("What leaves this device:", True), ("What does not:", False)):
+        click.echo(f"\n{heading}")
+        for each in (each for each in leaves if each.leaves == does):
+            click.echo(f"  {each.what}\n      to {each.to}: {clean_text(each.form)}")
 
 
 def _missing(report: Report, since: str) -> str:

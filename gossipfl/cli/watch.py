@@ -57,7 +57,8 @@ def command(
 ) -> None:
     """Show all machines of a cluster: which have an alarm, which are silent, and what to do.
 
-    The list is a web page on this computer, until Ctrl-C.
+    The list is a web page on this computer, until Ctrl-C. With secure aggregation or differential
+    privacy, it has only the alarms of devices on which `gossipfl disclose alarms` was run.
 
     This computer joins the cluster as a viewer. It does not train, and no device opens a port for
     it. If the cluster was created on this computer, nothing else is needed. Otherwise the operator

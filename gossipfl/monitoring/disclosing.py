@@ -123,6 +123,7 @@ def _needs(context: JobContext) -> dict[Need, bool]:
     config = context.config
     has_messages = bool(config.alarm_url or config.alarm_receiver or config.alarm_command)
     agreements = context.agreement, *context.manifests
+    apps = config.flower, config.numpy_client, config.sklearn, config.torch
     return {
         Need.STATISTICS: any(each.pools_statistics for each in agreements),
         Need.PREDICTIONS: context.shares_predictions,
@@ -131,5 +132,6 @@ def _needs(context: JobContext) -> dict[Need, bool]:
         Need.VALUES: has_messages and not config.alarm_hide_values,
         Need.MQTT: config.mqtt is not None,
         Need.PAGE: config.page is not None,
+        Need.APP: any((*apps, config.environment)),
         Need.ADDRESSES: isinstance(config.data, Addresses) or bool(context.job.recorders),
     }

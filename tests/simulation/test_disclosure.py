@@ -117,6 +117,8 @@ async def test_viewers_cannot_see_alarms_until_they_are_released(
     command = ["audit", "--state", str(pi.config.state), "--json"]
     leaves = json.loads(CliRunner().invoke(gossipfl, command).output)["leaves"]
     assert sum("you have released: the state of alarms" in x["form"] for x in leaves) == 2
+    said = CliRunner().invoke(gossipfl, command[:-1]).output.partition("What does not:")
+    assert ("to viewers: plain, but" in said[0], "Predictions and" in said[2]) == (True, True)
 
 
 async def test_a_damaged_file_or_another_cluster_has_no_release(tmp_path):

@@ -41,7 +41,7 @@ def describe_faults(view: FleetView) -> list[str]:
 
 def describe_hidden(view: FleetView) -> list[str]:
     """A sentence about the devices whose alarms a viewer cannot see, if there are any."""
-    names = [each.name for each in by_device(view.devices) if each.hides_alarms]
+    names = sorted(each.name for each in by_device(view.devices) if each.hides_alarms)
     return [f"This computer cannot see the alarms of {join_names(names)}."] if names else []
 
 

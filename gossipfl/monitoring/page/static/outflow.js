@@ -17,7 +17,7 @@ async function show() {
     return;
   }
   const list = (leaves) => html("ul", {}, ...found.leaves.filter((each) => each.leaves === leaves).map(
-    ({ what, to, form }) => html("li", {}, what, html("div", { class: "quiet" }, leaves ? `to ${to}: ${form}` : form))));
+    ({ what, to, form }) => html("li", {}, what, html("div", { class: "quiet" }, `to ${to}: ${form}`))));
   find("outflow-list").replaceChildren(
     html("div", { class: "actions" }, ...found.choices.filter((each) => each.is_released || !each.obstacle).map(choose)),
     list(true), html("h3", {}, "What does not"), list(false),
