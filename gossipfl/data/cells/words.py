@@ -8,6 +8,8 @@ from typing import Final
 
 from gossipfl.data.cells.spreadsheets import without_marks
 
+# Each rule compares its name with those of all sensors, of which there are about 2,000 at most.
+_CACHED_NAMES: Final = 2500
 # In lower case. "none" and "na" are not included, because they are also labels.
 MISSING: Final = frozenset(
     {
@@ -112,6 +114,7 @@ def distinct_names(names: Sequence[str]) -> tuple[str, ...]:
     return tuple(found)
 
 
+@lru_cache(maxsize=_CACHED_NAMES)
 def name_words(name: str) -> str:
     """The words of a name in lower case, with one blank between them.
 
@@ -160,6 +163,11 @@ _LIKENESSES: Final[tuple[Callable[[str], str], ...]] = (
 )
 
 
+@lru_cache(maxsize=_CACHED_NAMES)
+def _keys_of(name: str) -> tuple[str, ...]:
+    return tuple(likeness(name) for likeness in _LIKENESSES)
+
+
 class Names:
     """Finds names in a file, also with a different spelling."""
 
@@ -176,20 +184,20 @@ class Names:
         if name in self._names:
             return name
         if self._alike is None:
-            self._alike = tuple(map(self._by, _LIKENESSES))
-        for likeness, known in zip(_LIKENESSES, self._alike, strict=True):
-            found = known.get(likeness(name))
+            self._alike = self._by_keys()
+        for key, known in zip(_keys_of(name), self._alike, strict=True):
+            found = known.get(key)
             if found:
                 return found
         return None
 
-    def _by(self, likeness: Callable[[str], str]) -> dict[str, str]:
-        """Key -> name, or "" if several names have the same key."""
-        found: dict[str, str] = {"": ""}
+    def _by_keys(self) -> tuple[dict[str, str], ...]:
+        """For each likeness: key -> name, or "" if several names have the same key."""
+        tables = tuple({"": ""} for _ in _LIKENESSES)
         for name in self._names:
-            key = likeness(name)
-            found[key] = "" if key in found else name
-        return found
+            for key, found in zip(_keys_of(name), tables, strict=True):
+                found[key] = "" if key in found else name
+        return tables
 
 
 def find_name(name: str, names: Iterable[str]) -> str | None:

@@ -12,6 +12,7 @@ import trio
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.sources.live.day import day_name
 from gossipfl.sources.live.recording import RECORDING
+from scripts.bench.common.counters import cpu_s
 from scripts.bench.common.figures import Figures, small
 from scripts.bench.live_sources.rig import (
     HOST,
@@ -83,12 +84,15 @@ async def _flood(rig: Rig) -> dict[str, float]:
             await until(node, is_connected)
             await stream.send_all(message("air", 4))
             await until(node, lambda now: now["limits"].get(RULES[0]))
-            start_s = trio.current_time()
+            assert node.process is not None
+            start_s, before_s = trio.current_time(), cpu_s(node.process.pid)
             await stream.send_all(flood)
             nursery.start_soon(_keep_hot, rig.port, ("air", "water"))
             for name, rule in zip(("known", "new"), RULES, strict=False):
                 await _alarm(hook, rule)
                 found[f"flood-to-alarm-of-{name}-sensor"] = trio.current_time() - start_s
+            # Other programs on the computer hardly change it.
+            found["flood-processor-time"] = cpu_s(node.process.pid) - before_s
         nursery.cancel_scope.cancel()
     return found
 
