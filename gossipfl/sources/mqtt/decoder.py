@@ -51,6 +51,10 @@ class Decoder:
         if isinstance(known, Topic) and (is_online is None or (is_online and payload[:1] == b"{")):
             self._values.take(known, payload, retained, now_s)
 
+    def knows(self, topic: str) -> bool:
+        """Whether its route is remembered. Those with a status or descriptions never are."""
+        return topic in self._directory.topics
+
     def advance(self, now_s: float) -> None:
         """Time has passed, perhaps without a message."""
         self._columns.advance(now_s)

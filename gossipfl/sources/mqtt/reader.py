@@ -11,6 +11,7 @@ from gossipfl.runtime.mqtt.session import BrokerSession
 from gossipfl.sources.live.driver import Backlog
 from gossipfl.sources.mqtt import discovery
 from gossipfl.sources.mqtt.decoder import Decoder
+from gossipfl.sources.mqtt.newcomers import Newcomers
 from gossipfl.sources.mqtt.requests import Requests
 from gossipfl.sources.mqtt.topics import compile_filter
 
@@ -18,6 +19,8 @@ from gossipfl.sources.mqtt.topics import compile_filter
 PACKET_BYTES_MAX: Final = 4 * 2**20
 # Seconds without a retained message after which the broker has sent all, and at most.
 SETTLE_S, SETTLE_MAX_S = 0.2, 10.0
+# Seconds after each SETTLE_S in which waiting messages of new topics are decoded.
+CATCH_UP_S: Final = 0.25
 # Seconds after which a filter without any message is reported.
 SILENT_S: Final = 5.0
 SUBSCRIBE_S: Final = 15.0
@@ -36,7 +39,7 @@ class Reader:
         self._requests = requests
         self._session, self._decoder, self._pattern = session, decoder, pattern
         self._retained, self._busy_s = 0, 0.0
-        self._subscribed = 0
+        self._subscribed, self._newcomers = 0, Newcomers(decoder)
 
     async def subscribe(self) -> None:
         """Raises PeerError."""
@@ -54,7 +57,7 @@ class Reader:
         now_s = time.monotonic()
         self._retained += message.retained
         self._requests.note(message.topic, is_answer=not message.retained)
-        self._decoder.take(message.topic, message.payload, message.retained, now_s)
+        self._newcomers.take(message.topic, message.payload, message.retained, now_s)
         self._busy_s += time.monotonic() - now_s
 
     async def watch(self, may_subscribe: bool) -> None:
@@ -68,6 +71,7 @@ class Reader:
             while True:
                 retained = self._retained
                 await trio.sleep(SETTLE_S)
+                self._catch_up()
                 decoder.advance(time.monotonic())
                 now_s, is_new = trio.current_time(), may_subscribe and await self._relate()
                 is_quiet = retained == self._retained and not is_new and not session.is_waiting
@@ -81,6 +85,12 @@ class Reader:
                 self._report(now_s - began_s, is_limited=not may_subscribe or bool(session.refused))
         except Unreachable:
             pass  # `session.run` returns the reason
+
+    def _catch_up(self) -> None:
+        began_s = time.monotonic()
+        while self._newcomers and (now_s := time.monotonic()) - began_s < CATCH_UP_S:
+            self._newcomers.decode_oldest(now_s)
+        self._busy_s += time.monotonic() - began_s
 
     async def _relate(self) -> bool:
         """Whether there are new topics to subscribe to."""
