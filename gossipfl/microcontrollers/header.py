@@ -199,6 +199,8 @@ def _value_macros(facts: DeviceFacts) -> list[str]:
     if forecast:
         low, high = (f"({float(each)}f)" for each in (forecast.low, forecast.high))
         macros |= {"AHEAD_S": f"{forecast.ahead_s}u", "LOW": low, "HIGH": high}
+        if forecast.power_on:
+            macros["POWER_ON"] = f"{forecast.power_on}f"
     return [
         *(f"#define GFL_{name} {value}" for name, value in macros.items()),
         "#if defined GFL_CONFIG_H && !defined GFL_KNOWS_VALUES",
@@ -273,6 +275,7 @@ def _value_lines(facts: DeviceFacts) -> list[str]:
         lines += ["# For gossipfl_device.values.Values(**VALUES).", f"VALUES = {facts.values!a}"]
     if forecast:
         given = {"low": forecast.low, "high": forecast.high, "ahead_s": forecast.ahead_s}
+        given |= {"power_on": forecast.power_on} if forecast.power_on else {}
         lines += [
             f"SENSOR, UNIT = {forecast.sensor!a}, {forecast.unit!a}",
             "# For gossipfl_device.forecast.Forecast(values, **FORECAST).",

@@ -1,15 +1,21 @@
 """A device makes its own examples from single readings, in C and in MicroPython."""
 
+from collections.abc import Iterable
 from pathlib import Path
 
 import numpy as np
 import pytest
+from attrs import evolve
 
+from gossipfl.microcontrollers.forecasts import forecast_manifest
+from gossipfl.microcontrollers.header import device_header, device_module
 from gossipfl.protocol.devices.messages import Report
+from gossipfl.tasks.regression.own_sensor.plausibility import find_plausible
 from tests.firmware.library import COMPILER, NO_COMPILER, Firmware
 from tests.firmware.values import (
     FORECASTING,
     STEP_MS,
+    TEMPERATURE,
     ValueBoard,
     ValueDevice,
     compile_for,
@@ -99,6 +105,16 @@ def test_readings_at_any_times_are_interpolated_and_short_gaps_are_bridged(chip:
         ([20, 60, 20.1], [1]),
         ([40, 0, 0, 0, 40.1], [1, 2, 3]),  # another error code
         ([20, 60, 60.5, 61], [1]),  # a real jump
+        ([60, 60.5, 0, 0, 0, 0, 0], [2, 3, 4]),  # a real jump to a constant
+        ([20, *[85] * 30, 20.1], list(range(1, 31))),
+        ([76, 53.33, 76.1, 53.33, 53.33, 76, 53.33, 76.2], [3, 4, 6]),  # an ESP32's false value
+        ([76, *[40, 76.1, 76] * 9], list(range(1, 28, 3))),  # it does not make the sensor broken
+        (
+            [76, 60, 76, 77, *[60] * 12, 76, 60],
+            list(range(4, 12)),
+        ),  # the spike's value becomes true
+        ([76, 60, 76, 70, 64, 60], []),  # the readings pass through it
+        ([76, *[60] * 4, 76, 60], []),  # a level is no spike
     ],
 )
 def test_faults_of_a_sensor_are_left_out(chip: Chip, readings: list, left_out: list) -> None:
@@ -106,13 +122,65 @@ def test_faults_of_a_sensor_are_left_out(chip: Chip, readings: list, left_out: l
     assert [place for place, each in enumerate(found) if each is None] == left_out
     assert found[-1] == pytest.approx(readings[-1])
     assert chip.score().left_out == len(left_out)
+    assert np.flatnonzero(~find_plausible(np.array(readings), TEMPERATURE)).tolist() == left_out
+
+
+@pytest.mark.parametrize(("unit", "code"), [("°C", 85), ("C", 85), ("°F", 185), ("%", None)])
+def test_only_temperatures_have_the_error_code_of_a_ds18b20(unit: str, code: int | None) -> None:
+    forecast, readings = evolve(TEMPERATURE, unit=unit, high=600), np.array([80.0, 85, 185])
+    assert readings[~find_plausible(readings, forecast)].tolist() == [code] * bool(code)
+    facts = facts_for(forecast_manifest("home", forecast))
+    assert (f"GFL_POWER_ON {code}.0f" in device_header(facts)) == bool(code)
+    assert (f"'power_on': {code}" in device_module(facts)) == bool(code)
+
+
+def test_deep_sleep_keeps_what_is_known_of_faults(chip: Chip) -> None:
+    for reading in (76, 53.33, 76.1):
+        chip.observe(reading, 60_000)
+    chip.wake_from_deep_sleep()
+    assert chip.observe(53.33, 60_000) is None
+
+
+def test_a_negative_time_counts_like_the_previous_one(chip: Chip) -> None:
+    readings = room(30)
+    for step, reading in enumerate(readings):
+        chip.observe(reading, -1_234_000 if step == 20 else STEP_MS)
+    np.testing.assert_allclose(chip.examples(), expected_examples(readings), atol=0.02)
+
+
+def test_the_report_counts_the_last_readings_on_one_side_of_the_range(chip: Chip) -> None:
+    found = []
+    for reading in (101_325, np.nan, 101_300, -127, -127, 20):
+        chip.observe(reading)
+        found.append(chip.score().outside)
+    assert found == [1, 1, 2, -1, -2, 0]
+
+
+def test_a_frozen_sensor_is_reported_and_neither_teaches_nor_lowers_the_error(chip: Chip) -> None:
+    wire = connect(chip, FORECASTING)
+
+    def report_after(readings: Iterable[float]) -> tuple[Report, int]:
+        for reading in readings:
+            chip.observe(reading)
+        run_rounds(wire, 2)
+        reports = [each for each in wire.messages if isinstance(each, Report)]
+        return reports[-1], len(chip.examples())
+
+    for reading in room(8):
+        chip.observe(reading)
+    run_rounds(wire, 1)
+    before, examples = report_after([22] * 16)
+    assert (before.unchanged_s, before.checked) == (0, 12)
+    assert report_after([22] * 40) == (evolve(before, unchanged_s=55 * 900), examples)
+    after, more = report_after([22.5])
+    assert (after.unchanged_s, after.checked, more) == (0, 13, examples + 1)
 
 
 def test_a_sensor_that_is_stuck_or_reads_noise_gives_almost_no_examples(chip: Chip) -> None:
     for _ in range(30):
         chip.observe(22.5)
     assert not len(chip.examples())
-    chip.observe(22.5, 2**32 - 1)  # longer than the history
+    chip.observe(22.5, 2**31 - 1)  # longer than the history
     for reading in np.random.default_rng(2).uniform(-20, 100, 300):
         chip.observe(reading)
     assert len(chip.examples()) < 15

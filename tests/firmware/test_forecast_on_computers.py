@@ -52,6 +52,8 @@ def test_a_log_with_faults_and_pauses_gives_the_examples_of_a_chip(
     times_s = END_S + np.cumsum(pauses_s)
     readings = np.round(21 + 3 * np.sin(times_s / 13_751) + rng.normal(0, 0.1, 401), 4)
     readings[[20, 40, 60, 61, 80]] = np.nan, 85, 70, 70, -127
+    readings[[120, 125, 126, 130]] = 5.33
+    readings[230:280] = 21
     readings[300:] += 35
     chip = ValueDevice(library, FACTS, "forecast")
     for reading, pause_s in zip(readings, pauses_s, strict=True):

@@ -149,7 +149,8 @@ def test_a_device_with_only_faults_reports_them_and_offers_nothing(start: Start)
         wire.step()
     assert device.predict([1, np.inf, 3]) is None
     sent = [each for each in wire.messages if isinstance(each, Offer | Report)]
-    assert sent == [Report(0, 5, 0, 0, 0, 0)]
+    assert set(sent) == {Report(0, 5, 0, 0, 0, 0, 0, 0)}
+    assert len(sent) > 1  # one in place of each round
 
 
 @LANGUAGES

@@ -87,7 +87,7 @@ class ValueDevice(Device):
         self.c.rig_use_forecast(self._rig)
 
     def score(self) -> Report:
-        out = ctypes.create_string_buffer(22)
+        out = ctypes.create_string_buffer(30)
         self.c.gfl_write_report(out, ctypes.c_void_p(self.c.rig_score(self._rig)), 0)
         return _report(out.raw)
 

@@ -1,11 +1,18 @@
 """Prints the devices of a gateway."""
 
+from typing import Final
+
 from rich.table import Table
 
 from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.fleet_list import describe_errors
 from gossipfl.cli.output.terminal import make_console
 from gossipfl.microcontrollers.gateway.status import DeviceScore, GatewayStatus
+
+# Fewer readings outside the range are a glitch.
+OUTSIDE_MIN: Final = 3
+# A healthy reading can rest for a night.
+FROZEN_S: Final = 86_400
 
 
 def print_devices(gateway: GatewayStatus) -> None:
@@ -27,7 +34,10 @@ def print_devices(gateway: GatewayStatus) -> None:
     for device in gateway.devices:
         if device.unfit:
             console.print(f"{device.name}: {device.unfit}")
-        for line in _describe_score(device.score) if device.score else ():
+        lines = _describe_score(device.score) if device.score else []
+        if device.state == "collecting":
+            lines.insert(0, "collects readings, and learns once they give examples")
+        for line in lines:
             console.print(f"{device.name}: {line}", markup=False)
     if gateway.starting:
         console.print(f"starting: {gateway.starting} more devices")
@@ -48,4 +58,15 @@ def _describe_score(score: DeviceScore) -> list[str]:
         lines.append(f"readings far from their prediction: {score.unusual:,}{newest}")
     if score.left_out:
         lines.append(f"faulty readings that were left out: {score.left_out:,}")
+    if abs(score.outside) >= OUTSIDE_MIN:
+        side = "above" if score.outside > 0 else "below"
+        lines.append(
+            f"all of the last {abs(score.outside):,} readings are {side} the range: check the "
+            f"sensor, and that its unit is the cluster's{unit}"
+        )
+    elif score.unchanged_s:
+        advice = ": check the sensor" * (score.unchanged_s >= FROZEN_S)
+        lines.append(
+            f"the reading has not changed for {describe_duration(score.unchanged_s)}{advice}"
+        )
     return lines

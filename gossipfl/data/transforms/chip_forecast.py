@@ -51,6 +51,13 @@ class ChipForecast:
                 "that time: choose minutes such as 5, 15, 30, 60 or 180"
             )
 
+    @property
+    def power_on(self) -> float | None:
+        """What a DS18B20 reads after it has lost power. None if the unit is of something else."""
+        from gossipfl.data.cells.units import find_unit
+
+        return {"": 85.0, "°C": 85.0, "°F": 185.0}.get(find_unit(self.unit))
+
     def describe(self) -> str:
         """Such as "temperature in °C, 60 minutes ahead"."""
         unit, minutes = f" in {self.unit}" * bool(self.unit), self.ahead_s / 60

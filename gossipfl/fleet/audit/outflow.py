@@ -106,8 +106,8 @@ FLOWS: Final = (
     Flow("The model, training settings, and answers", "its microcontrollers",
          "device.Grant device.Orders device.Reply device.Chunk device.GoodNight device.Refusal "
          "device.Taken device.Noted microcontrollers/gateway/", need=Need.GATEWAY),
-    Flow("A board's own updates, number of samples, errors, count of unusual values, limits, "
-         "battery and pauses", "its gateway",
+    Flow("A board's own updates, number of samples, errors, counts of unusual and faulty values, "
+         "time without a change, limits, battery and pauses", "its gateway",
          "device.Key device.Hello device.Offer device.Fetch device.Sleep device.Report",
          need=Need.BOARD),
     Flow("A board's training samples", "its gateway", "device.Samples", need=Need.UPLOAD),

@@ -34,7 +34,7 @@ class DeviceLearner(IdleLearner):
         self.report: Report | None = None
         self._device_samples = 1
         self.size = plan.spec.parameters
-        self._idle_rounds = ROUNDS_MAX
+        self._idle_rounds = self._silent_rounds = ROUNDS_MAX
 
     @property
     def samples(self) -> int:
@@ -60,8 +60,14 @@ class DeviceLearner(IdleLearner):
     def is_learning(self) -> bool:
         return self._idle_rounds < ROUNDS_MAX if self.plan.has_values else self.step_size > 0
 
+    @property
+    def is_collecting(self) -> bool:
+        """Without samples, a device that predicts values reports in place of each round."""
+        return self.plan.has_values and self._silent_rounds < ROUNDS_MAX and not self.is_learning
+
     def note(self, message: FromDevice) -> None:
         """Updates samples and activity from a message of the device."""
+        self._silent_rounds = ROUNDS_MAX if isinstance(message, Sleep) else 0
         if isinstance(message, Offer):
             self._idle_rounds = 0
         elif isinstance(message, Sleep):
@@ -79,6 +85,7 @@ class DeviceLearner(IdleLearner):
         if self._by_proxy:
             return self._by_proxy.fit(parameters, correction)
         self._idle_rounds += 1
+        self._silent_rounds += 1
         return super().fit(parameters, correction)
 
     def evaluate(self, parameters: Vector) -> Evaluation:

@@ -279,7 +279,7 @@ class DeviceService:
             link=info.origin or None,
             silent_s=None if info.seen_s is None else round(now_s - info.seen_s, 1),
             asleep_s=round(max(0.0, info.awake_s - now_s), 1),
-            samples=self._learner.samples,
+            samples=0 if self._learner.is_collecting else self._learner.samples,
             exchanges=self.session.state.sequence,
             refused=info.refused,
             unfit=info.unfit,
@@ -299,6 +299,8 @@ class DeviceService:
             left_out=report.left_out,
             unusual=report.unusual,
             is_unusual=bool(report.is_unusual),
+            unchanged_s=report.unchanged_s,
+            outside=report.outside,
         )
 
     def _state(self, now_s: float) -> str:
@@ -309,6 +311,8 @@ class DeviceService:
             return "not seen"
         if info.awake_s > info.seen_s:
             return "asleep" if now_s < info.awake_s else "overdue"
+        if self._learner.is_collecting:
+            return "collecting"
         return "learning" if self._learner.is_learning else "silent"
 
 

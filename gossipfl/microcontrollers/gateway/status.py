@@ -21,6 +21,8 @@ class DeviceScore:
     left_out: int
     unusual: int
     is_unusual: bool
+    unchanged_s: int
+    outside: int
 
 
 @frozen(kw_only=True)

@@ -194,16 +194,20 @@ class Report(Message):
     checked, left_out, unusual: numbers of predictions that were compared with the truth, of faulty
         samples, and of predictions that were far off. is_unusual: 1 if the last one was.
     squares: the recent mean squared error. naive_squares: the same for "the same as now", or 0.
+    unchanged_s: for how long the reading has been the same; 0 unless that is long.
+    outside: the number of the last readings that were all above the range; negative: below it.
     """
 
     TYPE = 0x07
-    LAYOUT = struct.Struct("<IIIffB")
+    LAYOUT = struct.Struct("<IIIffBIi")
     checked: int = field(validator=integer(0, WORD_MAX))
     left_out: int = field(validator=integer(0, WORD_MAX))
     unusual: int = field(validator=integer(0, WORD_MAX))
     squares: float = field(validator=_real(0, FLOAT_MAX))
     naive_squares: float = field(validator=_real(0, FLOAT_MAX))
     is_unusual: int = field(validator=integer(0, 1))
+    unchanged_s: int = field(validator=integer(0, WORD_MAX))
+    outside: int = field(validator=integer(-(2**31), 2**31 - 1))
 
     @property
     def error(self) -> float | None:

@@ -75,3 +75,37 @@ async def test_a_broken_sensor_does_not_spoil_the_forecasts_that_the_gateway_sho
     assert f'error {score.error:.3g} °C, "the same as now" {score.naive_error:.3g} °C' in shown
     for words in ("error over the rounds: ", "prediction: 1, also the newest", "were left out: "):
         assert words in shown
+
+
+async def test_the_status_says_why_a_chip_does_not_learn(
+    autojump_clock, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    firmware = compile_for(FACTS, tmp_path)
+    series = [room(2), [293.15] * 5, [21] * (2 * DAY + 1), [*room(9), *[0] * 33]]
+    chips = [ValueDevice(firmware, FACTS, "forecast", number) for number in range(4)]
+    rig = GatewayRig(tmp_path, firmware, chips, [], manifest=FORECASTING)
+    async with rig.cluster.open(), trio.open_nursery() as nursery:
+        await rig.start(nursery)
+        for chip, readings in zip(chips, series, strict=True):
+            for reading in readings:
+                chip.observe(reading)
+        await trio.sleep(20)
+        devices = [service.status() for service in rig.services]
+        rig.devices[0].connected = None
+        await trio.sleep(12)
+        assert rig.services[0].status().state == "silent"
+        nursery.cancel_scope.cancel()
+    assert [(each.state, each.samples) for each in devices[:3]] == [("collecting", 0)] * 3
+    assert devices[3].state == "learning"
+    shown = []
+    for each in devices:
+        print_devices(
+            GatewayStatus(version="", wires=[], devices=[each], memory_bytes=0, events={})
+        )
+        shown.append(" ".join(capsys.readouterr().out.split()))
+    assert "collects readings" in shown[0]
+    assert "all of the last 5 readings are above the range" in shown[1]
+    assert "its unit is the cluster's °C" in shown[1]
+    assert "has not changed for 2 d: check the sensor" in shown[2]
+    assert "has not changed for 8 h" in shown[3]
+    assert "check" not in shown[0] + shown[3]

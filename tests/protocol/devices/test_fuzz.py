@@ -16,7 +16,7 @@ MESSAGES = tuple(
         messages.Fetch(bytes(8), 0),
         messages.Offer(1, bytes(2), 80, 25, b"\x02\x03\x04\x05\x06"),
         messages.Sleep(9),
-        messages.Report(90, 2, 1, 0.25, 3e38, 1),
+        messages.Report(90, 2, 1, 0.25, 3e38, 1, 86_400, -3),
         messages.Orders(1, 16, 5, 10, 0.5, 0.0, 48, 1, bytes(8), 9640, (64, 32, 10)),
         messages.Chunk(8, bytes(40)),
     )

@@ -94,7 +94,8 @@
 /* Numbers that the model predicts, see values.h; 0: it predicts a class. `gossipfl device header`
  * writes it, with GFL_VALUE_SCALES (a mean and a deviation for each), GFL_VALUE_REACH, GFL_HUBER,
  * GFL_CLIP_NORM and GFL_WEIGHT_DECAY. GFL_CLASSES is then a checksum of all these, which the gateway
- * compares with its own. For forecast.h, it adds GFL_AHEAD_S, GFL_LOW and GFL_HIGH. */
+ * compares with its own. For forecast.h, it adds GFL_AHEAD_S, GFL_LOW and GFL_HIGH, and
+ * for temperatures GFL_POWER_ON, which a DS18B20 reads after it has lost power. */
 #ifndef GFL_VALUES
 #define GFL_VALUES 0
 #endif

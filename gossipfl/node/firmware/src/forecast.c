@@ -15,8 +15,18 @@
 #define MEAN_STEPS 96u
 /* Limit of inputs and targets, in typical changes. It bounds what one sensor can teach. */
 #define LIMIT 6.0f
-/* What a DS18B20 reads after it has lost power, in degrees Celsius. */
-#define POWER_ON 85.0f
+/* A jump is further than FAR from the last accepted reading, and a spike further than NEAR from both
+ * of its neighbours. */
+#define FAR (SPAN / 4)
+#define NEAR (SPAN / 16)
+/* This number of equal readings in a row is a level, and neither a jump nor a spike. */
+#define REPEATS 4u
+/* The value of a spike is left out this often in a row. A false value in a fifth of all readings
+ * comes more often once in three million readings. */
+#define DOUBTS 8u
+/* A reading that stays the same for this number of steps is at rest or frozen. It teaches nothing,
+ * and is too easy to predict. Fewer steps would be usual for a coarse sensor. */
+#define FLAT_STEPS 16u
 #define NAN_BITS "\0\0\xC0\x7F"
 
 enum input {
@@ -51,6 +61,19 @@ static bool has_change(const struct gfl_forecast *forecast, uint32_t age, uint32
 static int32_t change_at(const struct gfl_forecast *forecast, uint32_t age, uint32_t steps)
 {
     return has_change(forecast, age, steps) ? level_at(forecast, age) - level_at(forecast, age + steps) : 0;
+}
+
+static bool is_flat(const struct gfl_forecast *forecast, uint32_t age)
+{
+    for (uint32_t steps = FLAT_STEPS; steps; steps--)
+        if (change_at(forecast, age, steps))
+            return false;
+    return true;
+}
+
+static bool ends_example(const struct gfl_forecast *forecast, uint32_t age)
+{
+    return has_change(forecast, age, AHEAD) && !is_flat(forecast, age);
 }
 
 /* The mean of that change on the earlier days. Half a day without change is added, because a few
@@ -98,13 +121,13 @@ static uint16_t read_example(void *context, uint32_t place, float *row)
 {
     const struct gfl_forecast *forecast = context;
     uint32_t age = 0;
-    while (age < GFL_HISTORY && !(has_change(forecast, age, AHEAD) && !place--))
+    while (age < GFL_HISTORY && !(ends_example(forecast, age) && !place--))
         age++;
     write_example(forecast, age + AHEAD, row);
     return 0;
 }
 
-/* Counts the examples, and finds their scale and inertia. A sensor that is stuck has none. */
+/* Counts the examples, and finds their scale and inertia. */
 static void measure(struct gfl_forecast *forecast)
 {
     uint32_t count = 0;
@@ -112,7 +135,7 @@ static void measure(struct gfl_forecast *forecast)
     for (uint32_t age = 0; age < GFL_HISTORY; age++) {
         float change = (float)change_at(forecast, age, AHEAD);
         float step = (float)change_at(forecast, age + AHEAD, 1);
-        if (!has_change(forecast, age, AHEAD))
+        if (!ends_example(forecast, age))
             continue;
         count++;
         squares += change * change;
@@ -135,7 +158,11 @@ static void add_step(struct gfl_forecast *forecast, uint16_t level)
 {
     float *predicted = &forecast->predicted[forecast->steps % AHEAD];
     forecast->levels[forecast->steps++ % GFL_HISTORY] = level;
-    if (level && *predicted > 0) {
+    forecast->unchanged = level && level == level_at(forecast, 1) ? forecast->unchanged + 1 : 0;
+    forecast->score.unchanged_s = forecast->unchanged < FLAT_STEPS ? 0 : forecast->unchanged * (STEP_MS / 1000);
+    if (forecast->score.unchanged_s) {
+        forecast->score.is_unusual = false;
+    } else if (level && *predicted > 0) {
         const float unit = SPAN / LEVELS, error = (*predicted - level) * unit;
         const float naive = (float)change_at(forecast, 0, AHEAD) * unit;
         forecast->expected = (GFL_LOW) + (*predicted - 1) * unit;
@@ -175,22 +202,59 @@ static void predict(struct gfl_agent *agent, struct gfl_forecast *forecast)
     forecast->change = (found - level) * (SPAN / LEVELS);
 }
 
-/* A jump counts from the second reading on. That one has to differ a little, because the error codes
- * of sensors repeat exactly. A sensor that jumps all the time is broken. */
-static bool is_plausible(struct gfl_forecast *forecast, float reading)
+static bool is_within(struct gfl_score *score, float reading)
 {
-    if (!(reading >= (GFL_LOW) && reading <= (GFL_HIGH)))
+    if (reading > (GFL_HIGH))
+        score->outside = score->outside < 0 ? 1 : score->outside + (score->outside < INT32_MAX);
+    else if (reading < (GFL_LOW))
+        score->outside = score->outside > 0 ? -1 : score->outside - (score->outside > -INT32_MAX);
+    else if (reading == reading)
+        score->outside = 0;
+    return reading == reading && !score->outside;
+}
+
+/* The error codes of sensors recur exactly: that of the DS18B20, and the value of the last spike. */
+static bool is_error_code(struct gfl_forecast *forecast, float reading)
+{
+#ifdef GFL_POWER_ON
+    if (reading == GFL_POWER_ON)
+        return !forecast->steps || are_apart(reading, forecast->last, 1);
+#endif
+    if (!forecast->doubts)
         return false;
-    const float previous = forecast->previous;
-    const bool jumps = forecast->steps && are_apart(reading, previous, SPAN / 4);
+    const bool recurs = reading == forecast->spike && are_apart(reading, forecast->last, NEAR);
+    forecast->doubts = (uint8_t)(recurs ? forecast->doubts - 1u : DOUBTS);
+    return recurs;
+}
+
+/* Notes spikes, and returns whether the reading confirms the previous one. */
+static bool follow(struct gfl_forecast *forecast, float reading)
+{
+    const float previous = forecast->steps ? forecast->previous : reading;
+    const bool jumps = are_apart(reading, previous, FAR);
     forecast->previous = reading;
     forecast->jumping += ((float)jumps - forecast->jumping) / 16;
-    if (forecast->jumping > 0.25f)
+    if (forecast->steps && reading == previous) {
+        forecast->repeats = (uint8_t)(forecast->repeats + (forecast->repeats < REPEATS));
+        return forecast->repeats == REPEATS;
+    }
+    if (forecast->repeats < REPEATS && are_apart(previous, reading, NEAR)
+        && are_apart(previous, forecast->before, NEAR) && !are_apart(reading, forecast->before, NEAR)) {
+        forecast->spike = previous;
+        forecast->doubts = DOUBTS;
+    }
+    forecast->before = previous;
+    forecast->repeats = 1;
+    return !jumps;
+}
+
+/* A jump counts once it is confirmed. A sensor that jumps all the time is broken. */
+static bool is_plausible(struct gfl_forecast *forecast, float reading)
+{
+    if (!is_within(&forecast->score, reading) || is_error_code(forecast, reading))
         return false;
-    if (reading == POWER_ON)
-        return forecast->steps && !are_apart(reading, forecast->last, 1);
-    return !forecast->steps || !are_apart(reading, forecast->last, SPAN / 4)
-        || (!jumps && reading != previous);
+    const bool is_confirmed = follow(forecast, reading);
+    return forecast->jumping <= 0.25f && (is_confirmed || !are_apart(reading, forecast->last, FAR));
 }
 
 const struct gfl_samples *gfl_forecast_samples(struct gfl_forecast *forecast)
@@ -205,7 +269,10 @@ float gfl_observe(struct gfl_agent *agent, struct gfl_forecast *forecast, float 
 {
     const uint32_t steps = forecast->steps, room = GAP_MS_MAX - forecast->gap_ms;
     float later = gfl_load_float((const uint8_t *)NAN_BITS);
-    forecast->gap_ms += elapsed_ms < room ? elapsed_ms : room;
+    /* A larger number was negative: a clock has been set back. The previous pause is the best guess. */
+    if (elapsed_ms <= GAP_MS_MAX)
+        forecast->pause_ms = elapsed_ms;
+    forecast->gap_ms += forecast->pause_ms < room ? forecast->pause_ms : room;
     if (is_plausible(forecast, reading)) {
         add_steps(forecast, reading);
         if (forecast->steps != steps) {

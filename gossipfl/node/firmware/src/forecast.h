@@ -35,7 +35,10 @@ extern "C" {
  * typical: the root mean square of the changes over GFL_AHEAD_S, in levels.
  * inertia: the multiple of a step that usually follows it. It is negative for noise.
  * change: the predicted change, in the unit of the readings.
- * last: the last accepted reading.  previous: the last one within the range.
+ * last: the last accepted reading.  previous: the last one within the range that is no error code.
+ * repeats: how often `previous` came in a row.  before: the reading before those.
+ * spike: the value of the last spike.  doubts: how often in a row it is still left out.
+ * unchanged: the number of steps without a change.  pause_ms: the last valid `elapsed_ms`.
  * gap_ms, due_ms: from `last` until now, and until the next step.
  * jumping: the share of the recent readings that were far from the one before. */
 struct gfl_forecast {
@@ -43,8 +46,9 @@ struct gfl_forecast {
     struct gfl_score score;
     float expected;
     float predicted[GFL_STEPS_AHEAD];
-    float typical, inertia, change, last, previous, jumping;
-    uint32_t steps, gap_ms, due_ms;
+    float typical, inertia, change, last, previous, before, spike, jumping;
+    uint32_t steps, unchanged, pause_ms, gap_ms, due_ms;
+    uint8_t repeats, doubts;
     uint16_t levels[GFL_HISTORY];
 };
 
@@ -54,9 +58,10 @@ const struct gfl_samples *gfl_forecast_samples(struct gfl_forecast *forecast);
 /* Takes a reading, and returns the one that it predicts for GFL_AHEAD_S later.
  *
  * elapsed_ms: since the previous call, sleep included. Pass a reading at least every GFL_AHEAD_S.
+ * A negative time, which is one of 2^31 or more, counts like the previous one.
  * Until there are a model and the readings of GFL_AHEAD_S, the prediction is the reading itself.
- * Returns NaN for a reading that is left out: NaN, outside GFL_LOW to GFL_HIGH, or a sudden jump
- * that the next reading has yet to confirm. */
+ * Returns NaN for a reading that is left out: NaN, outside GFL_LOW to GFL_HIGH, an error code of
+ * the sensor, or a sudden jump that the next readings have yet to confirm. */
 float gfl_observe(struct gfl_agent *agent, struct gfl_forecast *forecast, float reading,
                   uint32_t elapsed_ms);
 

@@ -53,7 +53,8 @@ uint32_t gfl_skipped(const struct gfl_agent *agent)
 /* Enters GFL_REPORTING if there is news, at most once before each round. */
 static bool reports(struct gfl_agent *agent)
 {
-    uint32_t seen = agent->score.checked + agent->score.left_out + gfl_skipped(agent);
+    uint32_t seen = agent->score.checked + agent->score.left_out + agent->score.unchanged_s
+        + gfl_skipped(agent);
     agent->has_reported = !agent->has_reported && !agent->steps_done && seen != agent->reported;
     if (agent->has_reported) {
         agent->reported = seen;
@@ -115,7 +116,9 @@ void gfl_train(struct gfl_agent *agent)
         return;
     uint32_t batch = choose(agent, places);
     if (!batch) {
-        /* A broken sensor must not cause a report each second. */
+#if GFL_VALUES
+        agent->reported = UINT32_MAX; /* a report in place of each round shows that the device is alive */
+#endif
         gfl_rest(agent, GFL_VALUES && orders->interval_s ? 1000 * orders->interval_s : NO_SAMPLES_MS);
         agent->steps_done = 0;
         return;

@@ -39,7 +39,9 @@ size_t gfl_write_report(uint8_t *out, const struct gfl_score *score, uint32_t sk
     gfl_store_float(out + 13, score->squares);
     gfl_store_float(out + 17, score->naive_squares);
     out[21] = score->is_unusual;
-    return 22;
+    gfl_store32(out + 22, score->unchanged_s);
+    gfl_store32(out + 26, (uint32_t)score->outside);
+    return 30;
 }
 
 #endif

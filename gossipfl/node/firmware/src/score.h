@@ -16,13 +16,17 @@ extern "C" {
  * left_out: readings or samples that were faults.
  * unusual: predictions that were far from the truth.  is_unusual: the last one was.
  * squares: the mean squared error of about the last 96 predictions.
- * naive_squares: the same for "the same as now"; 0 unless the device forecasts. */
+ * naive_squares: the same for "the same as now"; 0 unless the device forecasts, like the next two.
+ * unchanged_s: for how long the reading has been the same, once that is four times the time ahead.
+ * outside: the number of the last readings that were all above the range; negative: below it. */
 struct gfl_score {
     uint32_t checked;
     uint32_t left_out;
     uint32_t unusual;
     float squares;
     float naive_squares;
+    uint32_t unchanged_s;
+    int32_t outside;
     bool is_unusual;
 };
 

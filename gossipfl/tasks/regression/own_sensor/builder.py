@@ -17,10 +17,10 @@ from gossipfl.data.table import Table, count_rows
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.tasks.conflicts import refuse
+from gossipfl.tasks.regression.own_sensor.plausibility import find_plausible
 from gossipfl.tasks.regression.own_sensor.steps import (
     AHEAD,
     Steps,
-    find_plausible,
     history_s,
     make_steps,
 )
@@ -101,7 +101,9 @@ class SensorBuilder(ExampleBuilder):
         if not rows.size:
             raise TooFewRows(f"{table.source}: no {forecast.sensor} is within {within}; see --unit")
         if faults := int(np.isfinite(values).sum()) - len(rows):
-            notes.append(f"{count_rows(faults)} with a jump or outside {within} left out")
+            notes.append(
+                f"{count_rows(faults)} with a jump, an error code or outside {within} left out"
+            )
         steps = make_steps(times[rows], values[rows, 0], forecast)
         if not steps.rows.size:
             raise TooFewRows(f"{table.source}: too few readings of {forecast.sensor} to forecast")

@@ -8,12 +8,11 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.data.transforms.chip_forecast import INPUTS, ChipForecast
 
-AHEAD, DAYS, MEAN_STEPS, HISTORY_MAX = 4, 6, 96, 2048
+AHEAD, DAYS, MEAN_STEPS, HISTORY_MAX, FLAT_STEPS = 4, 6, 96, 2048, 16
 LIMIT: Final = 6.0
-POWER_ON: Final = 85.0
 DAY_S: Final = 86_400
 
 
@@ -22,7 +21,7 @@ class Steps:
     """The m steps of a log that have a reading.
 
     rows: i64[m], the row whose reading completes each step.
-    inputs: f32[m, 8].  targets: f32[m], NaN if unknown. Both are in typical changes.
+    inputs: f32[m, 8].  targets: f32[m], NaN if unknown or flat. Both are in typical changes.
     typical: f64[m], in the unit of the readings; 0 if the sensor is stuck or has no target yet.
     target_rows: i64[m], the row that completes the target, where it is known.
     """
@@ -41,25 +40,6 @@ def history_steps(forecast: ChipForecast) -> int:
 
 def history_s(forecast: ChipForecast) -> float:
     return history_steps(forecast) * forecast.ahead_s / AHEAD
-
-
-def find_plausible(readings: Exact, forecast: ChipForecast) -> Flags:
-    """Which readings a chip accepts."""
-    far, found = (forecast.high - forecast.low) / 4, np.zeros(len(readings), np.bool_)
-    within = np.flatnonzero((readings >= forecast.low) & (readings <= forecast.high))
-    last: float | None = None
-    previous = jumping = 0.0
-    for row, reading in zip(within.tolist(), readings[within].tolist(), strict=True):
-        jumps = last is not None and abs(reading - previous) > far
-        is_confirmed, previous = not jumps and reading != previous, reading
-        jumping += (jumps - jumping) / 16
-        if reading == POWER_ON:
-            is_near = last is not None and abs(reading - last) <= 1
-        else:
-            is_near = last is None or abs(reading - last) <= far or is_confirmed
-        if is_near and jumping <= 0.25:
-            found[row], last = True, reading
-    return found
 
 
 def make_steps(times_s: Exact, readings: Exact, forecast: ChipForecast) -> Steps:
@@ -99,7 +79,8 @@ def _changes(numbers: Exact, levels: Exact, forecast: ChipForecast) -> Exact:
             count += np.isfinite(change)
         return total / np.maximum(count + prior, 1)
 
-    step = mean([(0, 1)], 0)
+    step, later = mean([(0, 1)], 0), before(-AHEAD)
+    moves = np.any([abs(later - before(each - AHEAD)) > 0 for each in range(1, FLAT_STEPS + 1)], 0)
     return np.column_stack(
         [
             step,
@@ -110,7 +91,7 @@ def _changes(numbers: Exact, levels: Exact, forecast: ChipForecast) -> Exact:
             mean([(each, each + 1) for each in days]),
             mean([(each, each + AHEAD) for each in days]),
             mean([(0, each) for each in days]) / 4,
-            before(-AHEAD) - levels,
+            np.where(moves, later - levels, np.nan),
         ]
     )
 

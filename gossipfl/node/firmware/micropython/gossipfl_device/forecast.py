@@ -13,15 +13,16 @@ import struct
 from array import array
 
 from gossipfl_device.numbers import Vector, zeros
+from gossipfl_device.plausibility import JUDGE_BYTES, Judge
 from gossipfl_device.rows import Rows
 from gossipfl_device.score import SCORE_BYTES, Score
 from gossipfl_device.values import ValueAgent, Values
 
 _AHEAD, _DAYS, _MEAN_STEPS, _HISTORY_MAX = 4, 6, 96, 2048
-_LEVELS, _LIMIT, _POWER_ON = 65534, 6.0, 85.0
-_GAP_MS_MAX = 0x7FFFFFFF
-# The cluster's code, steps, gap_ms, due_ms; last, previous, jumping, change and the predictions.
-_HEAD = "<4I8f"
+_LEVELS, _LIMIT, _FLAT_STEPS = 65534, 6.0, 16
+_GAP_MS_MAX = _OUTSIDE_MAX = 0x7FFFFFFF
+# The cluster's code, steps, unchanged, pause_ms, gap_ms, due_ms; change and the predictions.
+_HEAD = "<6I5f"
 
 
 class Forecast(Rows):
@@ -32,7 +33,10 @@ class Forecast(Rows):
 
     inputs, values = 8, 1
 
-    def __init__(self, values: Values, low: float, high: float, ahead_s: int) -> None:
+    def __init__(
+        self, values: Values, low: float, high: float, ahead_s: int, power_on: float | None = None
+    ) -> None:
+        """power_on: what a DS18B20 reads after it has lost power, if the readings can be its."""
         self.classes, self.count = values.code, 0
         self.score, self.expected = Score(), 0.0
         self._low, self._high, self._span = low, high, high - low
@@ -40,26 +44,27 @@ class Forecast(Rows):
         self._levels = array("H", range(min(7 * self._day, _HISTORY_MAX)))
         self._ages = array("H", self._levels)  # of the ends of the examples
         self._predicted = [0.0] * _AHEAD
-        self._steps = self._gap_ms = self._due_ms = 0
-        self._typical = self._inertia = 0.0
-        self._change = self._last = self._previous = self._jumping = 0.0
+        self._steps = self._unchanged = self._pause_ms = self._gap_ms = self._due_ms = 0
+        self._typical = self._inertia = self._change = 0.0
+        self._judge = Judge(self._span, power_on)
 
     def observe(self, agent: ValueAgent, reading: float | None, elapsed_ms: int) -> float | None:
         """Takes a reading, and returns the one that it predicts for `ahead_s` later.
 
         elapsed_ms: since the previous call, sleep included. Call it at least every `ahead_s`.
+        A negative time counts like the previous one.
         Until there are a model and the readings of `ahead_s`, the prediction is the reading itself.
-        Returns None for a reading that is left out: None, NaN, outside the range, or a sudden jump
-        that the next reading has yet to confirm.
+        Returns None for a reading that is left out: None, NaN, outside the range, an error code of
+        the sensor, or a sudden jump that the next readings have yet to confirm.
         """
-        if elapsed_ms < 0:
-            raise ValueError("elapsed_ms must not be negative")
-        agent.score, steps = self.score, self._steps
-        self._gap_ms = min(self._gap_ms + int(elapsed_ms), _GAP_MS_MAX)
-        if reading is None or not self._is_plausible(reading):
+        agent.score, steps, last = self.score, self._steps, self._judge.last
+        if elapsed_ms >= 0:
+            self._pause_ms = int(min(elapsed_ms, _GAP_MS_MAX))
+        self._gap_ms = min(self._gap_ms + self._pause_ms, _GAP_MS_MAX)
+        if reading is None or not (self._is_within(reading) and self._judge.accepts(reading)):
             self.score.left_out += 1
             return None
-        self._add_steps(reading)
+        self._add_steps(last, self._judge.last)
         if self._steps != steps:
             self._measure()
             self._predict(agent)
@@ -74,10 +79,10 @@ class Forecast(Rows):
 
     def save(self, path: str) -> None:
         """Writes everything to a file, for `load` after a deep sleep. Raises OSError."""
-        head = [self.classes, self._steps, self._gap_ms, self._due_ms, self._last, self._previous]
-        head += [self._jumping, self._change]
+        counts = [self.classes, self._steps, self._unchanged, self._pause_ms, self._gap_ms]
+        head = struct.pack(_HEAD, *(counts + [self._due_ms, self._change] + self._predicted))  # noqa: RUF005
         with open(path, "wb") as file:
-            file.write(struct.pack(_HEAD, *(head + self._predicted)) + self.score.encode())
+            file.write(head + self._judge.encode() + self.score.encode())
             file.write(self._levels)
 
     def load(self, path: str) -> None:
@@ -87,48 +92,50 @@ class Forecast(Rows):
                 content = file.read()
         except OSError:
             return
-        start = struct.calcsize(_HEAD) + SCORE_BYTES
+        judged = struct.calcsize(_HEAD)
+        start = judged + JUDGE_BYTES + SCORE_BYTES
         if len(content) != start + 2 * len(self._levels):
             return
         head = struct.unpack_from(_HEAD, content, 0)
         if head[0] != self.classes:
             return
-        self._steps, self._gap_ms, self._due_ms, self._last, self._previous = head[1:6]
-        self._jumping, self._change, self._predicted = head[6], head[7], list(head[8:])
+        self._steps, self._unchanged, self._pause_ms, self._gap_ms, self._due_ms = head[1:6]
+        self._change, self._predicted = head[6], list(head[7:])
+        self._judge = Judge(
+            self._span, self._judge.power_on, content[judged : judged + JUDGE_BYTES]
+        )
         self.score = Score(content[start - SCORE_BYTES : start])
         self._levels = array("H", content[start:])
         self._measure()
 
-    def _is_plausible(self, reading: float) -> bool:
-        if not self._low <= reading <= self._high:
+    def _is_within(self, reading: float) -> bool:
+        side = (reading > self._high) - (reading < self._low)
+        if math.isnan(reading):
             return False
-        previous, far = self._previous, self._span / 4
-        jumps = self._steps > 0 and abs(reading - previous) > far
-        self._previous = reading
-        self._jumping += (jumps - self._jumping) / 16
-        if self._jumping > 0.25:
-            return False
-        distance = abs(reading - self._last)
-        if reading == _POWER_ON:
-            return self._steps > 0 and distance <= 1
-        return not self._steps or distance <= far or (not jumps and reading != previous)
+        self.score.outside = side * min(max(side * self.score.outside, 0) + 1, _OUTSIDE_MAX)
+        return not side
 
-    def _add_steps(self, reading: float) -> None:
+    def _add_steps(self, last: float, reading: float) -> None:
         gap, due = self._gap_ms if self._steps else 0, self._due_ms
         is_bridged = gap <= (_AHEAD + 1) * self._step_ms
         while due <= gap:
-            found = reading + ((gap - due) / gap * (self._last - reading) if due < gap else 0)
+            found = reading + ((gap - due) / gap * (last - reading) if due < gap else 0)
             level = int(1.5 + (found - self._low) * _LEVELS / self._span)
             self._add_step(level if is_bridged or due == gap else 0)
             due += self._step_ms
-        self._due_ms, self._gap_ms, self._last = due - gap, 0, reading
+        self._due_ms, self._gap_ms = due - gap, 0
 
     def _add_step(self, level: int) -> None:
         place, unit = self._steps % _AHEAD, self._span / _LEVELS
         predicted, self._predicted[place] = self._predicted[place], 0.0
         self._levels[self._steps % len(self._levels)] = level
         self._steps += 1
-        if level and predicted:
+        self._unchanged = self._unchanged + 1 if level and level == self._level_at(1) else 0
+        is_flat = self._unchanged >= _FLAT_STEPS
+        self.score.unchanged_s = self._unchanged * (self._step_ms // 1000) if is_flat else 0
+        if is_flat:
+            self.score.is_unusual = False
+        elif level and predicted:
             self.expected = self._low + (predicted - 1) * unit
             error, naive = (predicted - level) * unit, (self._change_at(0, _AHEAD) or 0) * unit
             self.score.add(error * error, naive * naive, (self._span / 200) ** 2)
@@ -137,7 +144,7 @@ class Forecast(Rows):
         count, squares, products, step_squares = 0, 0.0, 0.0, 0.0
         for age in range(min(self._steps, len(self._levels))):
             change = self._change_at(age, _AHEAD)
-            if change is not None:
+            if change is not None and (change or not self._is_flat(age)):
                 self._ages[count] = age
                 step = float(self._change_at(age + _AHEAD, 1) or 0)
                 count, squares = count + 1, squares + float(change) * change
@@ -178,6 +185,9 @@ class Forecast(Rows):
 
     def _scaled(self, change: float) -> float:
         return min(max(change / self._typical, -_LIMIT), _LIMIT)
+
+    def _is_flat(self, age: int) -> bool:
+        return not any(self._change_at(age, 1 + i) for i in range(_FLAT_STEPS))
 
     def _change_at(self, age: int, steps: int) -> int | None:
         later, earlier = self._level_at(age), self._level_at(age + steps)

@@ -7,8 +7,8 @@ _MEMORY = 96
 # Five times the usual error is unusual, once this number of predictions has shown what is usual.
 _UNUSUAL_SQUARE, _CHECKED_MIN = 25, 24
 _SQUARE_MAX = 3e38
-_LAYOUT = "<IIIffB"
-SCORE_BYTES = 21
+_LAYOUT = "<IIIffBIi"
+SCORE_BYTES = 29
 
 
 class Score:
@@ -16,14 +16,16 @@ class Score:
     left_out: readings or samples that were faults.
     unusual: predictions that were far from the truth.  is_unusual: the last one was.
     squares: the mean squared error of about the last 96 predictions.
-    naive_squares: the same for "the same as now"; 0 unless the board forecasts.
+    naive_squares: the same for "the same as now"; 0 unless the board forecasts, like the next two.
+    unchanged_s: for how long the reading has been the same, once that is four times the time ahead.
+    outside: the number of the last readings that were all above the range; negative: below it.
     """
 
     def __init__(self, content: bytes = bytes(SCORE_BYTES)) -> None:
         """content: from `encode`."""
         found = struct.unpack(_LAYOUT, content)
         self.checked, self.left_out, self.unusual, self.squares, self.naive_squares = found[:5]
-        self.is_unusual = bool(found[5])
+        self.is_unusual, self.unchanged_s, self.outside = bool(found[5]), found[6], found[7]
 
     def add(self, square: float, naive_square: float = 0.0, harmless: float = 0.0) -> None:
         """Adds the squared errors of one prediction.  harmless: one that is never unusual."""
@@ -39,5 +41,6 @@ class Score:
 
     def encode(self, skipped: int = 0) -> bytes:
         """The fields of the message REPORT.  skipped: adds to `left_out`."""
-        counts = self.checked, self.left_out + skipped, self.unusual
-        return struct.pack(_LAYOUT, *(counts + (self.squares, self.naive_squares, self.is_unusual)))  # noqa: RUF005
+        fields = [self.checked, self.left_out + skipped, self.unusual, self.squares]
+        fields += [self.naive_squares, self.is_unusual, self.unchanged_s, self.outside]
+        return struct.pack(_LAYOUT, *fields)

@@ -114,7 +114,7 @@ class ValueAgent(Agent):
     def _train(self) -> None:
         """Reports first if there is news, at most once before each round."""
         course, rounds, link = self._course, self._rounds, self._state.link
-        seen = self.score.checked + self.score.left_out + rounds.skipped
+        seen = self.score.checked + self.score.left_out + self.score.unchanged_s + rounds.skipped
         may_report = not self._has_reported and not rounds.steps_done
         self._has_reported = may_report and seen != course.reported
         if self._has_reported:
@@ -122,8 +122,8 @@ class ValueAgent(Agent):
             course.enter(REPORTING)
         elif rounds.choose(link.orders.batch):
             super()._train()
-        else:  # a broken sensor must not cause a report each second
-            rounds.steps_done = 0
+        else:  # a report in place of each round shows that the board is alive
+            rounds.steps_done, course.reported = 0, -1
             course.rest(1000 * max(1, link.orders.interval_s))
 
     def _question(self) -> bytes:

@@ -91,7 +91,7 @@ void ForecastSensor::loop()
 void ForecastSensor::observe_(float reading)
 {
     const int64_t now_ms = board_ms();
-    const auto elapsed_ms = static_cast<uint32_t>(std::clamp<int64_t>(now_ms - readings.read_ms, 0, UINT32_MAX));
+    const auto elapsed_ms = static_cast<uint32_t>(std::clamp<int64_t>(now_ms - readings.read_ms, -1, INT32_MAX));
     readings.read_ms = now_ms;
     publish_state(gfl_observe(&agent_, &readings.forecast, reading, elapsed_ms));
     const gfl_score &score = readings.forecast.score;
