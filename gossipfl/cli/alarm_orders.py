@@ -28,7 +28,7 @@ MACHINE: Final = click.option("--machine", metavar="NAME", help="The machine. De
 @AS_JSON
 @state_option()
 def show(as_json: bool, state: Path) -> None:
-    """Show which alarms wait for an acknowledgement, and what holds messages back."""
+    """Show the present alarms, and what holds messages back."""
     answer = _ask(state, "alarms")
     if as_json:
         print_json(answer)
@@ -55,9 +55,10 @@ def _describe(alarm: OpenAlarm, now_s: float) -> str:
 @MACHINE
 @state_option()
 def acknowledge(words: tuple[str, ...], machine: str | None, state: Path) -> None:
-    """Stop the reminders of an alarm, or without RULE of all present ones.
+    """Stop the reminders of an alarm.
 
-    The alarm stays on, and its end is reported. RULE is its condition, or "silent".
+    The alarm stays on, and its end is reported. RULE is its condition, or "silent". Without RULE,
+    it applies to all present alarms.
     """
     _order(state, machine, {"action": "acknowledge", "rule": " ".join(words) if words else None})
 
@@ -68,9 +69,9 @@ def acknowledge(words: tuple[str, ...], machine: str | None, state: Path) -> Non
 @MACHINE
 @state_option()
 def snooze(words: tuple[str, ...], length: str | None, machine: str | None, state: Path) -> None:
-    """Hold back the messages of a rule for a time, or without RULE those of all.
+    """Hold back the messages of a rule for a time.
 
-    An alarm that lasts is reported again afterwards.
+    Without RULE, it applies to all rules. An alarm that lasts is reported again afterwards.
 
     \b
     gossipfl alarm snooze "air > 8" --for "30 min"
@@ -85,8 +86,9 @@ def snooze(words: tuple[str, ...], length: str | None, machine: str | None, stat
 @click.option("--machine", metavar="NAME", help="Needed only if the device has several.")
 @state_option()
 def maintenance(length: str | None, at: str | None, machine: str | None, state: Path) -> None:
-    """Set a maintenance window: no messages are sent, and its rows teach nothing.
+    """Set a maintenance window.
 
+    No messages are sent in it, and its rows teach nothing.
     `--for off` ends the present window, or else cancels the planned ones.
     """
     at_s = None if at is None else parse_start(at, time.time())

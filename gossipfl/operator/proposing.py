@@ -27,7 +27,7 @@ from gossipfl.operator.stated_ranges import ask_for_ranges, with_ranges, with_sc
 from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.tasks.conflicts import explained
-from gossipfl.tasks.draft_options import Options, read_ranges, read_states, specs_of
+from gossipfl.tasks.draft_options import Declared, Options, specs_of
 from gossipfl.tasks.manifests import manifest_for
 from gossipfl.tasks.registry import chosen_task, task_name
 
@@ -70,7 +70,7 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
     """The definition of the cluster with this name. Raises ConfigError for wrong options."""
     options = _respelt(options, offers)
     spec, cluster = specs_of(options)
-    offers = {key: _with_states(each, options.get("states", ())) for key, each in offers.items()}
+    offers = {key: _with_states(each, Declared.of(options).states) for key, each in offers.items()}
     choices = spec.choices()
     proposer_class = chosen_task(choices).outline_proposer
     waits, notes = list[Wait](), list[str]()
@@ -87,7 +87,7 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
     columns: list[Compared] = []
     try:
         columns = compare(offers, choices, (*spec.target, *choices.known))
-        columns = with_ranges(columns, read_ranges(options.get("range", ())))
+        columns = with_ranges(columns, Declared.of(options).range)
         used = {each.column.name: each.column for each in columns if not each.reason}
         if cluster.privacy:
             notes += ask_for_ranges(columns, spec.target)
@@ -138,9 +138,8 @@ def _respelt(options: Options, offers: Offers) -> Options:
     return found
 
 
-def _with_states(offer: Outline, given: Sequence[str]) -> Outline:
+def _with_states(offer: Outline, states: Mapping[str, tuple[str, ...]]) -> Outline:
     """With the words that the operator has named, because bare offers have none."""
-    states = read_states(given)
     columns = (
         evolve(each, words=states[name], kind="state")
         if (name := find_name(each.name, states)) and each.form != "empty"
@@ -153,7 +152,7 @@ def _with_states(offer: Outline, given: Sequence[str]) -> Outline:
 def _check_states(columns: Sequence[Compared], options: Options, *, is_bare: bool) -> None:
     """Raises ConfigError for the states of an unknown column, and for a target without any."""
     known = {each.column.name: each for each in columns}
-    for name in read_states(options.get("states", ())):
+    for name in Declared.of(options).states:
         if find_name(name, known) is None:
             raise ConfigError(f"--states: no device has a column {name[:60]!r}")
     for name in filter(None, (find_name(each, known) for each in options.get("target", ()))):

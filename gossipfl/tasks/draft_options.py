@@ -89,7 +89,7 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
     return given_only(found)
 
 
-def read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:
+def _read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:
     """The words of each column in values of --states. Raises OptionError."""
     found = {}
     for text in given:
@@ -105,7 +105,7 @@ def read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:
     return found
 
 
-def read_ranges(given: Sequence[str]) -> dict[str, Range]:
+def _read_ranges(given: Sequence[str]) -> dict[str, Range]:
     """The ends of each column in values of --range. Raises OptionError."""
     found = {}
     for text in given:
@@ -118,6 +118,19 @@ def read_ranges(given: Sequence[str]) -> dict[str, Range]:
             )
         found[name.strip()] = low, high
     return found
+
+
+@attrs.frozen
+class Declared:
+    """What the operator says of columns whose devices hide it, by the name of the column."""
+
+    states: dict[str, tuple[str, ...]] = attrs.field(default=(), converter=_read_states)
+    range: dict[str, Range] = attrs.field(default=(), converter=_read_ranges)
+
+    @classmethod
+    def of(cls, options: Options) -> "Declared":
+        """Raises OptionError."""
+        return cls(**{key: options[key] for key in options.keys() & attrs.fields_dict(cls).keys()})
 
 
 def read_specs(options: Options) -> tuple[ModelSpec, ClusterSpec]:
@@ -142,6 +155,5 @@ def specs_of(options: Options) -> tuple[ModelSpec, ClusterSpec]:
         raise OptionError(f"{flag} needs a file of readings: create the cluster with --like FILE")
     if "target" not in options and not options.keys() & DEFAULT_TASK.keys():
         raise OptionError("name the column to predict with --target")
-    _ = spec.choices(), spec.windowing(), read_states(options.get("states", ()))
-    read_ranges(options.get("range", ()))
+    _ = spec.choices(), spec.windowing(), Declared.of(options)
     return attrs.evolve(spec, target=spec.target if "target" in options else ()), cluster

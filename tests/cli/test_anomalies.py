@@ -168,9 +168,9 @@ def test_a_model_file_holds_what_is_usual(model):
 
 
 def test_options_that_do_not_fit_are_refused(refused, pump, tmp_path):
-    train = "train", "--data", pump[0], "--output", tmp_path / "m"
+    train = "train", "--data", str(pump[0]), "--output", str(tmp_path / "m")
     assert "leave --target out" in refused(*train, "--anomalies", "--target", "flow")
-    create = "cluster", "create", "pumps", "--like", pump[0]
+    create = "cluster", "create", "pumps", "--like", str(pump[0])
     assert "times the error" in refused(*create, "--anomalies", "--privacy", "epsilon=3")
 
 
