@@ -200,6 +200,18 @@ def remarks(compared: list[Compared], offers: Offers) -> Iterator[str]:
             )
 
 
+def unhidden(compared: list[Compared], offers: Offers) -> Iterator[str]:
+    """A device adds a known constant for a column that it lacks, and members can subtract that."""
+    for each in (each for each in compared if not each.reason):
+        read = {device for device, own in each.offers.items() if own.form != "empty"}
+        if lacking := [device for device in offers if device not in read]:
+            yield (
+                f"{each.column.name} has no readings on {join_names(lacking)}. If only one device "
+                "of a group has some, the group's sums do not hide them: leave the column out with "
+                f"--without {shlex.quote(each.column.name)}"
+            )
+
+
 def _nearest(column: ColumnOutline, others: list[ColumnOutline]) -> str:
     """The name of the column that is probably the same, or ""."""
 

@@ -22,6 +22,7 @@ from gossipfl.operator.common_columns import (
     Offers,
     compare,
     remarks,
+    unhidden,
 )
 from gossipfl.operator.stated_ranges import ask_for_ranges, with_ranges, with_scales
 from gossipfl.protocol.groups.ranges import READINGS_MIN
@@ -93,6 +94,7 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
             notes += ask_for_ranges(columns, spec.target)
         elif cluster.secure_aggregation:
             waits += _unsummed(columns, (*spec.target, *choices.known))
+        notes += unhidden(columns, offers) if cluster.secure_aggregation else ()
         _check_states(columns, options, is_bare=any(x.is_bare for x in offers.values()))
         if not used:
             raise DataError("the devices have no usable column in common")

@@ -78,8 +78,8 @@ NOT_BUILT: Final = "not built"
 NO_GAIN: Final = "no gain"
 REUSED: Final = "examples use a reading several times, and the noise covers one use"
 ALONE_OR_SUMMED: Final = (
-    "let each device learn alone, use --secure-aggregation instead, or predict a column of the "
-    "same row with --target alone"
+    "let each device learn alone, replace --privacy with --secure-aggregation, or predict a column "
+    "of the same row with only --target"
 )
 NO_FIRMWARE: Final = "their firmware lacks it"
 

@@ -102,6 +102,19 @@ def test_the_operator_names_the_classes_that_bare_offers_lack() -> None:
         proposal(offer, states=["mode=eco"], **options)
 
 
+def test_a_column_that_sums_cannot_hide_is_left_out_or_named() -> None:
+    offers = outline(AIR, evolve(AIR, name="attic")), outline(AIR), outline(AIR)
+
+    def warnings(**options: Any) -> list[str]:
+        return [each for each in proposal(*offers, **options).remarks if "do not hide" in each]
+
+    assert not warnings(secure_aggregation=True)
+    assert not warnings(column=("attic",))
+    (found,) = warnings(secure_aggregation=True, column=("attic",))
+    assert found.endswith("--without attic")
+    assert not warnings(secure_aggregation=True, column=("attic",), without=("attic",))
+
+
 def test_scales_cover_all_devices_in_the_clusters_unit() -> None:
     cold = evolve(AIR, known_s=DAY_S, bounds=(2.0, 6.0), rises=(0.0, 0.4))
     warm = evolve(cold, unit="°F", bounds=(41.0, 50.0), rises=(0.0, 3.6))
