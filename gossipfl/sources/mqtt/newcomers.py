@@ -13,7 +13,7 @@ BYTES_MAX: Final = 8 * 2**20
 
 
 class Newcomers:
-    """No message is dropped, and those of one topic keep their order."""
+    """The messages of one topic keep their order. Those that wait end with the connection."""
 
     def __init__(self, decoder: Decoder) -> None:
         self._decoder = decoder
