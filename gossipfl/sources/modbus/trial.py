@@ -240,7 +240,10 @@ def _fits(alternative: Alternative, own: Sequence[Cell]) -> bool:
     if 4 * alternative.faults > len(cells) or alternative.fit <= 0:
         return False
     if not any(each.is_evidence or each.is_unexplained for each in own):
-        return alternative.fit >= 0.5 and not any(each.is_wrong for each in own)
+        # Codes for "no value", as of an inverter at night, look like numbers in another order.
+        codes = {each.register.span for each in own if each.value is None}
+        is_misread = any(each.is_evidence and each.register.span in codes for each in cells)
+        return alternative.fit >= 0.5 and not is_misread and not any(x.is_wrong for x in own)
     pairs = list(zip(own, cells, strict=True))
     mended = sum(old.is_unexplained and new.fit > 0 for old, new in pairs)
     changed = sum(old.is_evidence and old.value != new.value for old, new in pairs)

@@ -320,6 +320,13 @@ async def test_data_show_names_the_option_that_makes_the_whole_file_plausible(
         assert re.search(f"(plausible with|first:) {re.escape(advice)}", first)
 
 
+async def test_codes_for_no_value_are_no_reason_for_another_order(device, autojump_clock):
+    meter(device, 3, (10, "i", -(2**31)), (20, "I", 2**32 - 1), (30, "i", -(2**31)))
+    file = "name,address,type,unit\np,10,S32,W\nu,20,U32,V\nq,30,S32,W"
+    sink = await device.read(file, 4, explores=True)
+    assert not re.search("are plausible|options fit", str([*sink.warnings, *sink.problems]))
+
+
 async def test_types_are_judged_together_with_numberings(device, autojump_clock):
     held = (40011, "H", 0x5A32), (40020, "h", -500), (40021, "h", 200), (40022, "h", -40)
     meter(device, 3, *held, zeros=range(40000, 40030))
