@@ -164,6 +164,7 @@ def binary(**keys):
 
 
 CONTACT = {"property": "contact_1", "access": 1, "value_on": False, "value_off": True}
+GATE = {"property": "gate", "access": 1, "description": "It is closed (= true) or open (= false)"}
 INVERTING = "{{ 'OFF' if value_json.x else 'ON' }}"
 
 
@@ -172,6 +173,8 @@ INVERTING = "{{ 'OFF' if value_json.x else 'ON' }}"
     [
         (['zigbee2mqtt/d {"contact": true}'], "closed"),
         ([exposing(CONTACT), 'zigbee2mqtt/a/b {"contact_1": true}'], "closed"),
+        ([exposing(GATE), 'zigbee2mqtt/a/b {"gate": true}'], "closed"),
+        (['zigbee2mqtt/d {"garage_door_contact": true}'], "closed"),
         (['zigbee2mqtt/d {"water_leak": true}'], "wet"),
         (['zigbee2mqtt/d {"occupancy": true}'], "occupied"),
         (["shellies/d/sensor/state open"], "open"),

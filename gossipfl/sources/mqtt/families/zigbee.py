@@ -52,10 +52,12 @@ _TRAITS: Final = table(
     ("battery", Trait("%", "diagnostic")),
     ("device_temperature", Trait("°C", "diagnostic")),
     ("linkquality battery_low battery_state power_outage_count tamper trigger_count", DIAGNOSTIC),
-    ("contact", Trait(sense=sense_of_class("door", is_inverse=True))),
+    ("contact garage_door_contact", Trait(sense=sense_of_class("door", is_inverse=True))),
     ("running_state", Trait(has_modes=True)),
     ("update_available elapsed", left_out(ABOUT_DEVICE)),
 )
+# How the description of a switch states its sense.
+_WHEN_TRUE: Final = re.compile(r"\b(open|closed) \(= ?true\)")
 _EVENTS: Final = re.compile(r"action(?:_.*)?|click")
 _SETTINGS: Final = re.compile(
     r".*(?:calibration|sensitivity|_timeout|_memory|_lock|_behaviou?r|_unit|_startup|_threshold"
@@ -200,11 +202,12 @@ def _trait(expose: dict[str, Any], key: str, is_setting: bool) -> Trait:
     is_diagnostic = category == "diagnostic" or (key == "voltage" and unit == "mV")
     on, off = expose.get("value_on"), expose.get("value_off")
     has_words = isinstance(on, str) and isinstance(off, str) and on.lower() != "off"
-    is_shut = key.startswith("contact") and on is False
+    said = _WHEN_TRUE.search(as_text(expose.get("description")))
+    is_shut = said[1] == "closed" if said else key.startswith("contact") and on is False
     return Trait(
         unit=unit,
         kind="diagnostic" if is_diagnostic else None,
         words=((str(on).lower(), True), (str(off).lower(), False)) if has_words else (),
-        sense=sense_of_class("opening", is_inverse=True) if is_shut else "",
+        sense=sense_of_class("opening", is_inverse=is_shut) if said or is_shut else "",
         has_modes=expose.get("type") == "enum",
     )
