@@ -8,9 +8,9 @@ from attrs import evolve
 
 from gossipfl.fleet.alarm_rules import message
 from gossipfl.fleet.alarm_rules.state import ENDS_S, QUIET_S
+from gossipfl.fleet.delivery import messages
 from gossipfl.fleet.metrics import write_metrics
 from gossipfl.fleet.vitals import Trouble
-from gossipfl.monitoring.alarms import outlets
 from gossipfl.monitoring.page.sentence import describe_fleet
 from tests.simulation import test_anomalies
 from tests.simulation.cluster import Cluster, until
@@ -188,7 +188,7 @@ async def test_the_message_about_unusual_readings_names_the_column(
         texts.append((found := message.describe(*arguments))["body"])
         return found
 
-    monkeypatch.setattr(outlets, "describe", describe)
+    monkeypatch.setattr(messages, "describe", describe)
     autojump_clock.jump(START_S)
     cluster, (pump,) = test_anomalies.make_pumps(tmp_path, [3000])
     pump.device.config = evolve(pump.device.config, alarm=("unusual",), alarm_command="true")

@@ -144,9 +144,10 @@ async def test_the_group_of_a_device_without_labels_adds_only_noise_to_a_course(
         await devices[0].running.take_release(cluster.grouping(1, devices[:4], devices[4:]))
         await waits_for(devices[4:], {"node-7": "no_rows"})
         await devices[0].running.take_release(cluster.course(1, steps=8))
+        await waits_for(devices[4:5], {"node-7": "no_budget"})
         await more_sums(devices, 45, within_s=120)
         assert {each.status()["privacy"]["steps"] for each in devices} == {8}
-        assert group_of(devices[4])["waits_for"] == {"node-7": "no_budget"}
+        assert not group_of(devices[4])["waits_for"]
         assert devices[4].running.jobs[0].rounds.group.round.seat.totals.samples == 4 * NO_COUNT
         assert min(cluster.accuracy(device, test) for device in devices) > 0.85
     assert not list(witness.breaches())
