@@ -41,6 +41,9 @@ class Inbox(Replica):
     def start(self) -> Vector:
         return self._model.parameters
 
+    def newest(self) -> Vector:
+        return self._model.parameters
+
 
 class Board(DeviceLearner):
     """Keeps the updates of one board until the seat takes them."""

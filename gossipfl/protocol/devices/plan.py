@@ -31,7 +31,7 @@ from gossipfl.protocol.devices.messages import (
     Hello,
     Orders,
 )
-from gossipfl.protocol.devices.scheme import DeviceScheme
+from gossipfl.protocol.devices.scheme import DeviceScheme, Swing, ValueScheme
 from gossipfl.protocol.wire.messages import LINK_DIGEST_BYTES
 
 NO_SEED: Final = bytes(LINK_DIGEST_BYTES)
@@ -152,15 +152,19 @@ class DevicePlan:
             widths=self.widths,
         )
 
-    def scheme(self, hello: Hello) -> DeviceScheme:
+    def scheme(self, hello: Hello, swing: Swing | None = None) -> DeviceScheme:
         """The gateway's end of the link.
 
         Its deltas are as long as the device can read, because the gateway bears their cost.
+        swing: that of earlier schemes of this link.
         """
         sparse = self._codec(min(hello.entries_max, self.spec.parameters))
         room = hello.message_max - HALF_BYTES
         limited = LimitedCodec(sparse, sparse.keep_ratio, lambda: room)
-        return DeviceScheme(limited, DenseCodec(self.spec.parameters), self.step_size)
+        dense = DenseCodec(self.spec.parameters)
+        if self.has_values:
+            return ValueScheme(limited, dense, self.step_size, swing or Swing(dense.size))
+        return DeviceScheme(limited, dense, self.step_size)
 
     def replayed(self) -> DeviceScheme:
         """The scheme with which journal records are replayed."""

@@ -11,16 +11,27 @@ The device does not know the control variate. The agent adds its effect when the
 first order this is the same, and it saves one vector on the device.
 """
 
+from typing import Final
+
 import numpy as np
 
 from gossipfl.common.arrays import Vector
-from gossipfl.kernels.engine import scatter
+from gossipfl.kernels.engine import scatter, updates
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
 from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.gossip.scheme import Scheme
+
+# Weight of one round in the means of a `Swing`.
+SWING_SHARE: Final = 0.15
+# The limit for the mean cosine between a delta and the way back to the anchor's recent mean.
+AGAINST_MAX: Final = 0.15
+# Equal intervals give up to two deltas in one round of the agent, because its rounds vary.
+DELTAS_MAX: Final = 2
+# Further deltas are carried over to later rounds, up to this number.
+AHEAD_MAX: Final = 50
 
 
 class DeviceScheme(Scheme):
@@ -76,3 +87,56 @@ class DeviceScheme(Scheme):
     def reset_anchor(self, anchor: Vector, payload: bytes) -> None:
         """R = the payload. Raises RemoteProtocolError before any change."""
         anchor[:] = self._dense.decode(payload).values
+
+
+class Swing:
+    """Detects that a device's model oscillates: its training keeps undoing the anchor's last moves.
+
+    It is not stored. After a restart, the oscillation has to show again.
+    """
+
+    def __init__(self, size: int) -> None:
+        self._centre = np.zeros(size, np.float32)
+        self._against = 0.0
+        self._round: int | None = None
+        self._ahead = 0
+
+    def is_likely(self, anchor: Vector, delta: Delta, agent_round: int) -> bool:
+        """Counts a delta, which was trained from `anchor`.
+
+        It is true from the first oscillation on, because the cause stays. It is also true while
+        the device outruns its agent, since no neighbour reacts so fast.
+        """
+        rounds = 0 if self._round is None else agent_round - self._round
+        self._ahead = min(max(0, self._ahead - DELTAS_MAX * rounds) + 1, AHEAD_MAX)
+        if self._ahead > DELTAS_MAX or self._against > AGAINST_MAX:
+            self._round = agent_round
+            return True
+        updates.approach(self._centre, anchor, 1.0 if self._round is None else SWING_SHARE)
+        self._round, moved = agent_round, anchor - self._centre
+        lengths = float(np.linalg.norm(moved) * np.linalg.norm(delta.values))
+        cosine = float(moved[delta.indices] @ delta.values) / (lengths or 1.0)
+        self._against += SWING_SHARE * (-cosine - self._against)
+        return self._against > AGAINST_MAX
+
+
+class ValueScheme(DeviceScheme):
+    """For models of values, where one round can remove most of the error.
+
+    The mean of the anchors shows a round's result only some rounds later. From there, the device
+    can repeat its correction, so that the model oscillates and grows. Such a device goes on from
+    its own result, x + q'. Others do not, because that fits data that differ less well.
+    """
+
+    def __init__(self, codec: Codec, dense: Codec, step_size: float, swing: Swing) -> None:
+        super().__init__(codec, dense, step_size)
+        self._swing = swing
+
+    def answer(self, replica: Replica, anchor: Vector, theirs: Delta) -> Side:
+        """The largest differences between the anchor and the next start."""
+        if not self._swing.is_likely(anchor, theirs, replica.rounds):
+            return self.offer(replica, anchor)
+        start = replica.newest().copy()
+        scatter.scatter_add(start, theirs.indices, theirs.values, 1.0)
+        payload, _ = self._codec.encode_difference(start, anchor)
+        return Side(replica.samples, 0, payload)

@@ -37,6 +37,7 @@ from gossipfl.protocol.devices.messages import (
     encode,
 )
 from gossipfl.protocol.devices.plan import DevicePlan
+from gossipfl.protocol.devices.scheme import Swing
 from gossipfl.protocol.devices.uploads import Uploads
 from gossipfl.protocol.gossip.exchange import Exchange
 from gossipfl.protocol.gossip.link import LinkState, Record, resync_digest
@@ -90,6 +91,7 @@ class DeviceSession:
     _hello: Hello | None = None
     _exchange: Exchange | None = None
     _rotating: int | None = None
+    _swing: Swing | None = None  # it outlasts greetings, because each deep sleep ends with one
 
     def rotate(self) -> None:
         """Make the device request its next key before its next exchange."""
@@ -173,7 +175,8 @@ class DeviceSession:
         if reason is not None:
             return Refusal(reason), ()
         self._hello = hello
-        scheme = self._plan.scheme(hello)
+        self._swing = self._swing or Swing(self._plan.spec.parameters)
+        scheme = self._plan.scheme(hello, self._swing)
         self._exchange = Exchange(
             self.state, scheme, link=self.keyring.identity.id, ours_first=True
         )

@@ -167,7 +167,7 @@ class Exchange:
         theirs, delta = self._their_side(request)
         crossing = self.state.pending
         # If both ends opened this exchange, our side is the one already sent.
-        ours = crossing or self._scheme.offer(replica, self.state.anchor)
+        ours = crossing or self._scheme.answer(replica, self.state.anchor, delta)
         record = Applied(request.sequence, ours, theirs)
         if self.health is not None and not crossing:
             record.ours = self.health.answer(replica, self._scheme, self.link, record, delta)

@@ -85,6 +85,10 @@ class Replica:
         """
         return self.anchored if self.has_exchanged else self.parameters
 
+    def newest(self) -> Vector:
+        """The model with all training so far, also what no neighbour has yet (not a copy)."""
+        return self.parameters
+
     def note_anchor(self, anchor: Vector) -> None:
         """An exchange has changed a link's anchor to this value, float32[d]."""
         if self.robust is None and not self.is_outdated(anchor):

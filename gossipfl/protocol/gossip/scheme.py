@@ -34,6 +34,10 @@ class Scheme(Protocol):
     def offer(self, replica: Replica, anchor: Vector) -> Side:
         """This node's side of the next exchange."""
 
+    def answer(self, replica: Replica, anchor: Vector, theirs: Delta) -> Side:
+        """This node's side of an exchange that the peer has opened with `theirs`."""
+        return self.offer(replica, anchor)
+
     def read(self, payload: bytes) -> Delta:
         """Decode a payload. Raises RemoteProtocolError unless it is a delta of this model."""
 
