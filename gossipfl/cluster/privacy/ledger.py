@@ -21,8 +21,6 @@ from gossipfl.errors import StateError
 # The course of reports on releases. Only validation rows pay for them.
 REPORTS: Final = "reports"
 HEADING: Final = "gossipfl privacy ledger 1"
-# Of a ledger with readers and times, which earlier releases cannot read.
-HEADING_OF_TASKS: Final = "gossipfl privacy ledger 2"
 # Begins the reader of a task that is from a definition.
 DEFINED: Final = "+"
 LINES_MAX: Final = 100_000
@@ -97,9 +95,8 @@ class Account:
         return Account([*self.entries, Entry(course, self.steps(course) + 1, spent, reader, span)])
 
     def encode(self) -> bytes:
-        """The content of the file."""
-        has_tasks = any(entry.reader for entry in self.entries)
-        lines, hashed = [HEADING_OF_TASKS if has_tasks else HEADING], ""
+        """The content of the file. It begins with the content before the newest step."""
+        lines, hashed = [HEADING], ""
         for entry in self.entries:
             text = f"{entry.course} {entry.number} {entry.spent!r}"
             if entry.reader:
@@ -115,7 +112,7 @@ def decode_account(content: bytes, name: str) -> Account:
     hashed = ""
     try:
         heading, *lines, end = content.decode("ascii").split("\n")
-        if heading not in (HEADING, HEADING_OF_TASKS) or end:
+        if heading != HEADING or end:
             raise ValueError("it does not begin or end as it should")
         for line in lines:
             text, _, given = line.rpartition(" ")
