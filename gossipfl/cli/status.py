@@ -135,7 +135,7 @@ def _facts(status: NodeStatus) -> Lines:
     number = status.definition and status.definition.number
     others = ", ".join(role for role in status.roles if role != "peer")
     named = f"{status.name} ({others})" if others else status.name
-    title = rest.machines[0].name if rest.machines else status.name
+    title = next((each.title or each.name for each in rest.machines), status.name)
     return [
         *machines,
         *([("machine", title)] if title != status.name else []),

@@ -90,9 +90,13 @@ class LiveStatus:
 
 @frozen(kw_only=True)
 class MachineStatus:
-    """untaught_alarms, early_alarms: rules that wait for a word, and for a trained model."""
+    """untaught_alarms, early_alarms: rules that wait for a word, and for a trained model.
+
+    title: the name for people. It differs where an only machine has run under its device's name.
+    """
 
     name: str
+    title: str = ""
     fault: Fault | None
     untaught_alarms: list[str]
     early_alarms: list[str]

@@ -3,6 +3,9 @@
 import pkgutil
 from importlib import import_module
 
+import pytest
+from attrs import evolve
+
 from gossipfl.jobs.context import ALARMS
 from gossipfl.monitoring import alarms
 from gossipfl.monitoring.alarms import outlets
@@ -47,3 +50,19 @@ async def test_a_restart_without_a_definition_repeats_no_alarm_of_a_machine(
         found = [(each.column, each.value, each.alarms) for each in limits()]
         assert found == [("air", 8, ((start_s, start_s + 60),)), ("air", 8, ((start_s, None),))]
         assert len(node.found("alarm.began")) == 2
+
+
+@pytest.mark.parametrize(("at_first", "name"), [({}, "pi"), ({"machine": ["freezer"]}, "freezer")])
+async def test_programs_keep_the_name_that_an_only_machine_had_at_its_first_start(
+    tmp_path, monkeypatch, autojump_clock, at_first, name
+):
+    cluster, log = Drafted(tmp_path, monkeypatch), tmp_path / "log.csv"
+    log.write_text("time,air\n2024-03-01T10:00Z,9\n2024-03-01T10:01Z,9\n")
+    node = cluster.admit("pi", data=str(log), alarm=["air > 8"], **at_first)
+    async with cluster.open():
+        await until(lambda: node.found("alarm.began"), within_s=120)
+        await cluster.stop(node)
+        node.config = evolve(node.config, machine=("freezer",))
+        cluster.start(node)
+        (machine,) = node.status()["machines"]
+        assert (machine["name"], machine["title"]) == (name, "freezer")

@@ -8,6 +8,8 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.monitoring.machines.choice import find_machine
 from gossipfl.monitoring.machines.machine import Machine
+from gossipfl.runtime.state.definition import TITLED
+from gossipfl.runtime.state.saved import Kept
 
 if TYPE_CHECKING:
     from gossipfl.monitoring.alarms.device import DeviceAlarms
@@ -17,11 +19,16 @@ class Machines(Mapping[str, Machine]):
     """By their names, in the order of the settings.
 
     words: those that people have taught, the most used first.
+    is_titled: whether programs get the title as the name. Otherwise they know the device's name.
     """
 
     def __init__(self, context: JobContext, jobs: Sequence[Mapping[str, Predictions]]) -> None:
         """jobs: the predictions of each for each machine. Raises ConfigError for a wrong alarm."""
         self.words: tuple[str, ...] = ()
+        kept = context.saved.kept
+        self.is_titled = TITLED in kept or (context.saved.model is None and not kept)
+        if self.is_titled and context.title != context.name:
+            context.journal.put(Kept(TITLED, True))
         self._alarms = _open_alarms(context, jobs)
         self._machines = {
             name: Machine(

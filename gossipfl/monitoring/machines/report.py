@@ -51,16 +51,19 @@ def report_machines(context: JobContext, machines: Machines, rounds: int) -> Mac
         drift=drifted.drift,
         drift_feature=drifted.drift_feature,
         label_drift=drifted.label_drift,
-        machines=[_own(each, None if is_only else _live(each)) for each in machines.values()],
+        machines=[
+            _own(x, machines.is_titled, None if is_only else _live(x)) for x in machines.values()
+        ],
         words=list(machines.words),
         live=_live(machines.first) if is_only else None,
     )
 
 
-def _own(machine: Machine, live: LiveStatus | None) -> MachineStatus:
+def _own(machine: Machine, is_titled: bool, live: LiveStatus | None) -> MachineStatus:
     rows = machine.context.job.rows.get(machine.context.machine)
     return MachineStatus(
-        name=machine.title,
+        name=machine.title if is_titled else machine.name,
+        title=machine.title,
         fault=machine.fault,
         untaught_alarms=list(machine.alarms.waiting) if machine.alarms else [],
         early_alarms=machine.alarms.early if machine.alarms else [],

@@ -25,6 +25,8 @@ NO_MODEL: Final = (
 )
 # Name under which the store of each job keeps the names, if there are several.
 MACHINES: Final = "machines"
+# Name under which the store keeps that the only machine has had its own name from the first start.
+TITLED: Final = "titled"
 # Folder with the database of the definition before the present one.
 EARLIER: Final = "earlier"
 # What services keep in the database that does not depend on the model: all of the alarms, what
@@ -33,7 +35,7 @@ EARLIER: Final = "earlier"
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
     *("beyond limits", "delivery", "levels", "watched"),
-    *("members", "fleet", "absences", "mqtt topics", MACHINES),
+    *("members", "fleet", "absences", "mqtt topics", MACHINES, TITLED),
     *("groups", "own group", "ranges"),
 )
 
