@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Protocol
 
-from attrs import frozen
+from attrs import field, frozen
 
 from gossipfl.data.kinds import ColumnKind
 
@@ -22,6 +22,7 @@ class Sensor:
     valid_s: seconds after which a reading expires, if the device says so.
     sense: of a switch; see `gossipfl.data.cells.senses`.
     cycle: of a total, any text that changes when it restarts.
+    memo: what its driver needs in the next run to tell that the value has ended.
     """
 
     name: str
@@ -32,6 +33,7 @@ class Sensor:
     valid_s: float | None = None
     sense: str = ""
     cycle: str = ""
+    memo: tuple[tuple[str, ...], ...] = field(default=(), eq=False)
 
 
 @frozen

@@ -63,6 +63,7 @@ class Lapse:
 class Watch:
     """What a rule does now.
 
+    column: beside a lack, only if its source reports it as missing.
     lack: why it cannot judge, or "".  patience_s: for how long that is usual.
     is_excused: another message reports the lack, or the owner wants none.
     doubts: kind -> why it may miss something. Each kind is reported when it appears.
@@ -130,7 +131,7 @@ class Coverage:
                 found.append(self._lapse(key, known, Turn.RESUMED, known.since_s, UNRULED))
         for key, watch in watches.items():
             if key not in self._known:
-                if watch.lack:
+                if watch.lack and not watch.column:
                     continue  # it has never watched, which the status says
                 self._known[key] = _Known(watch.column)
             elif has_paused and not self.is_lost(key) and not any(x.rule == key[0] for x in found):

@@ -46,7 +46,9 @@ def watch_of_sensor(
             return Watch(lack=f"{lack}; write a rule for {twin.name}")
     is_reported = not {"", name, device_of(track), feed.address.place}.isdisjoint(silent)
     patience_s = max(after_s or LEAST_S, min(awaited_s(track, wall_s), AWAITED_MAX_S))
+    is_failed = track.at_s is not None and track.value is None
     return Watch(
+        column=name if is_failed else "",
         lack=f"{name} has no valid reading{track.why_missing and f': {track.why_missing}'}",
         patience_s=patience_s + MARGIN_S,
         # An address that is down is a silence too.

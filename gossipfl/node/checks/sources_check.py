@@ -119,7 +119,8 @@ def _of_feed(feed: Feed, seconds: float) -> Iterator[Finding]:
 def _of_sensors(feed: Feed, seconds: float, remedy: str) -> Finding:
     tracks = [each for each in feed.tracks if each.in_rows]
     old = [each.name for each in tracks if _is_only_retained(each)]
-    heard = [each.name for each in tracks if each.at_s is not None and each.name not in old]
+    sent = (x for x in tracks if x.at_s is not None and (x.recent or not x.why_missing))
+    heard = [each.name for each in sent if each.name not in old]
     text = f"{feed.address.place}: {len(heard)} of {len(tracks)} sensors reported in {seconds:g} s"
     if heard:
         text += f": {first_names(heard, NAMES_SHOWN)}"
@@ -133,7 +134,7 @@ def _of_sensors(feed: Feed, seconds: float, remedy: str) -> Finding:
 def _is_only_retained(track: Track) -> bool:
     """A retained switch or mode also counts as one reading."""
     is_state = isinstance(track.stale, bool | str) and track.value == track.stale
-    return track.stale is not None and track.readings <= is_state
+    return track.stale is not None and (track.readings <= is_state or not track.recent)
 
 
 def _of_columns(schema: Schema, config: NodeConfig, listener: Listener) -> Iterator[Finding]:

@@ -7,9 +7,11 @@ expiry, names of machines, rows and the recording are the same for all drivers, 
 import math
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final, Protocol
+
+from attrs import frozen
 
 from gossipfl.common.addresses import Address
 from gossipfl.common.files import read_bytes
@@ -39,6 +41,19 @@ COMMON_OPTIONS: Final = {
 
 class Backlog(str):
     """A warning that readings are late or lost. The owner of a limit gets it as a message."""
+
+
+@frozen
+class Inherited:
+    """A sensor of the previous run.  memo: see `Sensor`.  value: its last one, however old.
+
+    end: takes a reason, and makes the value missing, unless the sensor has reported since.
+    """
+
+    name: str
+    memo: tuple[tuple[str, ...], ...]
+    value: Value
+    end: Callable[[str], None]
 
 
 class Sink(Readings, Protocol):
@@ -87,9 +102,11 @@ class Driver(ABC):
     explores: set by `gossipfl data show` before `run`. The driver may read more than the sensors.
     has_history: whether each connection begins with `Sink.backfill`.
     polls: whether it reads all its sensors after connecting, so that no older value stays valid.
+    inherited: set before `run`. What has happened since the previous run can end these values.
     """
 
     explores = has_history = False
+    inherited: Sequence[Inherited] = ()
     polls: ClassVar[bool] = False
     options: ClassVar[Mapping[str, str]] = {}
     remedies: ClassVar[Mapping[str, str]] = {}

@@ -3,6 +3,7 @@
 import math
 import shlex
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Final, Literal, Protocol
 
 import trio
@@ -13,7 +14,7 @@ from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.errors import PeerError, Untrusted, first_error
 from gossipfl.sources.live.calibration import Calibration
-from gossipfl.sources.live.driver import Backlog, Driver, History, Sensor, Value
+from gossipfl.sources.live.driver import Backlog, Driver, History, Inherited, Sensor, Value
 from gossipfl.sources.live.drivers import run_driver
 from gossipfl.sources.live.expiry import VALID_MIN_S
 from gossipfl.sources.live.fanout import Fanout
@@ -115,8 +116,23 @@ class Feed:
 
     def join(self, first: "Feed") -> None:
         """Use the connection of another feed. Both must then run."""
+        first.driver.inherited = [*first.driver.inherited, *self.driver.inherited]
         self.group, self.driver = first.group, first.driver
         self.group.append(self)
+
+    def inherit(self) -> None:
+        """Hands the restored tracks to the driver."""
+        self.driver.inherited = [
+            Inherited(each.origin[1], each.memo, each.value, partial(self._end_inherited, each))
+            for each in self.tracks
+        ]
+
+    def _end_inherited(self, track: Track, why: str) -> None:
+        if not track.readings:
+            track.put(None, self._hub.now_s())
+            track.why_missing = why
+            for subscriber in self._hub.subscribers:
+                subscriber(track)
 
     def _tell(self, kind: Kind, sentence: str, *, is_common: bool = True) -> None:
         if not is_common or self.group[0] is self:
@@ -146,8 +162,10 @@ class Feed:
         self.connections += 1
         self._is_connected.set()
         for track in self.tracks:
-            if track.until_s >= self.connected_s and not self.driver.polls:
-                # The driver may not know a sensor of the previous run, and cannot end its value.
+            # A server sends each value that holds to a new connection, unless its sensor is gone.
+            is_sent = self.driver.polls or (track.holds and not track.readings)
+            if track.until_s >= self.connected_s and not is_sent:
+                # A sensor of the previous run can have vanished without a trace.
                 track.until_s = math.inf if track.readings else self.connected_s + DAY_S
 
     def wants(self, name: str, places: Sequence[str] = ()) -> bool:
@@ -173,6 +191,7 @@ class Feed:
                 stranger.put(self.calibration.apply(sensor, value)[1], now_s)
             return
         track, scale = found
+        track.memo = sensor.memo
         track.put(self.calibration.apply(sensor, value)[1], now_s, scale)
         if track.code is not None:
             self._tell_code(track)
@@ -184,6 +203,8 @@ class Feed:
     def reveal(self, sensor: Sensor, stale: Value = None) -> None:
         found = self._find(sensor, stale)
         stale = self.calibration.apply(sensor, stale)[1]
+        if found is not None:
+            found[0].memo = sensor.memo
         if found is None or stale is None:
             return
         track, (factor, offset) = found[0], found[1] or (1.0, 0.0)

@@ -60,7 +60,8 @@ class Census:
         taken = {*table.successors.columns.values()}
         for track in self.columns().values():
             connected_s = self.listener.feeds[track.origin[0]].connected_s
-            last_s = track.last_s or track.at_s  # earlier releases have stored only the latter
+            # Earlier releases have stored only `at_s`, which a sensor without any value has too.
+            last_s = track.last_s or (track.at_s if track.recent else None)
             if connected_s is None or last_s is None or not track.in_rows:
                 continue
             column = self.recorded.get(track.name)

@@ -177,6 +177,8 @@ class Listener:
             track.until_s = min(track.until_s, seen_s + GRACE_S)
             if track.holds or seen_s - (track.at_s or 0.0) < HOLD_S:
                 self.table.add(track)
+        for feed in self.feeds:
+            feed.inherit()
         self._seen_s = seen_s
         self._maker.begin(began_s)
         return True

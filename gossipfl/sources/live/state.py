@@ -17,7 +17,7 @@ from gossipfl.sources.live.tracks import Track
 # Whatever changes a track changes one of these.
 _VERSION: Final = attrgetter(
     *("readings", "summed_s", "known_s", "sums", "until_s", "unit", "kind", "holds", "in_rows"),
-    *("valid_s", "sense"),
+    *("valid_s", "sense", "memo"),
 )
 
 
@@ -79,6 +79,7 @@ def decode_track(plain: dict[str, Any]) -> Track:
         valid_s=_optional(plain.get("valid_s")),
         sense=str(plain.get("sense", "")),
         cycles=Cycles(str(cycle), _number(counted), int(singles)),
+        memo=tuple(tuple(map(str, each)) for each in plain.get("memo", ())),
     )
     for flag in ("holds", "in_rows", "is_number", "is_switch", "has_levels"):
         setattr(track, flag, bool(plain[flag]))

@@ -44,7 +44,7 @@ class Track:
 
     origin: the place of its address among all, and the name that the driver gave it.
     in_rows: False for diagnostics and text.
-    valid_s, sense, cycle: see `Sensor`.
+    valid_s, sense, cycle, memo: see `Sensor`.
     value: the latest reading, which may have expired; see `value_at`.
     at_s: when it arrived, or None before the first one.
     first_s, last_s: when the first and the latest reading with a value arrived.
@@ -86,6 +86,7 @@ class Track:
     cycles: Cycles = field(factory=Cycles)
     first_s: float | None = None
     last_s: float | None = None
+    memo: tuple[tuple[str, ...], ...] = ()
 
     @property
     def is_text(self) -> bool:

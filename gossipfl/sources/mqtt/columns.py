@@ -14,6 +14,7 @@ from gossipfl.data.records.documents.turns import MEASURED
 from gossipfl.data.records.keys import SECRET, is_diagnostic, unit_of_key, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of
 from gossipfl.sources.live.driver import Sensor, Sink, Value
+from gossipfl.sources.mqtt.inherited import OFFLINE, REMOVED, Inheritance
 from gossipfl.sources.mqtt.route import DIAGNOSTIC, EVENT, Describe, Trait
 
 COLUMNS_MAX: Final = 20_000
@@ -22,7 +23,6 @@ SPARE_PART: Final = 100
 OFFLINE_MAX: Final = 20_000
 # Descriptions and scopes of one column.
 _SOURCES_MAX: Final = 40
-OFFLINE: Final = "its device is offline"
 BAD_QUALITY: Final = "its quality is bad"
 _MODES: Final = re.compile(r"(?:mode|action|preset|program|stage|speed)$")
 _STATES: Final = re.compile(r"(?:state|status|alarm|error|fault|warning|motion|activity)$")
@@ -39,6 +39,7 @@ class Column:
     raw: the latest leaf, which is read again when a description arrives after it.
     is_live: a reading has arrived since the connection, or its device, came up.
     is_plain: numbers go to the sink as they are.
+    is_ended: the sink has been told that the value is missing. It can have one from a former run.
     """
 
     sensor: Sensor
@@ -55,10 +56,15 @@ class Column:
     is_plain: bool = False
     is_shown: bool = False
     has_words: bool = False
+    is_ended: bool = False
+    related: tuple[str, ...] = ()
 
 
 class Columns:
-    """keeps: whether a name is read although a rule leaves it out."""
+    """keeps: whether a name is read although a rule leaves it out.
+
+    retained: the topics of descriptions that the broker is known to retain.
+    """
 
     def __init__(self, sink: Sink, keeps: Callable[[str], bool]) -> None:
         self._sink, self._keeps = sink, keeps
@@ -68,6 +74,8 @@ class Columns:
         self._held: dict[Column, None] = {}
         self._off_at_s: dict[Column, float] = {}
         self._now_s = 0.0
+        self.inheritance, self.retained = Inheritance(), set[str]()
+        self._gone_offline: set[str] = set()  # since the last `settle`
 
     def find(self, name: str, owner: str) -> Column | None:
         """The column with this name, which can be new. None beyond the limit."""
@@ -139,7 +147,7 @@ class Columns:
             return
         value, trait = self._read(column), column.trait
         if not isinstance(value, LeftOut):
-            column.value, column.is_shown = value, True
+            column.value, column.is_shown, column.is_ended = value, True, value is None
             column.is_plain |= type(value) is float and not (_computes(trait) or trait.words)
             if value is None:
                 self._sink.miss(column.sensor, _why_missing(column.raw))
@@ -186,12 +194,30 @@ class Columns:
                 continue
             column.is_shown = True
             is_past = column.trait.off_s is not None and value == column.trait.words[0][1]
-            if isinstance(value, bool | str) and not (is_past or self.is_offline(column)):
+            self._sink.reveal(column.sensor, value)  # so that it is known to be old
+            if self.is_offline(column):
+                self._miss(column, OFFLINE)
+            elif isinstance(value, bool | str) and not (is_past or self._is_repeat(column, value)):
                 column.value = value
-                self._sink.reveal(column.sensor, value)  # so that it is known to be old
                 self._sink.put(column.sensor, value)
-            else:
-                self._sink.reveal(column.sensor, value)
+        self._end_inherited()
+
+    def _is_repeat(self, column: Column, value: Value) -> bool:
+        """A retained copy of the last value must not postpone its `expire_after`."""
+        if column.value is None and not column.is_ended:
+            column.value = self.inheritance.value_of(column.sensor.name)
+        return column.trait.valid_s is not None and value == column.value
+
+    def _end_inherited(self) -> None:
+        def is_described(name: str) -> bool:
+            return name in self._columns and bool(self._columns[name].told)
+
+        if self._gone_offline:
+            self.inheritance.end_offline(self._gone_offline)
+            self._gone_offline.clear()
+        for name in self.inheritance.end_removed(self._now_s, is_described):
+            if (column := self._columns.get(name)) and not column.is_live:
+                self.end(column, REMOVED)
 
     def end(self, column: Column, why: str = "its topic no longer has it") -> None:
         """Its value is missing from now on."""
@@ -211,6 +237,7 @@ class Columns:
             self._offline.remove(scope)
         elif len(self._offline) < OFFLINE_MAX:
             self._offline.add(scope)
+            self._gone_offline.add(scope)
         for column in self._watching.get(scope, ()):
             if column.trait.sleeps:
                 continue
@@ -234,12 +261,14 @@ class Columns:
     def forget_values(self) -> None:
         """A new connection gets all that the broker has retained again."""
         self._offline.clear()
+        self.inheritance.reconnected()
         for column in self._columns.values():
             column.raw, column.is_live = _UNSET, False
 
     def _miss(self, column: Column, why: str) -> None:
-        if column.value is not None:
-            column.value = None
+        is_untold = column.is_shown and not (column.is_ended or column.trait.reason)
+        if column.value is not None or is_untold:
+            column.value, column.is_ended = None, True
             self._sink.miss(column.sensor, why)
 
     def _read_again(self, column: Column) -> None:
@@ -276,6 +305,11 @@ class Columns:
             valid_s=trait.valid_s,
             sense=trait.sense or sense_of_name(name),
             cycle=column.sensor.cycle,
+            memo=(
+                () if trait.sleeps else column.scopes,
+                tuple(each for each in told if each in self.retained),
+                column.related,
+            ),
         )
 
     def _read(self, column: Column) -> Value | LeftOut:

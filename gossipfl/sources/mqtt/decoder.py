@@ -1,11 +1,13 @@
 """Turns the messages of a broker into calls of a sink. It has no I/O."""
 
+from collections.abc import Iterable
 from typing import Final
 
-from gossipfl.sources.live.driver import Sink
+from gossipfl.sources.live.driver import Inherited, Sink
 from gossipfl.sources.mqtt.availability import Availabilities
 from gossipfl.sources.mqtt.describer import Describer
 from gossipfl.sources.mqtt.directory import Directory, Topic, is_used
+from gossipfl.sources.mqtt.inherited import Inheritance
 from gossipfl.sources.mqtt.payloads import read_status
 from gossipfl.sources.mqtt.topics import TOPIC_MAX
 from gossipfl.sources.mqtt.values import Values, sample_payload
@@ -32,6 +34,11 @@ class Decoder:
         self._values = Values(self._directory, self._availability)
         self._describer = Describer(self._directory, self._availability)
         self.is_heard = False
+
+    def inherit(self, values: Iterable[Inherited]) -> None:
+        """Call it before the first message."""
+        self._columns.inheritance = Inheritance(values)
+        self._directory.relate(self._columns.inheritance.related)
 
     def take(self, topic: str, payload: bytes, retained: bool, now_s: float = 0.0) -> None:
         """One message. Retained values reach the sink with `settle`."""
@@ -95,7 +102,7 @@ class Decoder:
                     directory.router.note_start(topic, self._columns.is_down(route.status), now_s)
                 self._availability.set_online(route.status, is_online)
             if route.descriptions is not None:
-                self._describer.take(topic, route, payload)
+                self._describer.take(topic, route, payload, retained)
             return ""
         if len(directory.topics) >= TOPICS_MAX:
             directory.topics = {

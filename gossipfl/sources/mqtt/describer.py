@@ -33,9 +33,11 @@ class Describer:
         self._described: dict[str, list[Column]] = {}
         self._doubts: set[str] = set()
 
-    def take(self, origin: str, route: Route, payload: bytes) -> None:
+    def take(self, origin: str, route: Route, payload: bytes, retained: bool = False) -> None:
         """They replace the earlier ones from the same topic. An empty message removes those."""
         assert route.descriptions is not None
+        if retained and len(self._columns.retained) < 2 * COLUMNS_MAX:
+            self._columns.retained.add(origin)
         former, described = self._described.pop(origin, []), []
         for description in route.descriptions(read_text(payload) or ""):
             column = self._describe(origin, description)

@@ -117,6 +117,7 @@ class Directory:
             remedy = "give a narrower filter, or select some with ?only=NAMES"
             self.say_once("columns", f"more than {COLUMNS_MAX} different values; {remedy}")
             return None
+        column.related = route.related
         self.columns.watch(column, beginnings(topic) if route.scopes is None else route.scopes)
         return column
 

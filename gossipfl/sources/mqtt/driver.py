@@ -136,6 +136,7 @@ class MqttDriver(Driver):
     async def run(self, sink: Sink) -> None:
         if self._decoder is None or self._decoder.sink is not sink:
             self._decoder = Decoder(sink, self._pattern, self._wishes)
+            self._decoder.inherit(self.inherited)
             for topic, _ in self._requests.given:
                 self._decoder.note_command(topic)
         self._decoder.reconnected()

@@ -25,9 +25,9 @@ def test_a_retained_number_only_reveals_its_column_also_after_a_reconnection():
 @pytest.mark.parametrize("order", [1, -1])
 def test_a_retained_switch_counts_only_while_its_device_is_online(order):
     sink = Replay(*["R esp/switch/fan/state ON", "R esp/status offline"][::order])
-    assert (sink.readings, list(sink.sensors)) == ([], ["esp.fan"])
+    assert (sink.readings, list(sink.sensors)) == ([("esp.fan", None)], ["esp.fan"])
     sink.send("esp/status online", "esp/status offline")
-    assert sink.readings == [("esp.fan", True), ("esp.fan", None)]
+    assert sink.readings == [("esp.fan", None), ("esp.fan", True), ("esp.fan", None)]
 
 
 def test_a_retained_message_does_not_replace_a_newer_one():
@@ -83,7 +83,7 @@ def test_a_reading_counts_despite_an_old_last_will():
 
 def test_an_inverter_that_cannot_be_reached_has_no_readings():
     sink = Replay("solar/114100000001/status/reachable 0", "solar/114100000001/0/power 7")
-    assert not sink.readings
+    assert sink.readings == [("solar.114100000001.power", None)]
 
 
 def test_the_cache_of_a_restarted_zigbee_bridge_is_no_reading():

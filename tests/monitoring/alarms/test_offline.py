@@ -1,0 +1,115 @@
+"""What has happened to a sensor while the node was off counts as if the node had seen it."""
+
+from contextlib import asynccontextmanager
+
+import pytest
+import trio
+
+from gossipfl.sources.live.driver import Sensor
+from gossipfl.sources.mqtt.decoder import Decoder
+from tests.monitoring.alarms.test_lapses import Owner
+from tests.sources.live.recorder_rig import cells
+from tests.sources.mqtt.replay import message
+
+ENTITY = {"device_class": "moisture", "state_topic": "cellar/leak", "availability_topic": "hub/up"}
+TOPIC = "R homeassistant/binary_sensor/cellar/leak/config"
+CONFIG, EXPIRING = message(TOPIC, ENTITY), message(TOPIC, ENTITY | {"expire_after": 100})
+DRY, ZIGBEE = "R cellar/leak OFF", 'zigbee2mqtt/cellar {"water_leak":false}'
+
+
+class Subscriber(Owner):
+    @asynccontextmanager
+    async def subscribe(self, *lines: str):
+        """One run of the node.  lines: see `Replay`."""
+        async with self.watch("leak is wet"):
+            self.decoder = Decoder(self.feed)
+            self.decoder.inherit(self.feed.driver.inherited)
+            await self.receive(5, *lines)
+            yield
+
+    async def receive(self, seconds: int, *lines: str) -> None:
+        for line in lines:
+            topic, _, payload = line.removeprefix("R ").partition(" ")
+            self.decoder.take(topic, payload.encode(), line.startswith("R "), self.clock())
+        for _ in range(seconds // 5):
+            self.decoder.settle()
+            await self.put({"air": 20}, wait_s=5)
+            self.decoder.advance(self.clock())
+            self.decoder.settle()
+
+    @property
+    def leak(self):
+        track = next(each for each in self.recorder.listener.table if "leak" in each.name)
+        return track.value_at(self.clock())
+
+
+@pytest.fixture
+def node(tmp_path, monkeypatch) -> Subscriber:
+    return Subscriber(tmp_path, monkeypatch)
+
+
+@pytest.mark.parametrize(
+    ("before", "off_s", "after"),
+    [
+        ([CONFIG, DRY], 3, [CONFIG, DRY, "R hub/up offline"]),
+        ([CONFIG, DRY], 200, [CONFIG, DRY, "R hub/up offline"]),
+        ([CONFIG, DRY[2:]], 3, [CONFIG, "R hub/up offline"]),
+        ([CONFIG, DRY], 3, [DRY]),
+        ([CONFIG, DRY[2:]], 3, []),
+        ([EXPIRING, DRY], 100, [EXPIRING, DRY]),
+        ([DRY[2:]], 3, ["R cellar/status offline"]),
+        ([DRY[2:]], 3, ["cellar/LWT Offline"]),
+        ([ZIGBEE], 3, ['R zigbee2mqtt/cellar/availability {"state":"offline"}']),
+        ([ZIGBEE], 200, ['R zigbee2mqtt/bridge/state {"state":"offline"}']),
+    ],
+)
+async def test_a_sensor_that_has_failed_while_the_node_was_off_is_missing_and_a_message(
+    node, autojump_clock, before, off_s, after
+):
+    async with node.subscribe(*before):
+        assert node.leak is False
+    await trio.sleep(off_s)
+    async with node.subscribe(*after):
+        assert node.leak is None
+        await node.receive(130)
+        assert (node.take(), "leak" in node.text) == (["silence.began"], True)
+    assert not any(cells(node.card, "cellar.leak")[1:] + cells(node.card, "cellar.water_leak")[1:])
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ([CONFIG, DRY[2:]], [CONFIG, "R hub/up online", "R attic/status offline"]),
+        ([CONFIG[2:], DRY[2:]], []),  # a description that is not retained is never there
+        ([EXPIRING, DRY], [EXPIRING, DRY]),
+    ],
+)
+async def test_a_healthy_sensor_keeps_its_value_across_a_restart(
+    node, autojump_clock, before, after
+):
+    for lines in (before, after, after):
+        async with node.subscribe(*lines):
+            assert node.leak is False
+
+
+async def test_a_sensor_that_is_offline_at_the_first_start_is_a_message(node, autojump_clock):
+    async with node.subscribe(CONFIG, DRY, "R hub/up offline"):
+        await node.receive(130)
+        assert (node.take(), "its device is offline" in node.text) == (["watch.lost"], True)
+        await node.receive(5, "hub/up online")
+        assert (node.take(), node.leak) == (["watch.resumed"], False)
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+async def test_an_entity_that_is_unavailable_or_removed_after_a_start_is_a_message(
+    node, autojump_clock, is_removed
+):
+    leak = Sensor("leak", holds=True, sense="moisture")
+    async with node.subscribe():
+        node.feed.put(leak, False)
+        await node.receive(5)
+    async with node.subscribe():
+        if not is_removed:
+            node.feed.put(leak, None)
+        await node.receive(190)
+        assert (node.take(), node.leak) == (["silence.began"], None)
