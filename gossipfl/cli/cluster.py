@@ -137,6 +137,7 @@ def create(
         front_end_hints,
         make_manifest,
         make_manifests,
+        scale_hints,
     )
 
     path = directory or expand(CLUSTERS) / name
@@ -160,6 +161,9 @@ def create(
         shape: Any = {"like": like, "features": features, "classes": classes}
         manifests = [made := make_manifest(name, spec, cluster, **shape, show=print_proposal)]
         for hint in front_end_hints(like, spec, made.schema, cluster):
+            click.echo(f"warning: {hint}", err=True)
+    for built in (each for each in manifests if isinstance(each, Manifest) and manifest is None):
+        for hint in scale_hints(spec, built):
             click.echo(f"warning: {hint}", err=True)
     if show_predictions:
         with explained():

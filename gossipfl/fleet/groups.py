@@ -44,8 +44,9 @@ _REASONS: Final = {
     ),
     "other_group": ("does not run this group", "`gossipfl status` on {} says why."),
     "no_rows": (
-        f"has fewer than {COUNT_MIN} labelled rows",
-        f"Give {{}} more labelled rows, or form groups without such devices: {_WITHOUT}.",
+        "has too few labelled rows",
+        f"Give {{}} more labelled rows: a device trains on at least {COUNT_MIN}, and needs about "
+        f"25 in a cluster without a file. Or form groups without such devices: {_WITHOUT}.",
     ),
     "no_budget": (
         "has no private steps left for its rows",

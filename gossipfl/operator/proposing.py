@@ -29,7 +29,7 @@ from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.tasks.conflicts import explained
 from gossipfl.tasks.draft_options import Declared, Options, specs_of
-from gossipfl.tasks.manifests import manifest_for
+from gossipfl.tasks.manifests import manifest_for, scale_hints, sums_statistics
 from gossipfl.tasks.registry import chosen_task, task_name
 
 # A scale that is too narrow by this factor is worth a new model.
@@ -106,7 +106,11 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
         schema = proposer.schema()
         if cluster.privacy:
             schema = with_scales(schema, used, spec, cluster)
+        elif sums_statistics(spec, cluster) and not schema.front_end:  # for blank inputs
+            ranged = with_scales(schema, used, evolve(spec, standardise=None), cluster)
+            schema = evolve(schema, input_scale=ranged.input_scale)
         manifest = manifest_for(name, schema, spec, cluster)
+        notes += (*scale_hints(spec, manifest),)
         with explained():
             manifest = evolve(manifest, show_predictions=bool(options.get("show_predictions")))
     except TooFewRows as error:

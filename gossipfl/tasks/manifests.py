@@ -132,7 +132,7 @@ def manifest_for(
     layers = perceptron(() if spec.linear else spec.hidden or hidden)
     parts = {
         "schema": attrs.evolve(schema, independent=True) if is_private else schema,
-        "standardise": spec.standardise or _default_standardise(schema, cluster),
+        "standardise": _standardise(schema, spec, cluster),
         "layers": layers if file is None or file.layers is None else file.layers,
         "shape": file.shape if file else (),
         "personal": Personalisation(**spec.chosen(PERSONAL)),
@@ -405,38 +405,39 @@ def _with_scales(
     if not (schema.classes or spec.loss_function == "binary"):
         schema = attrs.evolve(schema, target_scale=measure_scale(examples.targets.astype("f4")))
     is_short = schema.scaled_width <= (SCALED_FEATURES if schema.front_end else SCALED)
-    may_default = spec.standardise is None and is_short
-    is_default = may_default and bool(cluster.privacy)
-    if cluster.secure_aggregation and not cluster.privacy:
-        is_default = _needs_example(schema, examples, spec, may_default=may_default)
-    if spec.standardise == "example" or is_default:
+    is_default = spec.standardise is None and is_short and bool(cluster.privacy)
+    is_summed = sums_statistics(spec, cluster)
+    if spec.standardise == "example" or is_default or is_summed:
         scale = measure_scale(examples.features.reshape(-1, schema.scaled_width))
-        schema = attrs.evolve(schema, input_scale=scale)
+        # Groups use it for inputs that one of their members has no readings of.
+        if not is_summed or is_short or unsummable(USUAL_ROWS, scale):
+            schema = attrs.evolve(schema, input_scale=scale)
     if pieces := default_pieces(schema, spec, cluster) if spec.pieces is None else spec.pieces:
         schema = attrs.evolve(schema, knots=measure_knots(examples.features, pieces))
     return schema
 
 
-def _needs_example(
-    schema: Schema, examples: Dataset, spec: ModelSpec, *, may_default: bool
-) -> bool:
-    """Whether the examples have to give the scale, because masked sums cannot hold an input.
-
-    Raises ConfigError if they cannot even hold the examples, and the scale has to come from them.
-    """
+def sums_statistics(spec: ModelSpec, cluster: ClusterSpec) -> bool:
     mode = spec.standardise or "feature"
-    if mode in NO_STATISTICS or is_local(mode):
-        return False
-    scales = measure_scale(examples.features.reshape(-1, schema.scaled_width))
-    if may_default:
-        return bool(unsummable(max(USUAL_ROWS, len(examples)), scales))
-    if places := unsummable(len(examples), scales):
-        raise ConfigError(
-            "too large or too small for the statistics of secure aggregation: "
-            f"{first_names([schema.names[place] for place in places], 3)}; use another unit, or "
-            "--standardise example"
-        )
-    return False
+    is_shared = mode not in NO_STATISTICS and not is_local(mode)
+    return is_shared and cluster.secure_aggregation and not cluster.privacy
+
+
+def _standardise(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> str:
+    """The example gives the scale if masked sums cannot hold an input."""
+    if sums_statistics(spec, cluster) and unsummable(USUAL_ROWS, schema.input_scale):
+        return "example"
+    return spec.standardise or _default_standardise(schema, cluster)
+
+
+def scale_hints(spec: ModelSpec, made: Manifest) -> list[str]:
+    """A warning if the manifest lacks the standardisation that was asked for."""
+    if spec.standardise in (None, made.standardise):
+        return []
+    places = unsummable(USUAL_ROWS, made.schema.input_scale)
+    names = first_names([made.schema.names[place] for place in places], 3)
+    problem = f"too large or too small for the statistics of secure aggregation: {names}"
+    return [f"{problem}; the cluster uses --standardise example instead"] if places else []
 
 
 def default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int:
@@ -461,8 +462,6 @@ def _default_standardise(schema: Schema, cluster: ClusterSpec) -> str:
     """
     if cluster.privacy:
         return "example" if schema.input_scale else "row"
-    if cluster.secure_aggregation and schema.input_scale:
-        return "example"
     length = 1 if schema.front_end else schema.windowing.length
     grouping = "feature" if length == 1 else f"channel:{schema.inputs // length}"
     return f"local:{grouping}" if cluster.trust == "open" else grouping

@@ -239,14 +239,15 @@ def test_a_device_refuses_settings_that_do_not_combine(ok, run, command, reason)
 @pytest.mark.parametrize(
     ("unit", "standardise"), [(1e-12, "example"), (1, "feature"), (4e18, "example")]
 )
-def test_a_column_that_sums_cannot_hold_is_scaled_by_the_example(ok, refused, unit, standardise):
+@pytest.mark.parametrize("mode", [(), ("--standardise", "feature")])
+def test_a_column_that_sums_cannot_hold_is_scaled_by_the_example(run, unit, standardise, mode):
     rows = "".join(f"{i % 7 + 0.5},{unit * (1 + i / 50):.4e},{'ab'[i % 2]}\n" for i in range(50))
     Path("d.csv").write_text("air,density,y\n" + rows)
     create = *CREATE, "--like", "d.csv", "--target", "y"
-    if standardise == "example":
-        assert "density" in refused(*create, "--standardise", "feature")
-    ok(*create)
-    assert operator().manifest.standardise == standardise
+    status, _, errors = run(*create, *mode)
+    assert (status, operator().manifest.standardise) == (0, standardise)
+    assert ("aggregation: density" in errors) == (bool(mode) and standardise == "example")
+    assert operator().manifest.schema.input_scale[0][0] == pytest.approx(3.44)
 
 
 def test_hints_about_groups_and_labels_are_given_where_they_apply(ok):

@@ -7,7 +7,9 @@ no sums exchanges with a weight of almost 0, and so follows the others.
 import numpy as np
 import trio
 
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.listing import first_names
+from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.errors import RemoteProtocolError, TrainingFailed
 from gossipfl.gossip.groups.roles import Delay
 from gossipfl.gossip.groups.service import GroupService, ReleasedGroups
@@ -41,7 +43,7 @@ class GroupRounds(Rounds):
         assert context.job.manifest is not None
         super().__init__(context, peers, model, releases)
         self._boards = self._learner if isinstance(self._learner, Gathering) else None
-        self.group = GroupService(context, peers, track, model.mixer.replica)
+        self.group = GroupService(context, peers, track, model.mixer.replica, self._substitute)
         self._manifest = context.job.manifest
         self._sharing, self._round = sharing, self.group.round
         self._fallback.partners, self._fallback.may_join = self._partners, False
@@ -261,17 +263,35 @@ class GroupRounds(Rounds):
         pledge = pledge_of(self._learner, self._private)
         samples = max(1, self._learner.samples)
         weight = self._inputs.weight or samples
-        return Summary(weight, self._seen, moments, self._held, pledge, divisor=samples)
+        readings = self._inputs.readings if moments else None
+        return Summary(weight, self._seen, moments, self._held, pledge, samples, readings)
+
+    def _substitute(self, blank: Flags) -> Exact:
+        """The scale that the cluster has already, or else that of the operator's example."""
+        known, example = self._sharing.moments, self._manifest.schema.input_scale
+        if known.entries():
+            scale = known.scale()
+            return np.array([scale.mean, scale.inverse_deviation.astype(np.float64) ** -2])
+        if example and not len(blank) % len(example):
+            mean, deviation = np.resize(example, (len(blank), 2)).T
+            return np.array([mean, np.minimum(deviation**2, FLOAT32_MAX)])
+        self._warn(
+            "not scaled, because a member of the group has too few readings of it",
+            np.flatnonzero(blank).tolist(),
+            "use groups of devices with the same sensors",
+        )
+        return np.zeros((2, len(blank)))
+
+    def _warn(self, problem: str, places: list[int], advice: str) -> None:
+        names = first_names([self._manifest.schema.names[place] for place in places], 3)
+        warning = f"{problem}: {names}; {advice}, or a cluster with --standardise example"
+        self._observer.emit("data.warning", warning=warning)
 
     def _share_statistics(self, seat: Seat) -> Answer:
         rows = self._summary()
         if rows.moments is not None and (places := oversized(rows.moments)):
-            names = first_names([self._manifest.schema.names[place] for place in places], 3)
-            self._observer.emit(
-                "data.warning",
-                warning="too large for the statistics of secure aggregation, and scaled wrongly: "
-                f"{names}; use a larger unit, or a cluster with --standardise example",
-            )
+            problem = "too large for the statistics of secure aggregation, and scaled wrongly"
+            self._warn(problem, places, "use a larger unit")
         return seat.share_statistics(rows)
 
     async def _share_update(self, seat: Seat) -> Answer | None:

@@ -16,7 +16,7 @@ from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.protocol.gossip.health import YOUNG_ROUNDS
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.groups.census import Census, restore_census
+from gossipfl.protocol.groups.census import Census, Substitute, restore_census
 from gossipfl.protocol.groups.pace import DOUBLINGS_MAX
 from gossipfl.protocol.groups.round import GroupRound
 from gossipfl.protocol.groups.seat import Seat
@@ -72,7 +72,12 @@ class GroupService:
     """
 
     def __init__(
-        self, context: Context, peers: Peers, track: ReleasedGroups, replica: Replica
+        self,
+        context: Context,
+        peers: Peers,
+        track: ReleasedGroups,
+        replica: Replica,
+        substitute: Substitute,
     ) -> None:
         manifest, config = context.job.manifest, context.config
         assert manifest is not None
@@ -80,7 +85,7 @@ class GroupService:
         self.terms, self.roles = terms_of(manifest), Roles(context, peers)
         self._stored: Any = context.saved.kept.get(CENSUS)
         step_size = partial(step_size_of, manifest)
-        self.round = GroupRound(replica, step_size, config.interval_s, config.resend_s)
+        self.round = GroupRound(replica, step_size, config.interval_s, config.resend_s, substitute)
         self._number, self._is_new = 0, True
         # For each link the state that it got, when to repeat it, and how often that was done.
         self._told: dict[Neighbour, tuple[GroupState, float, int]] = {}

@@ -9,7 +9,7 @@ from attrs import frozen
 
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.protection import Protection
-from gossipfl.common.arrays import Vector
+from gossipfl.common.arrays import Indices, Vector
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import MomentSet
 from gossipfl.learning.learner import Learner, RateLimited
@@ -25,10 +25,12 @@ class Inputs:
     train: the labelled rows that the learner reads, if the node holds them.
     summed: number of training rows that the node's own statistics stand for.
     weight: what a group counts for the node, if not the rows of its learner.
+    readings: in a group, `count_readings` of the summed rows.
     """
 
     train: Dataset | None = None
     summed = weight = 0
+    readings: Indices | None = None
 
     @property
     def seen(self) -> int | None:

@@ -88,7 +88,10 @@ class TrainingData(Inputs):
         # A cluster with a file has its first model for ever, so that one can sum all rows.
         sums_half = manifest.has_groups and context.begins_early
         self._half_for = _secret_of_half(context) if sums_half else None
+        is_summed = manifest.has_groups and manifest.pools_statistics
+        self._summed_inputs = manifest.groups if is_summed else 0
         own, (self.summed, self.weight) = self._summary(), self._count_summed()
+        self.readings = self._count_readings()
         if own is not None:
             sharing.note_own(own)
         # The stored model is judged on these rows before the first `refresh`.
@@ -109,6 +112,18 @@ class TrainingData(Inputs):
         parts = [each.train for each in self._readings.values() if each.train]
         half = sum(len(self._summed_places(each)) for each in parts)
         return half + (seen - sum(map(len, parts))) // 2, max(1, 2 * half)
+
+    def _count_readings(self) -> Indices | None:
+        if not self._summed_inputs:
+            return None
+        from gossipfl.protocol.groups.columns import count_readings  # few clusters need it
+
+        found = np.zeros((2, self._summed_inputs), np.int64)
+        for each in self._readings.values():
+            if rows := each.train:  # a full sample also stands for the rows that it has dropped
+                held = count_readings(rows.features, self._summed_places(rows), found.shape[1])
+                found += held * each.seen_training // len(rows)
+        return found
 
     def _summed_places(self, rows: Dataset) -> Indices:
         if self._half_for is None:
@@ -151,6 +166,7 @@ class TrainingData(Inputs):
                 return None
             self._grown |= new.is_labelled
             own = await self._run_blocking(self._summary)
+            self.readings = await self._run_blocking(self._count_readings)
             self.summed, self.weight = self._count_summed()  # never before the statistics
             if self._sharing is not None and own is not None:
                 self._sharing.note_own(own)

@@ -6,7 +6,7 @@ to the next edition only with enough new rows. Once it knows the totals, it only
 """
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from fractions import Fraction
 from typing import Any, Final
 
@@ -15,10 +15,11 @@ import numpy as np
 from attrs import Factory, field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.data.transforms.statistics import COUNT_MAX, COUNT_MIN, Moments, MomentSet
 from gossipfl.errors import RemoteProtocolError, Untrusted
+from gossipfl.protocol.groups.columns import find_blank, recount
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.protocol.groups.promise import Pledge, has_grown
 from gossipfl.protocol.security.fields import pack, sized, unpack, whole
@@ -30,6 +31,9 @@ from gossipfl.protocol.wire.messages import SAMPLES_MAX
 WHOLE, SUM, SQUARES = (8, 0), (12, 33), (21, 62)
 USUAL_ROWS: Final = 100_000
 
+# Gives the means and variances f64[2, inputs] to use for the blank ones, bool[inputs].
+Substitute = Callable[[Flags], Exact]
+
 
 @frozen
 class Summary:
@@ -38,6 +42,7 @@ class Summary:
     samples: its weight.  moments: None if none are shared.
     seen: the rows that these two stand for, also those that a full sample has dropped.
     held: the rows that it trains on now.  divisor: of its private steps.
+    readings: see `count_readings`. None if they are not counted, and then no input is blank.
     """
 
     samples: int
@@ -46,6 +51,7 @@ class Summary:
     held: int = Factory(lambda self: self.samples, takes_self=True)
     pledge: Pledge = Factory(Pledge)
     divisor: int = Factory(lambda self: self.samples, takes_self=True)
+    readings: Indices | None = field(default=None, eq=False)
 
 
 @frozen
@@ -73,8 +79,10 @@ class Census:
     """What a seat has to store.
 
     group: its id.  edition: the newest that it has contributed to, or whose totals it knows.
-    samples, seen: see `Summary`, at that time.  numbers: its contribution, without masks.
+    samples, seen: see `Summary`, at that time.  numbers: its contribution, without masks. The
+        sum of squares of a blank input has its bits inverted, and so is negative.
     totals: the newest, encoded.  added: its numbers in the newest sum that it knows, of any group.
+    counted: see `recount`.
     """
 
     group: bytes
@@ -84,6 +92,12 @@ class Census:
     numbers: bytes = b""
     totals: bytes = b""
     added: bytes = b""
+    counted: bytes = b""
+
+    @property
+    def repeats(self) -> bool:
+        """Whether it has yet to finish the first edition of a group, and has had another one."""
+        return bool(self.added) and not self.totals
 
     def offer(self, seen: int) -> int:
         """The edition that the seat can contribute to, or 0."""
@@ -92,8 +106,11 @@ class Census:
         is_due = has_grown(self.seen, seen) or not self.edition
         return self.edition + 1 if is_due and self.edition < EDITION_MAX else 0
 
-    def contributing(self, edition: int, rows: Summary) -> "Census":
-        """With the numbers for this edition, which must be on offer."""
+    def contributing(self, edition: int, rows: Summary, others_repeat: bool = False) -> "Census":
+        """With the numbers for this edition, which must be on offer.
+
+        others_repeat: then only this seat would differ from the sum of their former group.
+        """
         if self.numbers:
             return self
         if self.added and not self.edition:  # or a change of groups would show one seat's new rows
@@ -108,8 +125,12 @@ class Census:
             values += [own.count, *(own.count * each for each in (*means, *squares))]
         formats = _formats(0 if own is None else len(own.mean))
         numbers = _joined(map(_fixed, values, formats), formats)
+        counted = self.counted
+        if rows.readings is not None:
+            blank = find_blank(counted, rows.readings) | others_repeat
+            numbers, counted = _blanked(numbers, blank), recount(counted, rows.readings, blank)
         return Census(
-            self.group, edition, rows.samples, rows.seen, numbers, self.totals, self.added
+            self.group, edition, rows.samples, rows.seen, numbers, self.totals, self.added, counted
         )
 
     def knowing(self, totals: Totals, rows: Summary) -> "Census":
@@ -120,10 +141,28 @@ class Census:
             samples = self.samples or rows.samples  # a host must not change the weight of one seat
             # Rows that arrive now can be those that it has contributed and forgotten.
             seen = max(rows.seen, totals.samples)
-            known = attrs.evolve(self, edition=totals.edition, samples=samples, seen=seen)
+            counted = b"" if rows.readings is None else recount(self.counted, rows.readings)
+            known = Census(self.group, totals.edition, samples, seen, counted=counted)
         else:
             known = attrs.evolve(self, added=self.numbers or self.added)
         return attrs.evolve(known, numbers=b"", totals=totals.encode())
+
+    def with_noise(self, random_bytes: Callable[[int], bytes] | None) -> "Census":
+        """What it sends: with noise in each blank input, or with its true numbers for None.
+
+        The noise in a sum is uniform. That in the squares is so large and negative that the host
+        recognises it, and small enough that the noise of all seats does not overflow.
+        """
+        inputs = _inputs_in(self.numbers)
+        formats, half = _formats(inputs), _limit(SQUARES) // 2
+        found = _split(self.numbers, formats)
+        for place in range(len(found) - inputs, len(found)):
+            if found[place] < 0 and random_bytes is None:
+                found[place] = ~found[place]
+            elif found[place] < 0 and random_bytes is not None:
+                found[place - inputs] = int.from_bytes(random_bytes(SUM[0]))
+                found[place] = -half - int.from_bytes(random_bytes(SQUARES[0])) % half
+        return attrs.evolve(self, numbers=_joined(found, formats))
 
     def masked(self, masks: Masks, use: bytes, inputs: int) -> bytes:
         formats = _formats(inputs)
@@ -134,15 +173,20 @@ class Census:
 
 
 def restore_census(stored: Any, group: bytes) -> Census:
-    """What the store has as `attrs.astuple(census)`. Another group only inherits `added`."""
+    """What the store has as `attrs.astuple(census)`. Another group only inherits `added`.
+
+    A seat that has missed the totals cannot know which of two editions the others repeat. So all
+    its inputs are blank.
+    """
     found = Census(*stored) if stored else Census(group)
     if found.group == group:
         return found
-    return (
-        Census(group, 0, found.samples, found.seen, added=found.added)
-        if found.added
-        else Census(group)
-    )
+    added = found.added or found.numbers
+    if found.added and found.numbers not in (b"", found.added):
+        added = _blanked(added, np.ones(_inputs_in(added), np.bool_))
+    if not added:
+        return Census(group, counted=found.counted)
+    return Census(group, 0, found.samples, found.seen, added=added, counted=found.counted)
 
 
 def census_bytes(inputs: int) -> int:
@@ -172,9 +216,16 @@ def _is_cut(count: int, mean: Exact, variance: Exact) -> NDArray[np.bool_]:
     return np.asarray((sums > sum_max) | (squares > squares_max), np.bool_)
 
 
-def add_statistics(shares: Sequence[bytes], inputs: int, edition: int, group: bytes) -> Totals:
+def add_statistics(
+    shares: Sequence[bytes],
+    inputs: int,
+    edition: int,
+    group: bytes,
+    substitute: Substitute | None = None,
+) -> Totals:
     """The totals of the masked contributions of all seats.
 
+    substitute: without it, blank inputs stay unscaled.
     Raises RemoteProtocolError if the masks do not cancel.
     """
     formats = _formats(inputs)
@@ -192,6 +243,11 @@ def add_statistics(shares: Sequence[bytes], inputs: int, edition: int, group: by
         spreads = [x / count - m * m for m, x in zip(means, rest[1 + inputs :], strict=True)]
         mean, variance = np.array(means, float), np.clip(np.array(spreads, float), 0, FLOAT32_MAX)
         variance[variance * float(count) <= SIZE_MAX / 2 ** (SQUARES[1] + 1)] = 0  # only rounding
+        # Only noise makes a variance negative, or squares that were cut at their limit.
+        limit = Fraction(_limit(SQUARES), 2 ** SQUARES[1])
+        squares = zip(spreads, rest[1 + inputs :], strict=True)
+        if (blank := np.array([spread < -1 and x < limit for spread, x in squares])).any():
+            mean[blank], variance[blank] = substitute(blank)[:, blank] if substitute else (0, 0)
         moments = Moments(
             owner=group,
             version=edition,
@@ -212,6 +268,18 @@ def moments_in(totals: Totals, inputs: int) -> Moments | None:
 
 def _formats(inputs: int) -> list[tuple[int, int]]:
     return [WHOLE, *([WHOLE, *[SUM] * inputs, *[SQUARES] * inputs] if inputs else [])]
+
+
+def _inputs_in(numbers: bytes) -> int:
+    return max(0, len(numbers) - 2 * WHOLE[0]) // (SUM[0] + SQUARES[0])
+
+
+def _blanked(numbers: bytes, blank: Flags) -> bytes:
+    formats = _formats(len(blank))
+    found = _split(numbers, formats)
+    for place in (np.flatnonzero(blank) - len(blank)).tolist():
+        found[place] = min(found[place], ~found[place])
+    return _joined(found, formats)
 
 
 def _fixed(value: Fraction | int, form: tuple[int, int]) -> int:

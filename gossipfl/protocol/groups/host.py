@@ -6,12 +6,13 @@ returns to gathering when a seat has lost the session.
 
 import numpy as np
 
-from gossipfl.common.arrays import Vector
+from gossipfl.common.arrays import Exact, Flags, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.gossip.anchored import RESYNC_RATIO
 from gossipfl.protocol.gossip.guard import ResidualGuard
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.groups.census import (
+    Substitute,
     Totals,
     add_statistics,
     census_bytes,
@@ -39,7 +40,11 @@ class Host:
     totals: the newest that it knows.  sums: number of finished ones.
     """
 
-    def __init__(self, terms: Terms, group: bytes, size: int) -> None:
+    def __init__(
+        self, terms: Terms, group: bytes, size: int, substitute: Substitute | None = None
+    ) -> None:
+        """substitute: for inputs that are blank in the group's first edition."""
+        self._substitute = substitute
         self._terms, self._group, self._size = terms, group, size
         self.totals: Totals | None = None
         self.sums = 0
@@ -98,12 +103,19 @@ class Host:
             nonces = tuple(each[:NONCE_BYTES] for each in bodies)
             masked = [each[NONCE_BYTES:] for each in bodies]
             try:
-                self.totals = add_statistics(masked, self._terms.inputs, edition, self._group)
+                inputs = self._terms.inputs
+                substitute = self._former if self.totals else self._substitute
+                self.totals = add_statistics(masked, inputs, edition, self._group, substitute)
             except RemoteProtocolError:  # the seat that has caused it is unknown
                 return None
         if self.totals is None:
             return None
         return GroupBegin(nonces, 0, self.totals.encode(), encode_model(model, self._terms.initial))
+
+    def _former(self, _: Flags) -> Exact:
+        moments = moments_in(self.totals, self._terms.inputs) if self.totals else None
+        assert moments is not None
+        return np.array([moments.mean, moments.variance], np.float64)
 
     def _continue(self, session: Session, total: bytes, model: Vector) -> GroupSum:
         known = session.model + session.expand(session.read(total)) if total else session.model

@@ -7,14 +7,15 @@ of two sums, is that of one device because the others had nothing to add.
 | --- | --- |
 | it has too few labelled rows, or cannot train | It sends no share: `has_enough`. |
 | its summed rows are those of the last edition | It offers no next one: `has_grown`. |
+| it has too few new readings of an input | It adds noise to that input: `columns.py`. |
 | it has no new rows since its former group | All repeat their numbers: `Census.added`. |
+| it repeats them, and another seat cannot | That one adds noise to all inputs: `Pledge.repeats`. |
 | its private steps are used up, or have not begun | No seat makes a step: `joint`. |
 | it has no rows for a course | All add only noise: `Pledge.is_only_noise`. |
 | its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
 | its rows are in the sums of another task too | Each task sums its own half: `half_for`. |
 
-The rule is about rows. It does not hide a column for which only one seat has readings. The other
-limits are in docs/reference/secure-aggregation.md.
+The limits are in docs/reference/secure-aggregation.md.
 
 Each seat writes a `Pledge` into its nonce. The call that begins a session has all nonces, and the
 masks depend on that call. So a host can change a pledge only for all seats alike.
@@ -33,10 +34,10 @@ from gossipfl.protocol.wire.groups import NONCE_BYTES
 
 # New rows that a seat needs for the next edition: this share, and at least COUNT_MIN.
 GROWTH: Final = 0.1
-# The beginning of a nonce that is always random. The rest is a number below 2 * _PRIVATE, or random
-# too: without a pledge, and up to release 0.4. One such nonce in 8 million looks like a pledge.
+# The beginning of a nonce that is always random. The rest is a number below 2 * _REPEATS, or random
+# too: without a pledge, and up to release 0.4. One such nonce in 2 million looks like a pledge.
 RANDOM_BYTES: Final = 10
-_PRIVATE: Final = 2**24
+_PRIVATE, _KNOWS_BLANKS, _REPEATS = 2**24, 2**25, 2**26
 _STEP_VALUES: Final = 2**12
 
 
@@ -89,10 +90,14 @@ class Pledge:
 
     rounds: those that its schedule and its order of batches have counted.
     steps: None without differential privacy.
+    knows_blanks: whether it recognises noise in statistics. Release 0.4 would scale inputs by it.
+    repeats: whether its next statistics are those that it has added in a former group.
     """
 
     rounds: int = 0
     steps: Steps | None = None
+    knows_blanks: bool = False
+    repeats: bool = False
 
     @property
     def is_only_noise(self) -> bool:
@@ -100,19 +105,23 @@ class Pledge:
         return self.steps is not None and self.steps.total > 0 and not self.steps.with_rows
 
     def written_into(self, nonce: bytes) -> bytes:
+        number = min(self.rounds, _PRIVATE - 1)
         if self.steps is not None:
             number = _PRIVATE + self.steps.total * _STEP_VALUES + self.steps.with_rows
-        elif not (number := min(self.rounds, _PRIVATE - 1)):
+        number += self.knows_blanks * _KNOWS_BLANKS + self.repeats * _REPEATS
+        if not number:
             return nonce
         return nonce[:RANDOM_BYTES] + number.to_bytes(NONCE_BYTES - RANDOM_BYTES, "big")
 
 
 def pledge_in(nonce: bytes) -> Pledge:
     number = int.from_bytes(nonce[RANDOM_BYTES:], "big")
-    if number < _PRIVATE:
-        return Pledge(number)
-    is_private = number < 2 * _PRIVATE
-    return Pledge(steps=Steps(*divmod(number - _PRIVATE, _STEP_VALUES)) if is_private else None)
+    if number >= 2 * _REPEATS:
+        return Pledge()
+    flags, value = (bool(number & _KNOWS_BLANKS), bool(number & _REPEATS)), number % _PRIVATE
+    if number & _PRIVATE:
+        return Pledge(0, Steps(*divmod(value, _STEP_VALUES)), *flags)
+    return Pledge(value, None, *flags)
 
 
 def joint(pledges: Iterable[Pledge]) -> Pledge:

@@ -7,6 +7,7 @@ each column:
 - A seat makes a share only of READINGS_MIN readings or more. Without all shares there is no sum.
 - It makes the next one only with new readings, as for an edition of `Census`. Until then it repeats
   the stored bytes, whose masks cancel only with the shares of the same call.
+- CHANGES_MIN of these readings differ from their previous one, because a constant can be guessed.
 - A share covers a random half of the readings. So each seat is also in the difference to any sum
   that was made for a model.
 """
@@ -27,6 +28,7 @@ from gossipfl.data.cells.words import Names
 from gossipfl.data.schema_inference.outline import END_MAX, Range, usual_range
 from gossipfl.data.transforms.statistics import COUNT_MAX, COUNT_MIN
 from gossipfl.errors import RemoteProtocolError
+from gossipfl.protocol.groups.columns import CHANGES_MIN
 from gossipfl.protocol.groups.masks import Masks, hashed
 from gossipfl.protocol.groups.promise import GROWTH
 from gossipfl.protocol.wire.definitions import RangesWanted
@@ -65,7 +67,10 @@ class Series:
         """There are enough new readings if the last share ended before this place."""
         count = len(self.places)
         new = max(COUNT_MIN, math.ceil(GROWTH * count))
-        return float(self.places[-new]) if count >= READINGS_MIN else -math.inf
+        changes = self.places[1:][self.values[1:] != self.values[:-1]]
+        if count < READINGS_MIN or len(changes) < CHANGES_MIN:
+            return -math.inf
+        return float(min(self.places[-new], changes[-CHANGES_MIN]))
 
 
 @frozen

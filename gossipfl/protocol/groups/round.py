@@ -17,7 +17,7 @@ from typing import Final, Literal
 
 from gossipfl.protocol.gossip.choice import weight_between
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.groups.census import Summary
+from gossipfl.protocol.groups.census import Substitute, Summary
 from gossipfl.protocol.groups.host import Host
 from gossipfl.protocol.groups.pace import DOUBLINGS_MAX, TAKEOVER, WAIT_ROUNDS, Pace
 from gossipfl.protocol.groups.seat import Seat
@@ -48,7 +48,9 @@ class GroupRound:
         step_size: Callable[[int], float],
         interval_s: float,
         resend_s: float,
+        substitute: Substitute | None = None,
     ) -> None:
+        self._substitute = substitute
         self._replica, self._step_size = replica, step_size
         self._interval_s, self._resend_s, self._pace = interval_s, resend_s, Pace(interval_s)
         self.patience_s = max(WAIT_ROUNDS * interval_s, TAKEOVER * resend_s)
@@ -64,8 +66,9 @@ class GroupRound:
 
     def set_role(self, *, hosts: bool) -> None:
         """A host begins with a new session, which brings its whole model to the seats."""
-        seat = self.seat
-        self.host = Host(seat.terms, seat.census.group, seat.size) if seat and hosts else None
+        self.host: Host | None = None
+        if hosts and (seat := self.seat):
+            self.host = Host(seat.terms, seat.census.group, seat.size, self._substitute)
         self._call: Call | None = None
         # For each seat its link, when to repeat the call, and how often that was done.
         self._sent: dict[int, tuple[object | None, float, int]] = {}

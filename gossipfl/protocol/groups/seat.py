@@ -115,7 +115,10 @@ class Seat:
         if call in self._calls:
             return self._share if call == self._calls[-1] else None
         if not (self._begin(call, rows) if isinstance(call, GroupBegin) else self._follow(call)):
-            nonce = rows.pledge.written_into(self._nonce)
+            pledge = rows.pledge
+            if rows.readings is not None:
+                pledge = evolve(pledge, knows_blanks=True, repeats=self.census.repeats)
+            nonce = pledge.written_into(self._nonce)
             return GroupJoin(nonce, self.census.offer(rows.seen), self.census.totals)
         self._calls.append(call)
         self._share = None
@@ -191,7 +194,10 @@ class Seat:
                 self.census if self.census.numbers else evolve(sent, totals=self.census.totals)
             )
         else:
-            sent = self.census = self.census.contributing(call.edition, rows)
+            others_repeat = any(each.repeats for each in pledges)
+            self.census = self.census.contributing(call.edition, rows, others_repeat)
+            may_add_noise = all(each.knows_blanks for each in pledges[1:])
+            sent = self.census.with_noise(self._random_bytes if may_add_noise else None)
         masked = sent.masked(self._masks, digest, self.terms.inputs)
         nonce = rows.pledge.written_into(self._nonce)
         self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)

@@ -49,7 +49,7 @@ class Device:
         self.stored = self.seat.answer(call, shared, self.masks, {"air": [self.series]}).stored()
 
     def grow(self, count):
-        self.values = np.append(self.values, np.full(count, 9.0))
+        self.values = np.append(self.values, np.linspace(9, 9.1, count))
 
 
 def group(rows=200):
@@ -128,6 +128,18 @@ def test_no_viewer_gets_a_second_sum_unless_every_seat_has_new_readings(is_wiped
     for each in devices:
         each.grow(50)
     assert survey(devices)[0].bounds[1] > first[0].bounds[1] + 1
+
+
+def test_a_constant_is_no_reading_neither_in_a_sum_nor_in_a_difference():
+    devices = group()
+    devices[1].values[:] = devices[2].values[:] = 0
+    assert not survey(devices)
+    devices = group()
+    first = survey(devices)
+    devices[0].grow(100)
+    for each in devices[1:]:
+        each.values = np.append(each.values, np.zeros(100))
+    assert survey(devices) == first != []
 
 
 def test_a_seat_that_has_missed_the_call_gets_it_again():
