@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 
+from gossipfl.common.arrays import Exact
 from gossipfl.data.cursors.files import newest_files
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.matching import read_matched
@@ -122,7 +123,7 @@ class Source(Folder):
             with suppress(TooFewRows):
                 found = examples_of(table, self._builder, self.format, scale)
                 times = found.times
-                if times is None or len(times) < len(table) / 2 or np.ptp(times) >= span_s:
+                if times is None or len(times) < len(table) / 2 or _covers(times, span_s):
                     return found
                 del found  # before the next, larger one is made
             del table
@@ -163,3 +164,9 @@ class Source(Folder):
             return self.recording.stat().st_mtime
         except OSError:
             return None
+
+
+def _covers(times: Exact, span_s: float) -> bool:
+    """Whether ascending times last this long, without the leap to a row with a wrong date."""
+    steps = np.diff(times)
+    return bool(steps[steps <= span_s].sum() >= span_s)

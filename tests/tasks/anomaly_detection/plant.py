@@ -23,7 +23,7 @@ START_S: Final = 1_800_000_000 // DAY_S * DAY_S
 def plant(first: int, count: int, seed: int = 0, **added: Any) -> Columns:
     """added: to each column. Other columns follow the weather and the set point."""
     rows = first + np.arange(count)
-    noise = np.array([np.random.default_rng([seed, row]).normal(size=5) for row in rows]).T
+    noise = np.array([np.random.default_rng([seed, row]).normal(size=5) for row in abs(rows)]).T
     days = np.sin(rows / DAY * 1.9 + seed) + np.sin(rows / DAY * 0.83)
     outdoor = 15 + 4 * np.sin(rows / DAY * 2 * np.pi) + days + added.pop("outdoor", 0)
     setpoint = np.full(count, 6.0) + added.pop("setpoint", 0)

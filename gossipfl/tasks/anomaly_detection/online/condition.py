@@ -274,9 +274,7 @@ class Condition:
             return only_guided(calibrate(Peaks(), len(self.columns), self._false_events).factors)
         alike = () if upkeep.guidance.differs else self.others
         theirs = [x.factors for x in alike if x.factors is not None]
-        peaks = upkeep.peaks.without(
-            [*changes.faults(self.events, self.faulty), *changes.alarms(self.events)]
-        )
+        peaks = upkeep.sound_peaks(self.faulty)
         calibration = calibrate(peaks, len(self.columns), self._false_events, upkeep.days, theirs)
         self.widened = calibration.describe(self.columns)
         changed = (x.cause for x in changes.moving(self.events, self.faulty, upkeep.done_s))

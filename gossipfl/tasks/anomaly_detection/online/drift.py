@@ -97,6 +97,11 @@ class Drift:
         """What has been reported is normal from now on."""
         self.usual = self.told.copy()
 
+    def rewind(self, time_s: float) -> None:
+        """Date later days at this Unix time."""
+        self.calm_s = np.minimum(self.calm_s, time_s)
+        self.off_s = np.minimum(self.off_s, time_s)
+
     def encode(self) -> list[Any]:
         """Plain values for `decode_drift`."""
         arrays = attrs.astuple(self, recurse=False)[1:]

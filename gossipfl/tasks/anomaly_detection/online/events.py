@@ -3,6 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import copy
 from typing import Any, Final, NamedTuple
 
 from attrs import define, evolve, field, frozen
@@ -193,6 +194,12 @@ class Event:
         if is_nearer:
             self.blame(row.column, explain(row))
 
+    def rewind(self, time_s: float) -> None:
+        """Replace its times that are later than this Unix time."""
+        for name in ("since_s", "newest_s", "until_s", "held_s", "shown_s", "told_s", "begun_s"):
+            if (own_s := getattr(self, name)) is not None:
+                setattr(self, name, min(own_s, time_s))
+
     def worst_column(self) -> int:
         """The place of the one with the largest sum of scores."""
         return max(self.columns, key=self.columns.__getitem__)
@@ -226,6 +233,12 @@ class Events:
         """The newest event that lasts."""
         return next(reversed(self.lasting), None)
 
+    def without(self, events: Sequence[Event]) -> "Events":
+        """A shallow copy that lacks these events."""
+        others = copy(self)
+        others.known = [event for event in self.known if event not in events]
+        return others
+
     def has_changed(self, event: Event) -> bool:
         """Whether an event has become a change that still lasts."""
         is_shown = self.newest_s - event.shown_s <= SHOWN_S
@@ -243,7 +256,7 @@ class Events:
         """Take new rows. Returns the events that have begun or ended with them.
 
         trace: finds what has led to the first row of an event.
-        due_s: gives the Unix time at which the alarm of a frozen sensor ends. Later rows are left.
+        due_s: gives the Unix time of the next renewal, which events can advance. Later rows are left.
         """
         changed: dict[int, Event] = {}
         before_s = self.newest_s
@@ -251,7 +264,8 @@ class Events:
         for row in rows:
             if row.time_s <= before_s:
                 continue
-            if any(each.stuck is not None for each in lasting) and row.time_s >= due_s():
+            can_be_due = changed or any(event.stuck is not None for event in lasting)
+            if can_be_due and row.time_s >= due_s():
                 break
             self.newest_s = row.time_s
             for event in [*lasting]:
@@ -375,6 +389,12 @@ class Events:
         """
         if not self.lasting:
             self.newest_s = max(self.newest_s, until_s)
+
+    def rewind(self, time_s: float) -> None:
+        """Continue at this Unix time, after the clock was ahead. Later events get this time."""
+        self.newest_s = time_s
+        for event in self.known:
+            event.rewind(time_s)
 
     def accept(
         self, from_s: float | None, until_s: float = math.inf, faults: Sequence[Stretch] = ()

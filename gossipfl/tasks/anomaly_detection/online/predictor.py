@@ -36,7 +36,7 @@ from gossipfl.tasks.anomaly_detection.readings import SLOW
 from gossipfl.tasks.anomaly_detection.roles import roles_sentence
 from gossipfl.tasks.live.deviations import finding_of
 from gossipfl.tasks.live.entities import whole
-from gossipfl.tasks.live.predictions import Episode, Prediction, Stretch, reading
+from gossipfl.tasks.live.predictions import AHEAD_S, Episode, Prediction, Stretch, reading
 from gossipfl.tasks.live.predictor import Setup
 from gossipfl.tasks.live.rows import RowPredictor
 from gossipfl.tasks.live.targets import Targets
@@ -45,6 +45,8 @@ from gossipfl.tasks.live.targets import Targets
 JOINED_ROUNDS: Final = 10
 # A history with a smaller share of the rows is only the end of a fast logger's file.
 WHOLE_SHARE: Final = 0.8
+# If the clock goes back by fewer seconds, events wait until it has caught up.
+SET_BACK_S: Final = 2 * 3600
 
 
 class AnomalyPredictor(RowPredictor):
@@ -68,7 +70,7 @@ class AnomalyPredictor(RowPredictor):
         self._starts: list[float] = []  # of the stretches with which the day was predicted
         # Labels and limits can arrive after the first look, which must not learn their rows.
         self.faulty = self._unlearnt = self.condition.faulty
-        self.condition.events.note_scored(self._newest_s)
+        self._scored_s = self._newest_s  # by the former run, until the first look
         self.find_excluded = lambda rows: self.condition.find_anomalies(
             Forecasts(rows.features, rows.targets.astype(np.float32))
         )
@@ -108,6 +110,9 @@ class AnomalyPredictor(RowPredictor):
         condition = self.condition
         before = self.condition.normal.readings
         condition.faulty = self.faulty
+        # The logger's clock can be ahead, and events go by that of the node.
+        condition.events.note_scored(min(self._scored_s, now_s))
+        self._scored_s = -math.inf
         done_s = condition.upkeep.done_s
         self._take_others()
         self._note = self._compare()
@@ -241,6 +246,27 @@ class AnomalyPredictor(RowPredictor):
     def _is_enough(self, times: Exact) -> bool:
         later = times[self.condition.context_rows :]
         return len(later) > 0 and super()._is_enough(later)
+
+    def _take(self, recent: Recent, model: TrainedModel, now_s: float, *, is_again: bool) -> None:
+        self._follow_clock(recent, now_s)
+        super()._take(recent, model, now_s, is_again=is_again)
+
+    def _follow_clock(self, recent: Recent, now_s: float) -> None:
+        """Go back to the last line, if it shows that both clocks have been set back.
+
+        A time before the machine's first row is that of a clock that has not been set yet.
+        """
+        condition = self.condition
+        if recent.times is None or condition.events.newest_s <= now_s + SET_BACK_S:
+            return
+        last_s = float(recent.times[recent.table.lines[recent.rows].argmax()])
+        is_present = abs(last_s - now_s) <= AHEAD_S + SLOW * self._schema.step_s
+        first_s = condition.upkeep.first_s
+        if is_present and (math.isinf(first_s) or first_s < last_s):
+            before_s = min(last_s, now_s) - 1
+            condition.events.rewind(before_s)
+            condition.upkeep.rewind(before_s)
+            self._keep(renews_rows=False)
 
     def _read_codes(
         self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel

@@ -23,7 +23,7 @@ from gossipfl.tasks.anomaly_detection.calibration import (
     first_peaks,
     with_relations,
 )
-from gossipfl.tasks.anomaly_detection.dated import DatedRows
+from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.detector import FORECASTS
 from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
@@ -45,7 +45,7 @@ from gossipfl.tasks.anomaly_detection.online.events import Event, Events
 from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts, NormalRows, recent_normal
 from gossipfl.tasks.anomaly_detection.online.together import GROSS
 from gossipfl.tasks.anomaly_detection.readings import scored_names
-from gossipfl.tasks.anomaly_detection.siblings.guidance import Guidance
+from gossipfl.tasks.anomaly_detection.siblings.guidance import GUIDED_S, Guidance
 from gossipfl.tasks.live.predictions import Faulty, Stretch
 
 # Relations are measured each day. The other detectors take longer, and are measured when the
@@ -71,6 +71,7 @@ class Upkeep:
     done_s: Unix time before which all rows are in `peaks`, or -inf before the first renewal.
     measured_s: when all detectors were measured last.  is_stale: whether that is due at once.
     is_guided: whether the machine is in its learning phase, and watched with its siblings' help.
+    unguided_s: Unix time at which that ended, or -inf.
     """
 
     schema: Schema
@@ -83,6 +84,7 @@ class Upkeep:
     measured_s: float = -math.inf
     is_stale: bool = False
     is_guided: bool = False
+    unguided_s: float = -math.inf
     guidance: Guidance = attrs.Factory(
         lambda self: Guidance(len(self.schema.target)), takes_self=True
     )
@@ -103,14 +105,49 @@ class Upkeep:
         return self.days is not None and self.days < YOUNG_DAYS - 0.25
 
     def due_s(self, faulty: Faulty) -> float:
-        """Unix time of the first row that needs a renewal: after midnight or a long alarm."""
+        """Unix time of the first row that needs a renewal: after midnight or an alarm."""
         if math.isinf(self.done_s):
             return -math.inf
         found = min(DAY_S * (self.done_s // DAY_S + 1), changes.next_end(self.events, faulty))
         if self.is_guided:
             age_s = phase.next_age_s(self.done_s - self.first_s, self.schema.step_s)
             found = min(found, self.first_s + age_s)
+        found = min(found, self._next_habit_s(faulty))
         return max(found, math.nextafter(self.done_s, math.inf))
+
+    def _habits(self, faulty: Faulty) -> list[Event]:
+        """The ended events of the learning phase, whose rows are learnt as they would be alone.
+
+        Siblings cannot tell a fault from a habit that only this machine has. After two weeks, a
+        habit has come again, so these rows are left out like those of any event.
+        """
+        if self.done_s - self.first_s >= GUIDED_S:
+            return []
+        end_s = math.inf if self.is_guided else self.unguided_s
+        ended = [event for event in self.events.known if event.until_s and event.told_s < end_s]
+        named = changes.named(self.events, faulty) if ended else []
+        return [event for event in ended if event not in named]
+
+    def _next_habit_s(self, faulty: Faulty) -> float:
+        """Unix time from which `guide` can learn all rows of a further one of the `_habits`."""
+        wait_s = (LASTING + 1) * self.schema.step_s
+        times = (max(event.newest_s, event.held_s) + wait_s for event in self._habits(faulty))
+        return min((time_s for time_s in times if time_s > self.done_s), default=math.inf)
+
+    def sound_peaks(self, faulty: Faulty) -> Peaks:
+        """The peaks that set the thresholds: without the days of faults and of learnt alarms."""
+        alarms = changes.alarms(self.events.without(self._habits(faulty)))
+        return self.peaks.without([*changes.faults(self.events, faulty), *alarms])
+
+    def rewind(self, time_s: float) -> None:
+        """Continue at this Unix time, after the clock was ahead."""
+        self.done_s = min(self.done_s, time_s)
+        self.measured_s = min(self.measured_s, time_s)
+        self.unguided_s = min(self.unguided_s, time_s)
+        is_past = self.peaks.days <= time_s // DAY_S
+        self.peaks = Peaks(self.peaks.days[is_past], self.peaks.scores[is_past])
+        if self.drift is not None:
+            self.drift.rewind(time_s)
 
     def close(
         self,
@@ -125,9 +162,10 @@ class Upkeep:
 
         rows: those before `now_s`.  plain, factors: the profile and its calibration so far.
         """
+        self.is_stale |= self._next_habit_s(faulty) <= now_s
         before_s = self.done_s
         self.done_s = now_s
-        self.first_s = min([self.first_s, *rows.times[:1].tolist(), now_s])
+        self._note_first(rows.times)
         start = int(np.searchsorted(rows.times, before_s))
         if math.isinf(before_s) or start == len(rows) or plain.readings is None:
             return [self._end(each) for each in changes.too_long(self.events, faulty, now_s)]
@@ -158,9 +196,16 @@ class Upkeep:
         self._forget_learnt(faulty)
         return news
 
+    def _note_first(self, times: Exact) -> None:
+        """Rows that turn up long before the known first one have a wrong date."""
+        if math.isfinite(self.first_s):
+            times = times[times >= self.first_s - MEMORY_DAYS * DAY_S]
+        self.first_s = min([self.first_s, *times[:1].tolist(), self.done_s])
+
     def _without_frozen(self, rows: DatedRows, faulty: Faulty) -> DatedRows:
         window = self.schema.windowing.length
-        found = changes.without_frozen(rows.measured, rows.times, self.events, faulty, window)
+        events = self.events.without(self._habits(faulty))
+        found = changes.without_frozen(rows.measured, rows.times, events, faulty, window)
         return attrs.evolve(rows, measured=found)
 
     def _note_shown(
@@ -241,6 +286,7 @@ class Upkeep:
         age_s = self.done_s - self.first_s
         if phase.learnt_share(len(rows), age_s, phase.ROUNDS) >= 1:
             self.is_guided = not self.measure(rows, model, faulty)
+            self.unguided_s = self.done_s
         if not self.is_guided or len(rows) < phase.GUIDED_ROWS:
             return
         rows = self._without_frozen(rows, faulty)
@@ -251,10 +297,18 @@ class Upkeep:
         if sound.sum() < phase.GUIDED_ROWS / 2:
             return
         lanes = rows.lanes[sound]
-        self.guidance.renew(lanes, layout, _days_of(rows, sound))
+        self._renew_guidance(rows, sound, layout, faulty)
         self.normal.readings = self.guidance.completed(measure_readings(lanes, layout))
         self.normal.rows = recent_normal(rows, sound, 1) or self.normal.rows
         self.is_stale = False
+
+    def _renew_guidance(
+        self, rows: DatedRows, sound: Flags, layout: Layout, faulty: Faulty, age_s: float = 0.0
+    ) -> None:
+        lanes = rows.lanes[sound]
+        self.guidance.renew(lanes, layout, _days_of(rows, sound), age_s)
+        is_habit = rows.within(event.stretch for event in self._habits(faulty))
+        self.guidance.allow(lanes, is_habit[sound])
 
     def measure(self, rows: DatedRows, model: UsableModel, faulty: Faulty) -> bool:
         """Measure what is normal in the rows before `done_s`. It can block.
@@ -277,7 +331,7 @@ class Upkeep:
             return False
         lanes = rows.lanes[sound]
         has_days = rows.span_s >= CALIBRATED_S
-        self.guidance.renew(lanes, layout, _days_of(rows, sound), self.done_s - self.first_s)
+        self._renew_guidance(rows, sound, layout, faulty, self.done_s - self.first_s)
         if has_days:
             self.guidance.share(lanes, layout, _days_of(rows, sound), self.done_s)
         has_roles = (layout.causes, layout.ignored) == (before.causes, before.ignored)
@@ -309,7 +363,7 @@ class Upkeep:
         Relations are robust, and their limits are quantiles. So they also get the small events
         that have ended, and learn those that are frequent.
         """
-        known = self.events.known
+        known = self.events.without(self._habits(faulty)).known
         named = changes.named(self.events, faulty)
         changed = [x for x in known if x.is_accepted or (x.way and not x.is_repaired)]
         changed = [each for each in changed if each not in named]
@@ -338,7 +392,7 @@ class Upkeep:
     def encode(self) -> dict[str, Any]:
         """Plain values for `restore`."""
         times = self.first_s, self.done_s, self.measured_s
-        siblings = self.is_guided, self.guidance.encode()
+        siblings = self.is_guided, self.guidance.encode(), self.unguided_s
         return {"peaks": fields_of(self.peaks), "times": times, "siblings": siblings} | (
             {} if self.drift is None else {"drift": self.drift.encode()}
         )
@@ -351,7 +405,7 @@ class Upkeep:
         self.drift = decode_drift(stored["drift"]) if "drift" in stored else None
         self.first_s, self.done_s, self.measured_s = map(float, stored["times"])
         if "siblings" in stored:
-            self.is_guided, guidance = stored["siblings"]
+            self.is_guided, guidance, self.unguided_s = (*stored["siblings"], -math.inf)[:3]
             self.guidance.restore(guidance)
 
 

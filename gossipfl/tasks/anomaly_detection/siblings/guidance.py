@@ -93,6 +93,15 @@ class Guidance:
         if siblings:
             self.differs = prior is None or prior.misfit > MISFIT_MAX
 
+    def allow(self, lanes: Floats, is_habit: Flags) -> None:
+        """Widen `relations` until some of successive rows f32[n, w] are normal.
+
+        Their moments alone do not if they are few.
+        """
+        if self.relations is not None and is_habit.any():
+            peaks = [test.columns[is_habit].max(axis=0) for test in self.relations.tests(lanes)]
+            self.relations = self.relations.scaled(np.maximum(1, np.array(peaks) / ACCEPTED_SCORE))
+
     def _related(self, lanes: Floats, layout: Layout) -> tuple[Floats, Flags]:
         """The readings that can have relations, and which of them are causes."""
         newest = lanes[-(READINGS_MAX // self._columns) :]

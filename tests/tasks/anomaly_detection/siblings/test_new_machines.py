@@ -1,5 +1,6 @@
 """A new machine begins with what its siblings have learnt, as far as its own rows agree."""
 
+from functools import partial
 from pathlib import Path
 
 import attrs
@@ -18,10 +19,11 @@ from gossipfl.tasks.anomaly_detection.siblings.statistics import (
     decode_statistics,
     measure_statistics,
 )
+from gossipfl.tasks.live.predictions import Faulty
 from gossipfl.tasks.registry import task_of
 from tests.tasks.anomaly_detection.detectors.motor import UTC, write
 from tests.tasks.anomaly_detection.online.test_arrival import assert_same
-from tests.tasks.anomaly_detection.plant import DAY, START_S, Plant, plant
+from tests.tasks.anomaly_detection.plant import DAY, DAY_S, START_S, Plant, plant
 
 COLUMNS = 5
 HOUR = 1 / 24
@@ -102,16 +104,62 @@ def test_no_model_file_gets_the_provisional_profile(new):
     assert not is_anomaly[:10].any()
 
 
-@pytest.mark.long
-def test_nights_at_rest_that_no_sibling_has_are_learnt_within_four_days(tmp_path, siblings):
-    def resting(rows):
-        is_night = rows["time"].astype(int) // 900 % DAY > 54
-        return {name: np.where(is_night, 0, rows[name]) for name in ("power", "flow", "pressure")}
+def with_habit(habit: str, rows):
+    number = (rows["time"].astype(int) - START_S) // 900
+    is_night = number % DAY > 54
+    return {
+        "rest": {name: rows[name] * ~is_night for name in ("power", "flow", "pressure")},
+        "setback": {"water": rows["water"] + 3 * is_night, "flow": rows["flow"] - 15 * is_night},
+        "defrost": {"water": rows["water"] + 8 * (number % 32 > 29)},
+        "peak": {"power": rows["power"] + 60 * (number % (2 * DAY) == 150)},
+        "held reading": {"water": np.where(is_night, 6 + number // DAY / 100, rows["water"])},
+    }[habit]
 
-    machine = NewPlant(tmp_path / "new.csv", *siblings, resting)
-    machine.run(0.4)
-    machine.run(9)
-    assert max(machine.seen) <= START_S + 4 * 86_400
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("habit", "days"),
+    [("rest", 16), ("setback", 9), ("defrost", 2), ("peak", 6), ("held reading", 9)],
+)
+def test_a_habit_that_no_sibling_has_is_one_event(tmp_path, siblings, habit, days):
+    machine = NewPlant(tmp_path / "new.csv", *siblings, partial(with_habit, habit))
+    machine.run(0.25)
+    machine.run(days)
+    assert len(machine.seen) == 1
+
+
+def test_a_fault_of_the_learning_phase_hides_none_in_another_column(new):
+    new.run(0.5)
+    new.run(2 * HOUR, power=12)
+    new.run(0.5)
+    assert new.run(2 * HOUR, water=3).column == "water"
+
+
+def test_a_labelled_fault_of_the_learning_phase_is_no_habit(new):
+    new.run(0.5)
+    since_s = new.now_s
+    new.run(2 * HOUR, power=12)
+    until_s = new.now_s
+    new.run(0.5)
+    new.rows.faulty = Faulty(((since_s, until_s),))
+    assert new.run(2 * HOUR, power=12).column == "power"
+
+
+@pytest.mark.long
+def test_a_fault_of_the_learning_phase_hides_none_after_two_weeks(new):
+    new.run(0.5)
+    new.run(0.5, power=12)
+    new.run(17)
+    assert new.run(2 * HOUR, power=12).column == "power"
+
+
+def test_the_siblings_relations_expire_after_two_weeks(new):
+    new.run(1)
+    guidance = new.condition.upkeep.guidance
+    guidance.expire(13 * DAY_S)
+    assert guidance.describe()
+    guidance.expire(14 * DAY_S)
+    assert not guidance.describe()
 
 
 def test_a_frozen_sensor_is_found_on_the_second_day(new):

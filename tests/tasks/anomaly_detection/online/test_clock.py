@@ -1,0 +1,69 @@
+"""A clock that was wrong for a while neither stops events nor changes earlier ones."""
+
+import pytest
+
+from gossipfl.sources.source import Source
+from tests.tasks.anomaly_detection.detectors.motor import UTC, schema_of, write
+from tests.tasks.anomaly_detection.plant import DAY, DAY_S, Plant, plant
+
+YEAR = 365 * DAY
+
+
+class SlowNode(Plant):
+    """Its clock is behind that of its logger."""
+
+    behind_s = 0
+
+    @property
+    def now_s(self) -> float:
+        return super().now_s - self.behind_s
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("leap", [YEAR, 10 * DAY, -YEAR])
+def test_events_go_on_after_an_hour_with_a_wrong_date(tmp_path, leap):
+    machine = Plant(tmp_path / "plant.csv", 8)
+    machine.run(0.1, water=3)
+    machine.run(0.4)
+    (earlier,) = machine.rows.episodes()
+    machine.count += leap
+    machine.run(1 / 24)
+    machine.count -= leap
+    machine.run(0.1)
+    machine.restart()
+    machine.run(2)
+    since_s = machine.now_s
+    assert machine.run(0.1, power=30).column == "power"
+    assert since_s in machine.seen
+    assert machine.rows.episodes()[0] == earlier
+    assert machine.condition.upkeep.days == pytest.approx(10, abs=0.1)
+
+
+@pytest.mark.long
+def test_a_node_whose_own_clock_falls_back_keeps_the_times_of_its_events(tmp_path):
+    machine = SlowNode(tmp_path / "plant.csv", 8)
+    machine.run(0.1, water=3)
+    machine.run(0.4)
+    (earlier,) = machine.rows.episodes()
+    machine.behind_s = 3 * DAY_S
+    machine.run(0.1)
+    assert machine.rows.episodes() == (earlier,)
+
+
+@pytest.mark.long
+def test_a_logger_that_is_hours_ahead_has_events_right_after_a_restart(tmp_path):
+    machine = SlowNode(tmp_path / "plant.csv", 8)
+    machine.behind_s = 8 * 3600
+    machine.run(1)
+    machine.restart()
+    machine.look()
+    machine.run(0.05, power=30)
+    assert machine.blamed == ["power"]
+
+
+def test_a_row_of_next_year_does_not_shorten_the_history(tmp_path):
+    log = write(tmp_path / "plant.csv", plant(0, 30 * DAY))
+    schema = schema_of(log)
+    write(log, plant(YEAR, 1), "a")
+    history = Source(log, schema, UTC).history(None, 28 * DAY_S)
+    assert len(history.times) >= 28 * DAY
