@@ -14,8 +14,6 @@ from gossipfl.tasks.anomaly_detection.detectors import detector
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.states import State
 
-# No score reaches a threshold that is higher by this factor.
-MUTE: Final = 1e20
 # Parts, in the order of their thresholds in `State` and `Relations`.
 STATES: Final = ("states-alone", "states-among", "states-peak")
 AVERAGES: Final = (
@@ -60,7 +58,7 @@ def muted(profile: NormalProfile, parts: Set[str]) -> NormalProfile:
     readings = attrs.evolve(readings, states=attrs.evolve(readings.states, known=known))
     factors = np.ones((detector.DETECTORS, len(readings.limits)))
     for part in parts & _NUMBERS.keys():
-        factors[_NUMBERS[part]] = MUTE
+        factors[_NUMBERS[part]] = detector.SILENT
     return attrs.evolve(profile, readings=readings).scaled(factors)
 
 

@@ -17,8 +17,8 @@ from attrs import evolve, frozen
 
 from gossipfl.tasks.anomaly_detection.online import phase
 from scripts.bench.common.figures import Figures
-from scripts.bench.real.logs import DAY_S, HOUR_S, WEEK_S, Fault, Log, LogSet
-from scripts.bench.real.planting import LEAST_COVERED, LENGTHS_S, usual_range
+from scripts.bench.real.logs import DAY_S, HOUR_S, WEEK_S, Log, LogSet
+from scripts.bench.real.planting import LENGTHS_S, usual_range, with_fault
 from scripts.bench.real.replay import by_cluster, by_lone_nodes
 from scripts.bench.real.runs import Events, Run, Runner
 from scripts.bench.real.scoring import Counts, Event, score, total
@@ -102,22 +102,14 @@ def with_faults(new: Log, whole: Log, rng: random.Random) -> Log:
     columns = [place for place in range(len(new.columns)) if usual_range(whole, place)]
     kinds = [kind for _ in range(WEEKS) for kind in rng.sample(KINDS, len(KINDS))]
     part_s = WEEK_S / len(KINDS)
-    values = new.values.copy()
-    faults = []
+    planted = evolve(new, faults=())
     for part, kind in enumerate(kinds if columns else ()):
         column = rng.choice(columns)
         length_s = LENGTHS_S[kind]
         start_s = new.times_s[0] + part * part_s + rng.uniform(2 * HOUR_S, part_s - length_s)
-        rows = np.arange(new.row_at(start_s), new.row_at(start_s + length_s))
-        rows = rows[~np.isnan(values[rows, column])]
-        if len(rows) * new.step_s < LEAST_COVERED * length_s:
-            continue
-        if kind == "frozen":
-            values[rows, column] = values[rows[0], column]
-        else:
-            values[rows, column] += float(f"{usual_range(whole, column):.3g}")
-        faults.append(Fault(kind, float(new.times_s[rows[0]]), float(new.times_s[rows[-1]])))
-    return evolve(new, values=values, faults=tuple(faults))
+        size = float(f"{usual_range(whole, column):.3g}")
+        planted = with_fault(planted, kind, column, start_s, size)
+    return planted
 
 
 def by_week(log: Log, events: Sequence[Event]) -> list[Counts]:

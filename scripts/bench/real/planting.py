@@ -51,25 +51,30 @@ def plant(source: LogSet, seed: int = 0) -> list[Planted]:
 def plant_log(log: Log, kind: str, column: int, rng: random.Random) -> Log:
     """A copy of the log with faults of this kind, each at a random time of its day."""
     size = usual_range(log, column)
-    length_s = LENGTHS_S[kind]
-    step_s = log.step_s
-    values = log.values.copy()
-    faults = []
-    readings = values[:, column]
+    planted = evolve(log, faults=())
     day_s = log.times_s[log.first_judged] + FIRST_AFTER_S
-    while (start_s := day_s + rng.random() * DAY_S) + length_s < log.times_s[-1]:
+    while (start_s := day_s + rng.random() * DAY_S) + LENGTHS_S[kind] < log.times_s[-1]:
         day_s += APART_S
-        rows = np.arange(log.row_at(start_s), log.row_at(start_s + length_s))
-        rows = rows[~np.isnan(readings[rows])]
-        if len(rows) * step_s < LEAST_COVERED * length_s:
-            continue
-        if kind == "frozen":
-            readings[rows] = readings[rows[0]]
-        else:
-            share = (log.times_s[rows] - start_s) / length_s if kind == "wear" else 1.0
-            readings[rows] = [float(f"{x:.7g}") for x in readings[rows] + share * size]
-        faults.append(Fault(kind, float(log.times_s[rows[0]]), float(log.times_s[rows[-1]])))
-    return evolve(log, values=values, faults=tuple(faults))
+        planted = with_fault(planted, kind, column, start_s, size)
+    return planted
+
+
+def with_fault(log: Log, kind: str, column: int, start_s: float, size: float) -> Log:
+    """The log with one more fault, unless too many readings of its time are missing."""
+    length_s = LENGTHS_S[kind]
+    values = log.values.copy()
+    readings = values[:, column]
+    rows = np.arange(log.row_at(start_s), log.row_at(start_s + length_s))
+    rows = rows[~np.isnan(readings[rows])]
+    if len(rows) * log.step_s < LEAST_COVERED * length_s:
+        return log
+    if kind == "frozen":
+        readings[rows] = readings[rows[0]]
+    else:
+        share = (log.times_s[rows] - start_s) / length_s if kind == "wear" else 1.0
+        readings[rows] = [float(f"{x:.7g}") for x in readings[rows] + share * size]
+    fault = Fault(kind, float(log.times_s[rows[0]]), float(log.times_s[rows[-1]]))
+    return evolve(log, values=values, faults=(*log.faults, fault))
 
 
 def usual_range(log: Log, column: int) -> float:

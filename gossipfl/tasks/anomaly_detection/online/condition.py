@@ -3,9 +3,9 @@
 import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from copy import copy, deepcopy
+from copy import copy
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, Final
 
 import attrs
 import numpy as np
@@ -14,7 +14,6 @@ from numpy.typing import NDArray
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Exact
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.words import without_unit
 from gossipfl.data.format import FileFormat
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
@@ -30,37 +29,32 @@ from gossipfl.tasks.anomaly_detection.calibration import (
 from gossipfl.tasks.anomaly_detection.dated import DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.forecasts import forecast_errors
-from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
-from gossipfl.tasks.anomaly_detection.detectors.normal import decode_normal
-from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile, decode_profile
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.peers import Difference, find_difference
 from gossipfl.tasks.anomaly_detection.detectors.scorer import (
     Scorer,
     context_rows,
-    count_width,
-    counted,
 )
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
 from gossipfl.tasks.anomaly_detection.fitting import Examples, with_windows
 from gossipfl.tasks.anomaly_detection.online import changes
+from gossipfl.tasks.anomaly_detection.online.description import Description, Newest
 from gossipfl.tasks.anomaly_detection.online.events import (
-    COLUMNS_MAX,
     Event,
     Events,
 )
 from gossipfl.tasks.anomaly_detection.online.normal_rows import (
     Forecasts,
-    NormalRows,
     choose_normal,
-    decode_forecasts,
 )
-from gossipfl.tasks.anomaly_detection.online.stretch import LASTS, NewRows, ScoredStretch, explained
+from gossipfl.tasks.anomaly_detection.online.repeats import RunningRepeats
+from gossipfl.tasks.anomaly_detection.online.stored import Stored, decode_stored
+from gossipfl.tasks.anomaly_detection.online.stretch import LASTS, NewRows, ScoredStretch
 from gossipfl.tasks.anomaly_detection.online.together import Together, discounted
-from gossipfl.tasks.anomaly_detection.online.upkeep import Upkeep
 from gossipfl.tasks.anomaly_detection.readings import Measured, lasts, scored_names, scores_readings
 from gossipfl.tasks.anomaly_detection.roles import named_roles
 from gossipfl.tasks.anomaly_detection.siblings.guidance import GUIDED_S, only_guided
-from gossipfl.tasks.live.predictions import Faulty, LastingChange, Prediction, Stretch
+from gossipfl.tasks.live.predictions import Prediction, Stretch
 from gossipfl.tasks.sensitivity import Sensitivity
 
 # Name under which the store keeps what is normal, and the newest events.
@@ -74,8 +68,6 @@ LEFT_MIN: Final = 0.5
 REVIEW_GROWTH: Final = 2
 # Rows of the history that are judged at a time, to save memory.
 HISTORY_ROWS: Final = 2048
-# The newest row shows an event if it is off by this share of what the first row was.
-SHOWS: Final = 0.25
 # A guided machine ends its learning phase at a renewal, and shows at most this share until then.
 GUIDED_SHARE_MAX: Final = 0.99
 
@@ -110,27 +102,23 @@ class Condition:
         self._plain: NormalProfile | None = None  # `profile` before its calibration
         self._schema = schema
         self.columns = scored_names(schema)
-        self.normal, self.events = NormalRows(), Events()
-        self.upkeep = Upkeep(schema, self.normal, self.events)
+        former = decode_stored(stored, schema)
+        self.upkeep = former.upkeep
+        self.normal = former.upkeep.normal
+        self.events = former.upkeep.events
+        self.faulty = former.faulty
+        self._false_events = former.false_events
+        self.learnt = former.learnt
+        self.others = former.others
         self.together = Together()
-        self.faulty = Faulty()
-        self._false_events = cast("float | None", None)
-        self.learnt = 0.0
-        self.others: Sequence[NormalProfile] = ()
         self.profile: NormalProfile | None = None
         self.news: list[Event] = []
         self.widened = ""
-        self._score: float | None = None
-        self._latest: Forecasts | None = None
-        self._offsets: dict[int, float] = {}  # of the newest row's anomalous columns, worst first
-        self._suspects: list[int] = []  # those of them that can be the cause
+        self._newest = Newest()
         self._scoring: tuple[UsableModel, NormalProfile] | None = None
-        # The time of a row and the repeats up to it: before the rows of the last look, and after.
-        self._counted = [(-math.inf, Repeats(len(schema.target)))] * 2
-        self._cuts: list[float] = []  # for which the stays were counted
+        self._repeats = RunningRepeats()
         self._compared: object = None
         self._difference: Difference | None = None
-        self._restore(stored)
         if sensitivity is not None:
             named = named_roles(schema, sensitivity)
             self.upkeep.is_stale = self.normal.readings is not None and named != self.normal.named
@@ -385,20 +373,24 @@ class Condition:
             model,
             self.profile,
             NewRows(recent, part, measured, new - first, times, given),
-            self._count_repeats(self.profile, recent, first),
+            self._repeats.before(self.profile, recent, first),
             lowered,
         )
         if recent.times is not None:
-            self._counted[1] = float(recent.times[new[-1]]), found.counter
+            self._repeats.keep(float(recent.times[new[-1]]), found.counter)
         if dates is not None:
             self.together.add(dates, found.scores, theirs)
         if has_readings and not first and self.events.present is not None:
             found.is_anomaly[:SPAN] = True  # the first rows of a new file cannot show its end
         if math.isinf(self.events.newest_s):  # what was before the first look is no news
             self.events.newest_s = float(times[-1])
-        self._offsets, self._suspects = found.newest_offsets()
-        self._score = float(found.scores.score[-1])
-        self._latest = found.before(int(new[-1]) - first).copy()
+        offsets, suspects = found.newest_offsets()
+        self._newest = Newest(
+            score=float(found.scores.score[-1]),
+            rows=found.before(int(new[-1]) - first).copy(),
+            offsets=offsets,
+            suspects=suspects,
+        )
         self.news += self.events.add(
             found.telling(),
             found.explain,
@@ -436,7 +428,9 @@ class Condition:
         if history.times is None or not (new := np.flatnonzero(history.times <= now_s)).size:
             return np.zeros(0), np.zeros((0, 1))
         past = copy(self)
-        past.events, past.news, past._cuts = Events(), [], [math.nan]
+        past.events = Events()
+        past.news = []
+        past._repeats = RunningRepeats()
         past.together = Together()
         before = self.events.present
         past.events.newest_s = 0.0
@@ -462,25 +456,6 @@ class Condition:
         scores = Scorer(self._so_far).scores(errors, measured.lanes, measured.whole)
         is_unknown = lasts(scores.is_anomaly, LASTS) | np.isnan(errors).all(axis=1)
         return np.where(is_unknown, np.nan, 0.0)[new - first, None]
-
-    def _count_repeats(self, profile: NormalProfile, recent: Recent, first: int) -> Repeats:
-        """The repeats before this example. A reading can be frozen for longer than a file lasts."""
-        assert isinstance(recent.observed, Measured)
-        start = 0
-        times = recent.times
-        found = Repeats(count_width(profile))
-        cuts = [] if profile.readings is None else profile.readings.stays.cuts.tolist()
-        if cuts != self._cuts:
-            self._counted = [(-math.inf, deepcopy(found))] * 2
-            self._cuts = cuts
-        for until_s, counter in self._counted:
-            if times is not None and until_s < times[first]:
-                start = int((times <= until_s).sum())
-                found = deepcopy(counter)
-        found.count(counted(profile, recent.observed.lanes[start:first]))
-        if times is not None:
-            self._counted[0] = float(np.nextafter(times[first], -math.inf)), deepcopy(found)
-        return found
 
     def find_anomalies(self, rows: Forecasts) -> NDArray[np.bool_]:
         """bool[n]: which of these successive rows are anomalous, or follow from anomalous inputs.
@@ -511,7 +486,8 @@ class Condition:
         # The peak of an event that includes a fault is probably that fault.
         sound = (each for each in events if not each.share_in(faults))
         found = [(rows, each) for each in sound for rows in (each.peak, each.onset)]
-        found += [(self._latest, each) for each in lasting if each in events]  # the owner sees it
+        # The owner sees the newest row.
+        found += [(self._newest.rows, each) for each in lasting if each in events]
         if self.upkeep.drift is not None and any(each.way for each in events):
             self.upkeep.drift.accept()
         self.normal.accept(
@@ -535,95 +511,25 @@ class Condition:
 
         readings: of this row, by column.
         """
-        found = attrs.evolve(found, share=None, learnt=self.learnt, level=self._score)
-        known = (x for x in self.events.known if self.events.has_changed(x) and not x.is_accepted)
-        newest = {
-            x.cause: LastingChange(
-                column=without_unit(self.columns[x.cause]), way=x.way, since_s=x.stretch[0]
-            )
-            for x in known
-        }
         is_young = self.upkeep.is_young and not self.is_learning
-        found = attrs.evolve(found, changes=(*newest.values(),), is_young=is_young)
-        event = self.events.present
-        shared = ""
-        if (place := self.together.shared) is not None:
-            shared = f"most other machines deviate in {without_unit(self.columns[place])}, too"
-        if event is None:
-            return attrs.evolve(found, note=shared)
-        column = self.columns[event.cause]
-        expected, measured = self._compare(event, readings)
-        others = [without_unit(self.columns[at]) for at in self._suspects if at != event.cause]
-        # If columns no longer fit together, the readings cannot tell which one is wrong.
-        note = f"also unusual, and perhaps the cause: {', '.join(others[:COLUMNS_MAX])}"
-        note = "; ".join(filter(None, (note * bool(others), shared)))
-        found = attrs.evolve(found, since_s=event.stretch[0], note=note)
-        return attrs.evolve(found, column=column, expected=expected, measured=measured)
-
-    def _compare(
-        self, event: Event, readings: Mapping[str, float]
-    ) -> tuple[float | None, float | None]:
-        """Of the newest row if it shows the event, else of the event's own row.
-
-        What is expected changes with the load, so both numbers have to be of one row.
-        """
-        if event.pause_s:  # in a pause, the newest reading shows nothing
-            return event.expected, event.measured
-        if self.normal.readings is None or event.expected is None or event.measured is None:
-            return event.expected, readings.get(self.columns[event.cause])
-        off = self._offsets.get(event.cause, 0.0)
-        if abs(off) > SHOWS * abs(event.measured - event.expected):
-            return explained(self._schema, event.cause, readings, off)[:2]
-        return event.expected, event.measured
+        found = attrs.evolve(found, share=None, learnt=self.learnt, is_young=is_young)
+        description = Description(
+            schema=self._schema,
+            events=self.events,
+            newest=self._newest,
+            readings=readings,
+            shared=self.together.shared,
+            has_readings=self.normal.readings is not None,
+        )
+        return description.added_to(found)
 
     def encode(self) -> tuple[Any, ...]:
         """Plain values, for the next start."""
-        rows = None if self.normal.rows is None else self.normal.rows.encode()
-        accepted = [each.encode() for each in self.normal.accepted]
-        others = [
-            attrs.evolve(each, statistics=b"").encode()  # `upkeep` has those that count
-            for each in self.others
-            if self.is_learning or each.typical is not None
-        ]
-        readings = self.normal.readings
-        more = tuple[Any, ...]()
-        if readings is not None:
-            end_s = self.events.newest_s + DAY_S  # the next run can lack the limit
-            beyond = [(since_s, min(until_s, end_s)) for since_s, until_s in self.faulty.beyond]
-            settings = {
-                "false_events": self._false_events,
-                "roles": dict(self.normal.named),
-                "faults": (self.faulty.labelled, beyond),
-                "recognised": self.faulty.recognised,
-            }
-            more = readings.encode(), self.normal.reviewed, self.upkeep.encode() | settings
-        return self.learnt, rows, others, accepted, self.events.encode(), *more
-
-    def _restore(self, stored: Any) -> None:
-        """Continue with the former run. What another release has stored is ignored."""
-        if stored is None:
-            return
-        sizes = self._schema.inputs, len(self._schema.target)
-        try:
-            learnt, rows, others, accepted, events, *more = stored
-            normal = NormalRows(
-                None if rows is None else decode_forecasts(rows, *sizes),
-                tuple(decode_forecasts(each, *sizes) for each in accepted),
-            )
-            upkeep = Upkeep(self._schema, normal, self.events)
-            if more:
-                readings, reviewed, *later = more
-                normal.readings, normal.reviewed = decode_normal(readings), int(reviewed)
-                # In this place, release 0.4.0 has the readings before a label was applied.
-                for each in (x for x in later if isinstance(x, dict)):
-                    upkeep.restore(each)
-                    self._false_events = each["false_events"]
-                    normal.named = dict(each["roles"])
-                    labelled, beyond = ((*map(tuple, x),) for x in each["faults"])
-                    recognised = (*map(tuple, each.get("recognised", ())),)
-                    self.faulty = Faulty(labelled, beyond=beyond, recognised=recognised)
-            self.events.restore(events, *sizes)
-            self.others = [decode_profile(each, len(self._schema.target)) for each in others]
-            self.learnt, self.normal, self.upkeep = float(learnt), normal, upkeep
-        except (ValueError, TypeError, KeyError):
-            return
+        stored = Stored(
+            upkeep=self.upkeep,
+            learnt=self.learnt,
+            others=self.others,
+            faulty=self.faulty,
+            false_events=self._false_events,
+        )
+        return stored.encode()

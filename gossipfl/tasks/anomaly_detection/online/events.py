@@ -256,7 +256,8 @@ class Events:
         """Take new rows. Returns the events that have begun or ended with them.
 
         trace: finds what has led to the first row of an event.
-        due_s: gives the Unix time of the next renewal, which events can advance. Later rows are left.
+        due_s: gives the Unix time of the next renewal, which an event can bring forward.
+            Later rows are left.
         """
         changed: dict[int, Event] = {}
         before_s = self.newest_s

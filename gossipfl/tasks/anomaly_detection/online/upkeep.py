@@ -148,6 +148,10 @@ class Upkeep:
         self.peaks = Peaks(self.peaks.days[is_past], self.peaks.scores[is_past])
         if self.drift is not None:
             self.drift.rewind(time_s)
+        self.normal.accepted = tuple(
+            attrs.evolve(rows, event_s=rows.event_s and min(rows.event_s, time_s))
+            for rows in self.normal.accepted
+        )
 
     def close(
         self,

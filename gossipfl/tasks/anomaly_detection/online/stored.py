@@ -1,0 +1,96 @@
+"""What a machine's anomaly detection keeps across restarts, in the formats of all releases."""
+
+from collections.abc import Sequence
+from typing import Any
+
+import attrs
+
+from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.schema import Schema
+from gossipfl.tasks.anomaly_detection.detectors.normal import decode_normal
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile, decode_profile
+from gossipfl.tasks.anomaly_detection.online.events import (
+    Events,
+)
+from gossipfl.tasks.anomaly_detection.online.normal_rows import (
+    NormalRows,
+    decode_forecasts,
+)
+from gossipfl.tasks.anomaly_detection.online.upkeep import Upkeep
+from gossipfl.tasks.live.predictions import Faulty, Stretch
+
+
+@attrs.define(kw_only=True, eq=False)
+class Stored:
+    """See `Condition` for the fields. `upkeep` holds the normal rows and the events."""
+
+    upkeep: Upkeep
+    learnt: float = 0.0
+    others: Sequence[NormalProfile] = ()
+    faulty: Faulty = attrs.Factory(Faulty)
+    false_events: float | None = None
+
+    def encode(self) -> tuple[Any, ...]:
+        """Plain values for `decode_stored`."""
+        normal = self.upkeep.normal
+        events = self.upkeep.events
+        rows = None if normal.rows is None else normal.rows.encode()
+        accepted = [forecasts.encode() for forecasts in normal.accepted]
+        others = [
+            attrs.evolve(profile, statistics=b"").encode()  # `upkeep` has those that count
+            for profile in self.others
+            if self.learnt < 1 or profile.typical is not None
+        ]
+        first = self.learnt, rows, others, accepted, events.encode()
+        if normal.readings is None:
+            return first
+        end_s = events.newest_s + DAY_S  # the next run can lack the limit
+        beyond = [(since_s, min(until_s, end_s)) for since_s, until_s in self.faulty.beyond]
+        settings = {
+            "false_events": self.false_events,
+            "roles": dict(normal.named),
+            "faults": (self.faulty.labelled, beyond),
+            "recognised": self.faulty.recognised,
+        }
+        return *first, normal.readings.encode(), normal.reviewed, self.upkeep.encode() | settings
+
+
+def decode_stored(values: Any, schema: Schema) -> Stored:
+    """The reverse of `encode`. None, or what a later release has stored, gives a new machine."""
+    try:
+        return _decode(values, schema)
+    except (ValueError, TypeError, KeyError):
+        return Stored(upkeep=Upkeep(schema, NormalRows(), Events()))
+
+
+def _decode(values: Any, schema: Schema) -> Stored:
+    sizes = schema.inputs, len(schema.target)
+    learnt, rows, others, accepted, events, *more = values
+    normal = NormalRows(
+        None if rows is None else decode_forecasts(rows, *sizes),
+        tuple(decode_forecasts(forecasts, *sizes) for forecasts in accepted),
+    )
+    stored = Stored(
+        upkeep=Upkeep(schema, normal, Events()),
+        learnt=float(learnt),
+        others=[decode_profile(profile, len(schema.target)) for profile in others],
+    )
+    stored.upkeep.events.restore(events, *sizes)
+    if not more:
+        return stored
+    readings, reviewed, *later = more
+    normal.readings = decode_normal(readings)
+    normal.reviewed = int(reviewed)
+    # In this place, release 0.4.0 has the readings before a label was applied.
+    for settings in (part for part in later if isinstance(part, dict)):
+        stored.upkeep.restore(settings)
+        stored.false_events = settings["false_events"]
+        normal.named = dict(settings["roles"])
+        labelled, beyond = map(_stretches, settings["faults"])
+        recognised = _stretches(settings.get("recognised", ()))
+        stored.faulty = Faulty(labelled, beyond=beyond, recognised=recognised)
+    return stored
+
+
+def _stretches(pairs: Any) -> tuple[Stretch, ...]:
+    return tuple((since_s, until_s) for since_s, until_s in pairs)
