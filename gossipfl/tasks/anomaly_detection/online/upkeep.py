@@ -409,7 +409,7 @@ class Upkeep:
         self.drift = decode_drift(stored["drift"]) if "drift" in stored else None
         self.first_s, self.done_s, self.measured_s = map(float, stored["times"])
         if "siblings" in stored:
-            self.is_guided, guidance, self.unguided_s = (*stored["siblings"], -math.inf)[:3]
+            self.is_guided, guidance, self.unguided_s = stored["siblings"]
             self.guidance.restore(guidance)
 
 

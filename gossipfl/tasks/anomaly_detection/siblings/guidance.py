@@ -134,7 +134,7 @@ class Guidance:
         """bool[n, w]: the readings f32[n, w] of a load that only the siblings have met."""
         explained = np.zeros(lanes.shape, np.bool_)
         if self._loads is not None and self.relations is not None:
-            own = self._loads.explained(lanes, self.relations, normal.limits)
+            own = self._loads.explained(lanes, self.relations, normal)
             explained[:, : self._columns] = own
         return explained
 

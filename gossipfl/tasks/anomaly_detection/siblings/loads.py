@@ -8,7 +8,7 @@ import numpy as np
 from gossipfl.common.arrays import Flags, Floats
 from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, vector
-from gossipfl.tasks.anomaly_detection.detectors.limits import Limits
+from gossipfl.tasks.anomaly_detection.detectors.normal import NormalReadings
 from gossipfl.tasks.anomaly_detection.detectors.relations import Relations
 from gossipfl.tasks.anomaly_detection.readings import lasts
 from gossipfl.tasks.anomaly_detection.siblings.prior import Prior
@@ -16,6 +16,8 @@ from gossipfl.tasks.anomaly_detection.siblings.statistics import regressions, sp
 
 # A sibling has met the readings within this number of deviations from its mean.
 REACH: Final = 3.0
+# A reading is new to a machine beyond its range, or this number of deviations from its mean.
+RARE: Final = 2.5
 # A machine is like a sibling if its rows keep that one's relations within this number of spreads.
 ALIKE: Final = 2.0
 # A row keeps the relations within this number of spreads.
@@ -29,23 +31,31 @@ class Loads:
     """low, high: f32[c], what most siblings have met. It is empty where the machine differs.
 
     tolerance: f32[2, c], for the `Relations.residuals` of such a load, in the columns' units.
+    weights, intercepts: f32[2, c, c] and f32[2, c], the mean of the siblings' `regressions`.
     """
 
     low: Floats = attrs.field(converter=vector)
     high: Floats = attrs.field(converter=vector)
     tolerance: Floats = attrs.field(converter=vector)
+    weights: Floats = attrs.field(converter=vector)
+    intercepts: Floats = attrs.field(converter=vector)
 
-    def explained(self, readings: Floats, relations: Relations, limits: Limits) -> Flags:
+    def explained(self, readings: Floats, relations: Relations, normal: NormalReadings) -> Flags:
         """bool[n, c]: the columns of successive rows f32[n, w] that such a load has moved.
 
-        relations: those of the prior.  limits: the machine's own range.
+        relations: those of the prior.  normal: the machine's own detectors.
         """
         own = readings[:, : len(self.low)]
-        is_new = np.abs(limits.beyond(readings)[:, : len(self.low)]) > 0
+        is_new = np.abs(normal.limits.beyond(readings)[:, : len(self.low)]) > 0
+        if normal.relations is not None:  # their fit takes the first day of a season for outliers
+            is_new |= np.abs(own - normal.relations.mean) > RARE * normal.relations.deviation
         is_met = (self.low <= own) & (own <= self.high)
         is_moved = is_new & is_met
         is_moved &= is_moved.sum(axis=1, keepdims=True) >= MOVED_MIN
         residuals = np.abs(relations.residuals(readings)) * relations.units
+        # If a relation is curved, only the siblings' line leads to their season.
+        theirs = (np.nan_to_num(own) @ self.weights).swapaxes(0, 1) - self.intercepts
+        residuals = np.minimum(residuals, np.abs(theirs))
         fits = np.asarray((residuals <= self.tolerance).all(axis=(1, 2)))
         # Averages and forecasts still show a load when it has ended.
         was_moved = np.stack([lasts(column, LONG) for column in is_moved.T], axis=1)
@@ -57,6 +67,8 @@ def find_loads(prior: Prior) -> Loads:
     lows = []
     highs = []
     tolerances = []
+    slopes = []
+    intercepts = []
     for sibling in prior.siblings:
         weights = regressions(sibling.covariance, prior.causes)
         spreads = sibling.spreads(weights)
@@ -65,9 +77,14 @@ def find_loads(prior: Prior) -> Loads:
         lows.append(np.where(is_alike, sibling.mean - REACH * sibling.deviation, UNLIMITED))
         highs.append(np.where(is_alike, sibling.mean + REACH * sibling.deviation, -UNLIMITED))
         tolerances.append(FITS * spreads)
+        slopes.append(weights)
+        intercepts.append(sibling.mean @ weights)
+    to_all_columns = prior.widened(np.eye(len(prior.causes)), 0)
     majority = len(prior.siblings) // 2
     return Loads(
         low=prior.widened(np.sort(lows, axis=0)[majority], UNLIMITED),
         high=prior.widened(np.sort(highs, axis=0)[-1 - majority], -UNLIMITED),
         tolerance=prior.widened(np.median(tolerances, axis=0), UNLIMITED),
+        weights=to_all_columns.T @ np.mean(slopes, axis=0) @ to_all_columns,
+        intercepts=prior.widened(np.mean(intercepts, axis=0), 0),
     )

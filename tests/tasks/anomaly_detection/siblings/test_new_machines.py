@@ -185,6 +185,24 @@ def test_a_load_that_only_siblings_have_met_is_normal_after_the_learning_phase(n
     assert new.run(0.1, flow=30, pressure=1.2).label == "unusual"
 
 
+@pytest.mark.long
+def test_a_season_is_known_although_the_power_follows_it_in_a_curve(tmp_path, siblings):
+    def curved(rows):
+        return {"power": rows["power"] + 0.06 * (rows["outdoor"] - 15) ** 2}
+
+    model = siblings[0]
+    older = NewPlant(tmp_path / "older.csv", model, [], curved)
+    older.run(8, outdoor=np.interp(np.arange(8 * DAY), [3 * DAY, 5 * DAY], [18, 0]))
+    guided = NewPlant(tmp_path / "guided.csv", model, [older.condition.shared()], curved)
+    alone = NewPlant(tmp_path / "alone.csv", model, [], curved)
+    for machine in (guided, alone):
+        machine.run(8)
+        machine.run(2, outdoor=np.minimum(np.arange(2 * DAY) / 3, 18))
+    assert alone.seen
+    assert not guided.seen
+    assert guided.run(2 * HOUR, outdoor=18, power=50).column == "power"
+
+
 def test_a_machine_with_three_rows_a_day_ends_its_learning_phase(new):
     def run(count: int):
         rows = plant(new.count, 32 * count, 7)
