@@ -21,6 +21,7 @@ from gossipfl.tasks.anomaly_detection.calibration import CALIBRATED_S
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
+from gossipfl.tasks.anomaly_detection.online import clock
 from gossipfl.tasks.anomaly_detection.online.changes import FROZEN
 from gossipfl.tasks.anomaly_detection.online.condition import KEPT, Condition
 from gossipfl.tasks.anomaly_detection.online.events import KEPT_S, Event
@@ -36,7 +37,7 @@ from gossipfl.tasks.anomaly_detection.readings import SLOW
 from gossipfl.tasks.anomaly_detection.roles import roles_sentence
 from gossipfl.tasks.live.deviations import finding_of
 from gossipfl.tasks.live.entities import whole
-from gossipfl.tasks.live.predictions import AHEAD_S, Episode, Prediction, Stretch, reading
+from gossipfl.tasks.live.predictions import Episode, Prediction, Stretch, reading
 from gossipfl.tasks.live.predictor import Setup
 from gossipfl.tasks.live.rows import RowPredictor
 from gossipfl.tasks.live.targets import Targets
@@ -45,8 +46,6 @@ from gossipfl.tasks.live.targets import Targets
 JOINED_ROUNDS: Final = 10
 # A history with a smaller share of the rows is only the end of a fast logger's file.
 WHOLE_SHARE: Final = 0.8
-# If the clock goes back by fewer seconds, events wait until it has caught up.
-SET_BACK_S: Final = 2 * 3600
 
 
 class AnomalyPredictor(RowPredictor):
@@ -113,6 +112,7 @@ class AnomalyPredictor(RowPredictor):
         # The logger's clock can be ahead, and events go by that of the node.
         condition.events.note_scored(min(self._scored_s, now_s))
         self._scored_s = -math.inf
+        self._follow_clock(model, now_s)
         done_s = condition.upkeep.done_s
         self._take_others()
         self._note = self._compare()
@@ -247,25 +247,19 @@ class AnomalyPredictor(RowPredictor):
         later = times[self.condition.context_rows :]
         return len(later) > 0 and super()._is_enough(later)
 
-    def _take(self, recent: Recent, model: TrainedModel, now_s: float, *, is_again: bool) -> None:
-        self._follow_clock(recent, now_s)
-        super()._take(recent, model, now_s, is_again=is_again)
-
-    def _follow_clock(self, recent: Recent, now_s: float) -> None:
-        """Go back to the last line, if it shows that both clocks have been set back.
-
-        A time before the machine's first row is that of a clock that has not been set yet.
-        """
+    def _follow_clock(self, model: TrainedModel, now_s: float) -> None:
+        """Go back to the present, if the newest judged rows had a wrong date."""
         condition = self.condition
-        if recent.times is None or condition.events.newest_s <= now_s + SET_BACK_S:
+        if not clock.is_set_back(condition.events.newest_s, now_s):
             return
-        last_s = float(recent.times[recent.table.lines[recent.rows].argmax()])
-        is_present = abs(last_s - now_s) <= AHEAD_S + SLOW * self._schema.step_s
-        first_s = condition.upkeep.first_s
-        if is_present and (math.isinf(first_s) or first_s < last_s):
-            before_s = min(last_s, now_s) - 1
-            condition.events.rewind(before_s)
-            condition.upkeep.rewind(before_s)
+        history = self._history_from(model, 0)
+        if history is None or history.times is None:
+            return
+        step_s = self._schema.step_s
+        time_s = clock.find_present(history.times, condition.events.newest_s, now_s, step_s)
+        if time_s is not None:
+            condition.events.rewind(time_s)
+            condition.upkeep.rewind(time_s)
             self._keep(renews_rows=False)
 
     def _read_codes(
@@ -331,7 +325,7 @@ class AnomalyPredictor(RowPredictor):
     def describe(self, now_s: float) -> tuple[Prediction, ...]:
         assert self.newest is not None
         found = self.condition.describe(super().describe(now_s)[0], self.newest.readings)
-        notes = found.note, *self.notes()
+        notes = clock.describe(self.condition.events.newest_s, now_s), found.note, *self.notes()
         return (attrs.evolve(found, note="; ".join(filter(None, notes))),)
 
     def notes(self) -> tuple[str, ...]:

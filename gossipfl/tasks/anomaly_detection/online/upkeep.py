@@ -141,6 +141,8 @@ class Upkeep:
 
     def rewind(self, time_s: float) -> None:
         """Continue at this Unix time, after the clock was ahead."""
+        if math.isfinite(self.first_s):
+            self.first_s = min(self.first_s, time_s)
         self.done_s = min(self.done_s, time_s)
         self.measured_s = min(self.measured_s, time_s)
         self.unguided_s = min(self.unguided_s, time_s)

@@ -51,6 +51,21 @@ def test_a_node_whose_own_clock_falls_back_keeps_the_times_of_its_events(tmp_pat
 
 
 @pytest.mark.long
+def test_clocks_that_go_back_among_judged_rows_get_a_note_and_change_no_event(tmp_path):
+    machine = Plant(tmp_path / "plant.csv", 8)
+    machine.run(0.1, water=3)
+    machine.run(0.4)
+    earlier = machine.rows.episodes()
+    machine.count -= DAY
+    rows = plant(machine.count, 1)
+    rows["time"] -= 20
+    assert "the clock is 24 hours behind" in machine.append(rows).note
+    machine.count += DAY
+    assert "clock" not in machine.run(0.1).note
+    assert machine.rows.episodes() == earlier
+
+
+@pytest.mark.long
 def test_a_logger_that_is_hours_ahead_has_events_right_after_a_restart(tmp_path):
     machine = SlowNode(tmp_path / "plant.csv", 8)
     machine.behind_s = 8 * 3600
