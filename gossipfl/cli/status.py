@@ -379,7 +379,8 @@ def _best(status: NodeStatus) -> str:
     if status.best_round is None:
         return "none yet"
     when = f"after round {status.best_round}"
-    if status.job.gain is not None:  # the quality is that of the own model then
+    gain = status.job.gain
+    if gain is not None and gain.helped is None:  # the quality is that of the own model then
         when = f"shared model {when}"
     if status.best_error is not None:
         return f"{when}, root mean squared error {status.best_error:.4g}"

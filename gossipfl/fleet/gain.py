@@ -3,7 +3,7 @@
 from typing import Final
 
 from gossipfl.common.listing import first_names
-from gossipfl.learning.own.gain import Gain, Verdict
+from gossipfl.learning.own.gain import Gain, Helped, Verdict
 
 CLASSES_SHOWN: Final = 6
 _OPENINGS: Final[dict[Verdict, str]] = {
@@ -22,7 +22,8 @@ def describe_gain(gain: Gain) -> str:
         names = first_names(gain.classes_from_others, CLASSES_SHOWN)
         clauses.append(f"knows only from others: {names}")
     elif count:
-        clauses.append(f"knows {count} {'class' if count == 1 else 'classes'} only from others")
+        one, several = ("class", "classes") if gain.helped is None else ("fault", "faults")
+        clauses.append(f"knows {count} {one if count == 1 else several} only from others")
     return "; ".join(clauses)
 
 
@@ -30,6 +31,10 @@ def summarise_gain(gain: Gain) -> str:
     """A few words for a table, such as "20 % less error"."""
     if gain.verdict == "gain" and gain.alone and gain.together is not None:
         return f"{100 * (1 - gain.together / gain.alone):.0f} % less error"
+    if gain.verdict == "gain" and gain.helped is not None:
+        if gain.classes_from_others_count:
+            return "Knows more faults"
+        return "Watched earlier" if gain.helped.early else "Fewer alarms"
     return gain.verdict
 
 
@@ -41,7 +46,19 @@ def write_error(error: float, gain: Gain) -> str:
     return f"{number} {gain.unit}".rstrip()
 
 
+def _changed_answers(rows: int, helped: Helped) -> str:
+    parts = []
+    if helped.early:
+        parts.append(f"{helped.early:,} of them before it could alone")
+    if helped.spared:
+        parts.append(f"{helped.spared:,} as normal that would be unusual alone")
+    judged = f"judged {rows:,} {'row' if rows == 1 else 'rows'}"
+    return f"{judged}, {', and '.join(parts)}" if parts else f"{judged} by its own profile"
+
+
 def _comparison(gain: Gain) -> str:
+    if gain.helped is not None:
+        return _changed_answers(gain.rows, gain.helped)
     if gain.together is None or gain.alone is None:
         return "none is held out"
     together = write_error(gain.together, gain)

@@ -53,6 +53,11 @@ def _gain_errors(device: DeviceView) -> Values:
     return {} if gain is None else {("together",): gain.together, ("alone",): gain.alone}
 
 
+def _helped_rows(device: DeviceView) -> Values:
+    helped = device.gain.helped if device.gain else None
+    return {} if helped is None else {("early",): helped.early, ("spared",): helped.spared}
+
+
 @frozen
 class Metric:
     """A family of samples with one or several values for each device.
@@ -130,9 +135,15 @@ METRICS: Final = (
     ),
     Metric(
         "gossipfl_gain_rows",
-        "Held-out rows behind gossipfl_gain_error, with the verdict that they allow.",
+        "Rows on which the cluster's gain was measured, with the verdict that they allow.",
         lambda device: {(device.gain.verdict,): device.gain.rows} if device.gain else {},
         ("verdict",),
+    ),
+    Metric(
+        "gossipfl_helped_rows",
+        "Rows of anomaly detection that were judged earlier than alone, or spared an alarm.",
+        _helped_rows,
+        ("how",),
     ),
     Metric(
         "gossipfl_classes_from_others",

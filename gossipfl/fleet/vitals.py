@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from gossipfl.common.records import frozen
 from gossipfl.errors import RemoteProtocolError
-from gossipfl.learning.own.gain import Gain, Verdict
+from gossipfl.learning.own.gain import Gain, Helped, Verdict
 
 BODY_MAX: Final = 512
 # Values from this one on are bytes.
@@ -44,6 +44,10 @@ _SINGLE_MAX: Final = 3e38
 # Verdict and kind of the errors, both errors, rows, classes. The unit follows.
 _GAIN: Final = struct.Struct("<BffHB")
 _UNIT_MAX: Final = 16
+# In anomaly detection: a mark, the verdict, all rows, early ones, spared ones, and words.
+_HELPED: Final = struct.Struct("<cBIIIB")
+_HELPED_MARK: Final = b"h"
+_HELPED_ROWS_MAX: Final = 4 * 10**9
 _VERDICTS: Final[tuple[Verdict, ...]] = ("gain", "no gain", "worse", "too few rows")
 
 Codes = Mapping[int, int | bytes]
@@ -262,6 +266,8 @@ def _pairs(place: int) -> _Field:
 
 def _pack_gain(gain: Gain) -> bytes:
     """Errors have three digits, and rows two, so that the value seldom changes."""
+    if gain.helped is not None:
+        return _pack_helped(gain, gain.helped)
     errors = (math.nan if error is None else error for error in (gain.together, gain.alone))
     rounded = (min(float(f"{error:.3g}"), _SINGLE_MAX) for error in errors)
     kind = 2 * _VERDICTS.index(gain.verdict) + gain.is_share
@@ -269,7 +275,28 @@ def _pack_gain(gain: Gain) -> bytes:
     return _GAIN.pack(kind, *rounded, *counts) + gain.unit.encode()[:_UNIT_MAX]
 
 
+def _pack_helped(gain: Gain, helped: Helped) -> bytes:
+    counts = gain.rows, helped.early, helped.spared
+    rounded = (min(_two_digits(count), _HELPED_ROWS_MAX) for count in counts)
+    words = min(gain.classes_from_others_count, 255)
+    return _HELPED.pack(_HELPED_MARK, _VERDICTS.index(gain.verdict), *rounded, words)
+
+
+def _unpack_helped(code: bytes) -> Gain | None:
+    if len(code) < _HELPED.size or code[1] >= len(_VERDICTS):
+        return None
+    _, verdict, rows, early, spared, words = _HELPED.unpack_from(code)
+    return Gain(
+        verdict=_VERDICTS[verdict],
+        rows=rows,
+        helped=Helped(early, spared),
+        classes_from_others_count=words,
+    )
+
+
 def _unpack_gain(code: bytes) -> Gain | None:
+    if code.startswith(_HELPED_MARK):
+        return _unpack_helped(code)
     if len(code) < _GAIN.size or code[0] // 2 >= len(_VERDICTS):
         return None
     kind, together, alone, rows, classes = _GAIN.unpack_from(code)

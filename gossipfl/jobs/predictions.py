@@ -20,6 +20,7 @@ from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.jobs.training.local_training import rows_of
+from gossipfl.learning.own.gain import summed_gain
 from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import USUAL_ERRORS_MAX, UsualErrors
 from gossipfl.runtime.memory import return_freed, return_large_blocks, return_unused
@@ -53,6 +54,7 @@ class Predictions:
 
     latest: the answer to the last question.
     backlog: gets the predictions for all new rows, once it is open.
+    words_from_others: the faults that only other devices have taught.
     """
 
     def __init__(
@@ -70,6 +72,7 @@ class Predictions:
         context = context.of_machine(machine)
         self.latest: NewestRow | None = None
         self.backlog = Backlog()
+        self.words_from_others: tuple[str, ...] = ()
         self.source = context.job.source
         self._context, self._model, self._releases, self._mesh = context, model, releases, mesh
         self.task, self._inputs = context.job.task, rows_of(model.training)
@@ -211,12 +214,19 @@ class Predictions:
         return evolve(predictor.newest, predictions=found)
 
     def _note_gain(self, predictor: Predictor) -> None:
-        """The first machine stands for the device. A lone node has no cluster to gain from."""
-        if self._place or not self._model.has_company:
+        """Counts are summed over the machines, and the first one's errors stand for the device.
+
+        A lone node has no cluster to gain from.
+        """
+        progress = self._model.progress
+        gain = predictor.gain() if self._model.has_company else None
+        if gain is None:
             return
-        gain = predictor.gain()
-        if gain is not None:
-            self._model.progress.gain = gain
+        if gain.helped is not None:
+            progress.machine_gains[self._place] = gain
+            progress.gain = summed_gain(progress.machine_gains.values(), self.words_from_others)
+        elif not self._place:
+            progress.gain = gain
 
     def _shown(self, prediction: Prediction) -> Prediction:
         """While an event lasts, one row within the thresholds does not make a machine normal."""

@@ -79,6 +79,7 @@ class Progress:
     offsets: Vector = NO_OFFSETS
     own: OwnModel | None = None
     gain: Gain | None = None
+    machine_gains: dict[int, Gain] = Factory(dict)  # by place, if `gain` is their sum
     constant_loss: float | None = None
     state: Literal[
         "settling", "training", "following", "waiting", "resting", "coordinating", "recording"

@@ -9,17 +9,20 @@ import trio
 from attrs import evolve
 from trio.testing import MockClock
 
+from gossipfl.cli.output.fleet_list import print_fleet
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
+from gossipfl.fleet.metrics import write_metrics
 from gossipfl.jobs.opening import open_job
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.quality import is_useless
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.runtime.observer import Observer
 from gossipfl.tasks.live.predictions import Prediction
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import Cluster, until
 from tests.simulation.device import START_S, Device
+from tests.simulation.test_own_models import facts
 
 NAMES: Final = ("flow", "pressure", "power")
 PUMPS: Final = Manifest(
@@ -150,7 +153,7 @@ async def test_a_leak_is_noticed_where_it_is_and_never_learnt(clock, tmp_path):
         assert len(inputs.machines[""].readings.train) - len(inputs.train) < 5
 
 
-async def test_a_new_pump_knows_from_the_others_what_is_normal(clock, tmp_path):
+async def test_a_new_pump_knows_from_the_others_what_is_normal(clock, tmp_path, capsys):
     cluster, pumps = make_pumps(tmp_path, [3000, 3000, 60])
     *old, new = pumps
     async with cluster.open():
@@ -166,3 +169,18 @@ async def test_a_new_pump_knows_from_the_others_what_is_normal(clock, tmp_path):
         await run([new], 5, leak=1.5)
         found = await new.says()
         assert (found.label, found.column) == ("unusual", "pressure")
+        early = new.device.status()["gain"]["helped"]["early"]
+        assert 10 <= early <= 15
+        sentence = f"judged {early} rows, {early} of them before it could alone"
+        assert facts(new.device)["gain"] == sentence
+        async with cluster.watch(new.device, clock_off_s=-START_S) as viewer:
+            await until(lambda: sum(bool(device.gain) for device in viewer.view().devices) == 3)
+            view = viewer.view()
+        since_s = trio.current_time()
+        await run(old, 20, leak=0.2)
+        await old[0].device.running.teaching.label("", "leak", since_s, trio.current_time())
+        await until(lambda: facts(new.device)["gain"].endswith("only from others: leak"))
+        assert "leak" not in facts(old[0].device)["gain"]
+    print_fleet(view)
+    assert sentence in capsys.readouterr().out
+    assert f'how="early"}} {early}' in write_metrics(view)

@@ -1,6 +1,7 @@
-"""Compares the errors of a device with the cluster and alone, on the same held-out rows."""
+"""Compares the answers of a device with the cluster and alone, on the same rows."""
 
 import math
+from collections.abc import Collection
 from typing import Final, Literal
 
 import numpy as np
@@ -26,6 +27,18 @@ LARGE_SHARE_OF_ROWS: Final = 0.02
 UNSEEN_DIFFERENCES: Final = 4.0
 
 
+@frozen
+class Helped:
+    """Anomaly detection has no right answers, so it counts those that other machines changed.
+
+    early: the rows that were judged while a lone machine would still have been learning.
+    spared: those that were normal, but would have been unusual without other machines.
+    """
+
+    early: int = 0
+    spared: int = 0
+
+
 @frozen(kw_only=True)
 class Gain:
     """What the cluster gains one device.
@@ -35,6 +48,8 @@ class Gain:
     rows: the number of held-out rows on which both were measured.
     classes_from_others: the classes that the model knows although the device has no row of them.
     classes_from_others_count: their number. Other devices get it without the names.
+    helped: replaces the errors in anomaly detection. `rows` are then all that were judged, and the
+        classes are taught words.
     """
 
     verdict: Verdict
@@ -45,6 +60,29 @@ class Gain:
     unit: str = ""
     classes_from_others: tuple[str, ...] = ()
     classes_from_others_count: int = 0
+    helped: Helped | None = None
+
+
+def counted_gain(rows: int, helped: Helped, words: tuple[str, ...] = ()) -> Gain:
+    """The gain in anomaly detection.  words: those that only other devices have taught."""
+    verdict: Verdict = "no gain" if rows >= ROWS_MIN else "too few rows"
+    if helped.early or helped.spared or words:
+        verdict = "gain"
+    return Gain(
+        verdict=verdict,
+        rows=rows,
+        helped=helped,
+        classes_from_others=words,
+        classes_from_others_count=len(words),
+    )
+
+
+def summed_gain(machines: Collection[Gain], words: tuple[str, ...]) -> Gain:
+    """The `counted_gain` of a device, from those of its machines."""
+    counts = [gain.helped for gain in machines if gain.helped is not None]
+    early = sum(count.early for count in counts)
+    spared = sum(count.spared for count in counts)
+    return counted_gain(sum(gain.rows for gain in machines), Helped(early, spared), words)
 
 
 def measure_gain(together: Exact, alone: Exact, *, is_share: bool, unit: str = "") -> Gain:

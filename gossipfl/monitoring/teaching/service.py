@@ -150,7 +150,11 @@ class Teaching(Labeller):
             self._observer.emit("word.learnt", word=words[key], peer=teachers[key])
         self._words = set(words)
         self._machines.note_words(tuple(words.values()))
+        own_words = {word for word, teacher, *_ in self._taught if teacher == own_id}
+        from_others = tuple(sorted({word for word, *_ in self._taught} - own_words))
         for name, machine in self._machines.items():
+            for predictions in machine.predictions:
+                predictions.words_from_others = from_others
             faults = (each.label for each in book.of(name) if each.is_fault)
             machine.note_faulty([(each.since_s, each.until_s) for each in faults])
         self._announce()

@@ -12,7 +12,7 @@ import trio
 
 from gossipfl.fleet.metrics import METRICS
 from gossipfl.fleet.view import Condition
-from gossipfl.learning.own.gain import Gain
+from gossipfl.learning.own.gain import Gain, Helped
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.tasks.live.predictions import Prediction
 from tests.fleet.prometheus.server import FOLDER, needs_prometheus, scraping
@@ -87,7 +87,7 @@ async def test_prometheus_scrapes_all_devices_and_fills_the_dashboard(tmp_path):
             attrs.evolve(
                 make_device("bath", error=0.5, battery=0.7, disk_free_bytes=10**10),
                 waits_for=(("shed", "unreachable"),),
-                gain=Gain(verdict="gain", together=0.5, alone=0.7, rows=400),
+                gain=Gain(verdict="gain", together=0.5, alone=0.7, rows=400, helped=Helped(9, 2)),
             ),
             make_device("shed", Condition.SILENT),
         ]

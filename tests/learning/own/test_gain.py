@@ -6,7 +6,7 @@ import pytest
 
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.vitals import Vitals, decode, encode, from_codes, to_codes
-from gossipfl.learning.own.gain import measure_gain
+from gossipfl.learning.own.gain import Helped, counted_gain, measure_gain, summed_gain
 
 
 def squared_errors(rows, spread, seed):
@@ -82,3 +82,29 @@ def test_viewers_get_rounded_errors_and_no_names_of_classes(rows):
         assert describe_gain(received).startswith(
             "error 123,000 W with the cluster, 200,000 W alone"
         )
+
+
+@pytest.mark.parametrize(
+    ("rows", "helped", "words", "sentence"),
+    [
+        (5, Helped(), (), "too few rows to tell: judged 10 rows by its own profile"),
+        (50_001, Helped(), (), "no gain: judged 100,000 rows by its own profile"),
+        (450, Helped(early=300), (), "judged 900 rows, 600 of them before it could alone"),
+        (450, Helped(spared=6), (), "judged 900 rows, 12 as normal that would be unusual alone"),
+        (
+            450,
+            Helped(),
+            ("iced",),
+            "judged 900 rows by its own profile; knows 1 fault only from others",
+        ),
+    ],
+)
+def test_viewers_get_the_changed_answers_of_both_machines(rows, helped, words, sentence):
+    gain = summed_gain([counted_gain(rows, helped)] * 2, words)
+    message = encode(to_codes(Vitals(gain=gain)), {})
+    assert describe_gain(from_codes(decode(message, {})).gain) == sentence
+
+
+@pytest.mark.parametrize("code", [b"h", b"h" + bytes(5), b"h\x09" + bytes(13)])
+def test_malformed_counts_are_no_gain_at_all(code):
+    assert from_codes({31: code}).gain is None

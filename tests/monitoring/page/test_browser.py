@@ -11,7 +11,7 @@ from gossipfl.cluster.protection import Protection
 from gossipfl.fleet.audit.outflow import list_outflow
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.view import Alarm, Condition, Silence, Silent
-from gossipfl.learning.own.gain import Gain
+from gossipfl.learning.own.gain import Gain, Helped, counted_gain
 from gossipfl.monitoring.disclosing import Choice, Overview
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.monitoring.page.messages import Request, Routes, Send, Stream
@@ -108,6 +108,8 @@ async def test_the_gain_of_a_device_is_listed_and_drawn() -> None:
         assert together / alone == pytest.approx(0.75, abs=0.02)
         fleet.change("bath", gain=Gain(verdict="too few rows"))
         await tab.wait("document.querySelector('#gain').textContent.startsWith('Too few rows')")
+        fleet.change("bath", gain=counted_gain(90, Helped(early=60)))
+        await tab.wait("document.querySelector('#gain').textContent.startsWith('Watched earlier')")
         assert tab.complaints == []
 
 

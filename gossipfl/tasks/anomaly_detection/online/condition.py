@@ -21,6 +21,7 @@ from gossipfl.data.store.recent import Recent
 from gossipfl.tasks.anomaly_detection.calibration import (
     CALIBRATED_S,
     YOUNG_FACTOR,
+    Calibration,
     Peaks,
     calibrate,
     own_factors,
@@ -54,6 +55,7 @@ from gossipfl.tasks.anomaly_detection.online.together import Together, discounte
 from gossipfl.tasks.anomaly_detection.readings import Measured, lasts, scored_names, scores_readings
 from gossipfl.tasks.anomaly_detection.roles import named_roles
 from gossipfl.tasks.anomaly_detection.siblings.guidance import GUIDED_S, only_guided
+from gossipfl.tasks.anomaly_detection.siblings.tally import Tally
 from gossipfl.tasks.live.predictions import Prediction, Stretch
 from gossipfl.tasks.sensitivity import Sensitivity
 
@@ -100,6 +102,7 @@ class Condition:
         self._is_early = is_early
         self._so_far: NormalProfile | None = None  # while there is no `profile`
         self._plain: NormalProfile | None = None  # `profile` before its calibration
+        self._alone: NormalProfile | None = None  # `profile` without the siblings' thresholds
         self._schema = schema
         self.columns = scored_names(schema)
         former = decode_stored(stored, schema)
@@ -110,6 +113,7 @@ class Condition:
         self._false_events = former.false_events
         self.learnt = former.learnt
         self.others = former.others
+        self.tally = former.tally
         self.together = Together()
         self.profile: NormalProfile | None = None
         self.news: list[Event] = []
@@ -250,24 +254,33 @@ class Condition:
         if self._plain is None:
             self.profile = self._scoring = None
             return
-        known = (each for each in changes.named(self.events, self.faulty) if each.way)
-        scaled = self._plain.scaled(self._factors())
-        brief = {x.since_s for x in changes.brief(self.events, SPAN * self._schema.step_s)}
-        self.profile = self.normal.with_accepted(scaled, model, {x.since_s for x in known}, brief)
+        own = self._calibration(()).factors
+        calibration = self._calibration(self.others)
+        self.widened = calibration.describe(self.columns)
+        self.profile = self._with_accepted(self._plain.scaled(calibration.factors), model)
         self._scoring = model, self.profile
+        self._alone = None
+        if not np.array_equal(own, calibration.factors):
+            self._alone = self._with_accepted(self._plain.scaled(own), model)
 
-    def _factors(self) -> Exact:
+    def _with_accepted(self, profile: NormalProfile, model: UsableModel) -> NormalProfile:
+        named = {event.since_s for event in changes.named(self.events, self.faulty) if event.way}
+        brief = {event.since_s for event in changes.brief(self.events, SPAN * self._schema.step_s)}
+        return self.normal.with_accepted(profile, model, named, brief)
+
+    def _calibration(self, others: Sequence[NormalProfile]) -> Calibration:
         upkeep = self.upkeep
         if upkeep.is_guided:
-            return only_guided(calibrate(Peaks(), len(self.columns), self._false_events).factors)
-        alike = () if upkeep.guidance.differs else self.others
+            calibration = calibrate(Peaks(), len(self.columns), self._false_events)
+            return attrs.evolve(calibration, factors=only_guided(calibration.factors))
+        alike = () if upkeep.guidance.differs else others
         theirs = [x.factors for x in alike if x.factors is not None]
         peaks = upkeep.sound_peaks(self.faulty)
         calibration = calibrate(peaks, len(self.columns), self._false_events, upkeep.days, theirs)
-        self.widened = calibration.describe(self.columns)
         changed = (x.cause for x in changes.moving(self.events, self.faulty, upkeep.done_s))
-        found = with_changes(calibration.factors, [*changed])
-        return found * (YOUNG_FACTOR if self.is_learning else 1)
+        factors = with_changes(calibration.factors, [*changed])
+        factors *= YOUNG_FACTOR if self.is_learning else 1
+        return attrs.evolve(calibration, factors=factors)
 
     def shared(self) -> NormalProfile | None:
         """What other machines get, after the learning phase."""
@@ -300,7 +313,9 @@ class Condition:
         rows = history.before(now_s)
         upkeep = self.upkeep
         if now_s > upkeep.done_s:
-            self.news += upkeep.close(rows, model, self._plain, self._factors(), self.faulty, now_s)
+            factors = self._calibration(self.others).factors
+            self.news += upkeep.close(rows, model, self._plain, factors, self.faulty, now_s)
+            self.tally.renew()
         if is_new := upkeep.is_guided:
             self._guide(model, rows, is_whole=is_whole)
         elif is_new := is_whole and upkeep.measure(rows, model, self.faulty):
@@ -391,6 +406,7 @@ class Condition:
             offsets=offsets,
             suspects=suspects,
         )
+        judged_s = self.events.newest_s
         self.news += self.events.add(
             found.telling(),
             found.explain,
@@ -398,6 +414,12 @@ class Condition:
             lambda: math.inf if dates is None else self.due_s,
         )
         is_blind = self.upkeep.is_guided and self.upkeep.guidance.relations is None
+        # Rows after a renewal that has become due are read again.
+        is_final = (times <= self.events.newest_s) | (times < self.due_s)
+        fresh = (new - first)[(judged_s < times) & is_final]
+        if len(fresh) and not is_blind:
+            is_spared = found.anomalous_alone(self._alone) & ~found.is_anomaly
+            self.tally.add(is_spared[fresh], is_learning=self.is_learning)
         return np.where(found.is_anomaly[new - first, None], 1.0, np.nan if is_blind else 0.0)
 
     @property
@@ -430,6 +452,7 @@ class Condition:
         past = copy(self)
         past.events = Events()
         past.news = []
+        past.tally = Tally()
         past._repeats = RunningRepeats()
         past.together = Together()
         before = self.events.present
@@ -531,5 +554,6 @@ class Condition:
             others=self.others,
             faulty=self.faulty,
             false_events=self._false_events,
+            tally=self.tally,
         )
         return stored.encode()

@@ -17,6 +17,7 @@ from gossipfl.data.cells.words import without_unit
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.store.recent import Recent
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.learning.own.gain import Gain
 from gossipfl.tasks.anomaly_detection.calibration import CALIBRATED_S
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
@@ -388,6 +389,9 @@ class AnomalyPredictor(RowPredictor):
     def take_back(self, from_s: float, until_s: float) -> None:
         if self.condition.take_back(from_s, until_s):
             self._keep(renews_rows=True)
+
+    def gain(self) -> Gain:
+        return self.condition.tally.gain()
 
     def state(self, rounds: int) -> TaskState | None:
         return self.condition.exported

@@ -17,6 +17,7 @@ from gossipfl.tasks.anomaly_detection.online.normal_rows import (
     decode_forecasts,
 )
 from gossipfl.tasks.anomaly_detection.online.upkeep import Upkeep
+from gossipfl.tasks.anomaly_detection.siblings.tally import Tally
 from gossipfl.tasks.live.predictions import Faulty, Stretch
 
 
@@ -29,6 +30,7 @@ class Stored:
     others: Sequence[NormalProfile] = ()
     faulty: Faulty = attrs.Factory(Faulty)
     false_events: float | None = None
+    tally: Tally = attrs.Factory(Tally)
 
     def encode(self) -> tuple[Any, ...]:
         """Plain values for `decode_stored`."""
@@ -51,6 +53,7 @@ class Stored:
             "roles": dict(normal.named),
             "faults": (self.faulty.labelled, beyond),
             "recognised": self.faulty.recognised,
+            "tally": attrs.astuple(self.tally),
         }
         return *first, normal.readings.encode(), normal.reviewed, self.upkeep.encode() | settings
 
@@ -89,6 +92,7 @@ def _decode(values: Any, schema: Schema) -> Stored:
         labelled, beyond = map(_stretches, settings["faults"])
         recognised = _stretches(settings.get("recognised", ()))
         stored.faulty = Faulty(labelled, beyond=beyond, recognised=recognised)
+        stored.tally = Tally(*map(int, settings.get("tally", ())))
     return stored
 
 

@@ -77,20 +77,32 @@ class ScoredStretch:
         self._values = rows.recent.values[rows.part]
         lines = rows.recent.rows[rows.part]
         self._errors = forecast_errors(model.outputs(self._values), rows.measured.forecast, lines)
-        self._without: dict[frozenset[int], Scores] = {}
-        self.counter, self.scores = deepcopy(counter), self._scored(frozenset())
+        self._undiscounted = self._scored_by(profile)
+        self.scores = discounted(self._undiscounted)
+        self._without = {frozenset[int](): self.scores}
+        self.counter = deepcopy(counter)
         repeats = self.counter.count(counted(profile, rows.measured.lanes))
         self._repeats = repeats[:, :0] if profile.readings is None else repeats
         self._frozen_s = self._schema.step_s * frozen_rows(profile, rows.measured.lanes, repeats)
         self._spikes: list[tuple[ScoredRow, Callable[[], Explained]]] = []
         self.is_anomaly: Flags = lasts(self.scores.is_anomaly | self._find_spikes(), LASTS)
 
+    def _scored_by(self, profile: NormalProfile) -> Scores:
+        measured = self._rows.measured
+        scorer = Scorer(profile, deepcopy(self._before))
+        return scorer.scores(self._errors, measured.lanes.copy(), measured.whole)
+
+    def anomalous_alone(self, profile: NormalProfile | None) -> Flags:
+        """The anomalies without any discount.  profile: replaces the one that scored the rows."""
+        scores = self._undiscounted if profile is None else self._scored_by(profile)
+        return scores.is_anomaly
+
     def _scored(self, without: frozenset[int]) -> Scores:
         """Forecasts from a faulty column are wrong in all others, so they do not count."""
         if without not in self._without:
             lanes = self._rows.measured.lanes.copy()
             lanes[:, [*without]] = np.nan
-            errors = np.full_like(self._errors, np.nan) if without else self._errors
+            errors = np.full_like(self._errors, np.nan)
             scorer = Scorer(self._profile, deepcopy(self._before))
             found = scorer.scores(errors, lanes, self._rows.measured.whole)
             self._without[without] = self._discounted(found)

@@ -183,6 +183,36 @@ def test_a_load_that_only_siblings_have_met_is_normal_after_the_learning_phase(n
     assert alone.seen
     assert not new.seen
     assert new.run(0.1, flow=30, pressure=1.2).label == "unusual"
+    assert new.rows.gain().helped.spared == 0  # until midnight
+    new.run(0.5)
+    new.restart()
+    helped = new.rows.gain().helped
+    assert DAY / 4 <= helped.spared <= DAY / 2
+    assert alone.rows.gain().verdict == "no gain"
+
+
+def test_each_row_that_is_watched_early_counts_once_as_a_gain(new, alone):
+    new.run(0.5)
+    before = new.rows.gain().helped.early
+    new.run(0.25, power=12)
+    new.look()
+    new.run(0.75)
+    gain = new.rows.gain()
+    assert (gain.verdict, gain.helped.early, gain.rows) == ("gain", before + DAY, before + DAY)
+    alone.run(1.5)
+    assert alone.rows.gain().verdict == "too few rows"
+
+
+@pytest.mark.long
+def test_rows_within_the_wider_thresholds_of_siblings_count_as_spared(tmp_path, siblings):
+    model, profiles = siblings
+    restless = [attrs.evolve(each, factors=8 * each.factors) for each in profiles]
+    machine = NewPlant(tmp_path / "new.csv", model, restless)
+    machine.run(8)
+    machine.run(0.25, water=1)
+    machine.run(1)
+    assert not machine.seen
+    assert machine.rows.gain().helped.spared >= DAY / 8
 
 
 @pytest.mark.long
