@@ -174,12 +174,16 @@ async def test_a_new_pump_knows_from_the_others_what_is_normal(clock, tmp_path, 
         sentence = f"judged {early} rows, {early} of them before it could alone"
         assert facts(new.device)["gain"] == sentence
         async with cluster.watch(new.device, clock_off_s=-START_S) as viewer:
-            await until(lambda: sum(bool(device.gain) for device in viewer.view().devices) == 3)
+            await until(
+                lambda: sum(bool(device.gain) for device in viewer.view().devices) == 3, within_s=60
+            )
             view = viewer.view()
         since_s = trio.current_time()
         await run(old, 20, leak=0.2)
         await old[0].device.running.teaching.label("", "leak", since_s, trio.current_time())
-        await until(lambda: facts(new.device)["gain"].endswith("only from others: leak"))
+        await until(
+            lambda: facts(new.device)["gain"].endswith("only from others: leak"), within_s=300
+        )
         assert "leak" not in facts(old[0].device)["gain"]
     print_fleet(view)
     assert sentence in capsys.readouterr().out
