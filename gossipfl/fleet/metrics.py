@@ -147,7 +147,7 @@ METRICS: Final = (
     ),
     Metric(
         "gossipfl_classes_from_others",
-        "Classes of which the device has no row, so that it knows them only from others.",
+        "Classes or taught faults that the device knows only from others.",
         lambda device: {(): device.gain.classes_from_others_count} if device.gain else {},
     ),
     Metric("gossipfl_validation_loss", "Loss on validation rows.", "loss"),

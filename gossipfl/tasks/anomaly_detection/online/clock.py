@@ -18,20 +18,20 @@ def is_set_back(judged_s: float, now_s: float) -> bool:
     return judged_s > now_s + SET_BACK_S
 
 
-def find_present(times: Exact, judged_s: float, now_s: float, step_s: float) -> float | None:
-    """The Unix time after which rows have to be judged again, or None to wait for the clock.
+def agree(written_s: float, now_s: float, step_s: float) -> bool:
+    """Whether the logger has the node's time.  written_s: Unix time in its last line."""
+    return abs(now_s - written_s) <= AHEAD_S + SLOW * step_s
 
-    The later rows had a wrong date if they are the minority, and last for less time than the leap
-    to them.  times: those of the history, ascending.
+
+def was_ahead(times: Exact, written_s: float, judged_s: float) -> bool:
+    """Whether the rows that are later than the last line have a wrong date.
+
+    They have if they are the minority, and last for less time than the leap to them.
+    times: those of the history.
     """
-    is_present = times <= now_s + AHEAD_S
-    if is_present.sum() <= len(times) / 2:
-        return None
-    last_s = min(float(times[is_present][-1]), now_s)
-    next_s = float(times[~is_present].min(initial=judged_s))
-    is_logging = now_s - last_s <= AHEAD_S + SLOW * step_s
-    has_leapt = next_s - last_s > judged_s - next_s
-    return last_s - 1 if is_logging and has_leapt else None
+    later = times[times > written_s]
+    next_s = float(later.min(initial=judged_s))
+    return len(later) < len(times) / 2 and next_s - written_s > judged_s - next_s
 
 
 def describe(judged_s: float, now_s: float) -> str:
@@ -41,5 +41,5 @@ def describe(judged_s: float, now_s: float) -> str:
     hours = (judged_s - now_s) / 3600
     return (
         f"no new events: the clock is {hours:.0f} hours behind rows that were already judged, "
-        "so check the date of this device"
+        "so set the date of this device, or delete the rows with a wrong one"
     )

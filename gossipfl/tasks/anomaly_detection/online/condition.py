@@ -312,10 +312,11 @@ class Condition:
         assert self._plain is not None
         rows = history.before(now_s)
         upkeep = self.upkeep
+        if now_s // DAY_S > upkeep.done_s // DAY_S:
+            self.tally.end_day()
         if now_s > upkeep.done_s:
             factors = self._calibration(self.others).factors
             self.news += upkeep.close(rows, model, self._plain, factors, self.faulty, now_s)
-            self.tally.renew()
         if is_new := upkeep.is_guided:
             self._guide(model, rows, is_whole=is_whole)
         elif is_new := is_whole and upkeep.measure(rows, model, self.faulty):

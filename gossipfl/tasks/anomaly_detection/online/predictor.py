@@ -66,6 +66,7 @@ class AnomalyPredictor(RowPredictor):
         thresholds.shares_hours = setup.shares_predictions
         self._history = cast("Recent | None", None)  # the history of this look
         self._seen = 0
+        self._has_dates = False
         self._is_new = False  # it has dated rows, but too few to end the learning phase
         self._starts: list[float] = []  # of the stretches with which the day was predicted
         # Labels and limits can arrive after the first look, which must not learn their rows.
@@ -113,7 +114,6 @@ class AnomalyPredictor(RowPredictor):
         # The logger's clock can be ahead, and events go by that of the node.
         condition.events.note_scored(min(self._scored_s, now_s))
         self._scored_s = -math.inf
-        self._follow_clock(model, now_s)
         done_s = condition.upkeep.done_s
         self._take_others()
         self._note = self._compare()
@@ -248,19 +248,28 @@ class AnomalyPredictor(RowPredictor):
         later = times[self.condition.context_rows :]
         return len(later) > 0 and super()._is_enough(later)
 
-    def _follow_clock(self, model: TrainedModel, now_s: float) -> None:
+    def _take(self, recent: Recent, model: TrainedModel, now_s: float, *, is_again: bool) -> None:
+        self._has_dates = recent.times is not None
+        if clock.is_set_back(self.condition.events.newest_s, now_s):
+            self._follow_clock(recent, model, now_s)
+        super()._take(recent, model, now_s, is_again=is_again)
+
+    def _follow_clock(self, recent: Recent, model: TrainedModel, now_s: float) -> None:
         """Go back to the present, if the newest judged rows had a wrong date."""
-        condition = self.condition
-        if not clock.is_set_back(condition.events.newest_s, now_s):
+        events = self.condition.events
+        if recent.times is None:  # nothing tells which time was right, so events keep theirs
+            events.newest_s = now_s - 1
+            return
+        written_s = float(recent.times[recent.table.lines[recent.rows].argmax()])
+        if not clock.agree(written_s, now_s, self._schema.step_s):
             return
         history = self._history_from(model, 0)
         if history is None or history.times is None:
             return
-        step_s = self._schema.step_s
-        time_s = clock.find_present(history.times, condition.events.newest_s, now_s, step_s)
-        if time_s is not None:
-            condition.events.rewind(time_s)
-            condition.upkeep.rewind(time_s)
+        if clock.was_ahead(history.times, written_s, events.newest_s):
+            time_s = min(written_s, now_s) - 1
+            events.rewind(time_s)
+            self.condition.upkeep.rewind(time_s)
             self._keep(renews_rows=False)
 
     def _read_codes(
@@ -390,8 +399,9 @@ class AnomalyPredictor(RowPredictor):
         if self.condition.take_back(from_s, until_s):
             self._keep(renews_rows=True)
 
-    def gain(self) -> Gain:
-        return self.condition.tally.gain()
+    def gain(self) -> Gain | None:
+        """Without dates, new rows cannot be told from those that were counted."""
+        return self.condition.tally.gain() if self._has_dates else None
 
     def state(self, rounds: int) -> TaskState | None:
         return self.condition.exported

@@ -399,7 +399,7 @@ class Upkeep:
         """Plain values for `restore`."""
         times = self.first_s, self.done_s, self.measured_s
         siblings = self.is_guided, self.guidance.encode(), self.unguided_s
-        return {"peaks": fields_of(self.peaks), "times": times, "siblings": siblings} | (
+        return {"peaks": fields_of(self.peaks), "times": times, "guidance": siblings} | (
             {} if self.drift is None else {"drift": self.drift.encode()}
         )
 
@@ -410,8 +410,8 @@ class Upkeep:
             raise ValueError("peaks of other columns")
         self.drift = decode_drift(stored["drift"]) if "drift" in stored else None
         self.first_s, self.done_s, self.measured_s = map(float, stored["times"])
-        if "siblings" in stored:
-            self.is_guided, guidance, self.unguided_s = stored["siblings"]
+        if "guidance" in stored:
+            self.is_guided, guidance, self.unguided_s = stored["guidance"]
             self.guidance.restore(guidance)
 
 

@@ -10,7 +10,7 @@ from gossipfl.learning.own.gain import Gain, Helped, counted_gain
 class Tally:
     """rows: all that were judged.  early, spared: see `Helped`.
 
-    pending: the spared rows since the last renewal. Showing them would disclose their time.
+    pending: the spared rows since midnight. Showing them would disclose their time.
     """
 
     rows: int = 0
@@ -26,7 +26,7 @@ class Tally:
         else:
             self.pending += int(is_spared.sum())
 
-    def renew(self) -> None:
+    def end_day(self) -> None:
         self.spared += self.pending
         self.pending = 0
 

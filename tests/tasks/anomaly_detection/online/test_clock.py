@@ -42,11 +42,14 @@ def test_events_go_on_after_an_hour_with_a_wrong_date(tmp_path, leap):
 @pytest.mark.long
 def test_a_node_whose_own_clock_falls_back_keeps_the_times_of_its_events(tmp_path):
     machine = SlowNode(tmp_path / "plant.csv", 8)
+    paused_s = machine.now_s
+    machine.count += 2 * DAY
+    machine.run(0.2)
     machine.run(0.1, water=3)
     machine.run(0.4)
     (earlier,) = machine.rows.episodes()
-    machine.behind_s = 3 * DAY_S
-    machine.run(0.1)
+    machine.behind_s = machine.now_s - paused_s
+    machine.run(1 / DAY)
     assert machine.rows.episodes() == (earlier,)
 
 
@@ -74,6 +77,35 @@ def test_a_logger_that_is_hours_ahead_has_events_right_after_a_restart(tmp_path)
     machine.look()
     machine.run(0.05, power=30)
     assert machine.blamed == ["power"]
+
+
+@pytest.mark.long
+def test_deleting_many_rows_with_a_wrong_date_lets_events_go_on(tmp_path):
+    machine = Plant(tmp_path / "plant.csv", 8)
+    right = machine.log.read_bytes()
+    machine.count += YEAR
+    machine.run(9)
+    machine.count = 8 * DAY
+    assert "delete the rows" in machine.run(0.1).note
+    machine.log.write_bytes(right)
+    machine.run(0.2)
+    since_s = machine.now_s
+    machine.run(0.1, power=30)
+    assert since_s in machine.seen
+
+
+def test_rows_without_dates_have_events_after_the_clock_was_ahead(tmp_path, monkeypatch):
+    def undated(log, columns, *mode):
+        return write(log, {name: columns[name] for name in columns if name != "time"}, *mode)
+
+    monkeypatch.setattr("tests.tasks.anomaly_detection.plant.write", undated)
+    machine = SlowNode(tmp_path / "plant.csv", 8)
+    machine.behind_s = -365 * DAY_S
+    machine.run(0.1)
+    machine.behind_s = 0
+    machine.run(0.1, power=30)
+    assert machine.blamed == ["power"]
+    assert machine.rows.gain() is None
 
 
 def test_a_row_of_next_year_does_not_shorten_the_history(tmp_path):
