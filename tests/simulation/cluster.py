@@ -212,7 +212,7 @@ class Cluster:
         addresses = tuple(peer.address for peer in peers)
         device = self.admit(f"viewer-{len(self.trace)}", Job(self.manifest))
         device.config = evolve(device.config, peer=addresses, mdns=False, **settings)
-        device.clock_off_s = clock_off_s
+        device.clock_off_s += clock_off_s
         device.store, saved, _ = open_store(device.directory / "state.db", device.manifest.id)
         history = History(device.directory / "events.jsonl")
         async with trio.open_nursery() as nursery:

@@ -418,7 +418,7 @@ class Condition:
         # Rows after a renewal that has become due are read again.
         is_final = (times <= self.events.newest_s) | (times < self.due_s)
         fresh = (new - first)[(judged_s < times) & is_final]
-        if len(fresh) and not is_blind:
+        if len(fresh) and recent.times is not None and not is_blind:
             is_spared = found.anomalous_alone(self._alone) & ~found.is_anomaly
             self.tally.add(is_spared[fresh], is_learning=self.is_learning)
         return np.where(found.is_anomaly[new - first, None], 1.0, np.nan if is_blind else 0.0)

@@ -66,7 +66,7 @@ class AnomalyPredictor(RowPredictor):
         thresholds.shares_hours = setup.shares_predictions
         self._history = cast("Recent | None", None)  # the history of this look
         self._seen = 0
-        self._has_dates = False
+        self._has_dates = self.condition.tally.rows > 0  # only dated rows are counted
         self._is_new = False  # it has dated rows, but too few to end the learning phase
         self._starts: list[float] = []  # of the stretches with which the day was predicted
         # Labels and limits can arrive after the first look, which must not learn their rows.

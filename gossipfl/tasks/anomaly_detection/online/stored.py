@@ -9,13 +9,8 @@ from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.detectors.normal import decode_normal
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile, decode_profile
-from gossipfl.tasks.anomaly_detection.online.events import (
-    Events,
-)
-from gossipfl.tasks.anomaly_detection.online.normal_rows import (
-    NormalRows,
-    decode_forecasts,
-)
+from gossipfl.tasks.anomaly_detection.online.events import Events
+from gossipfl.tasks.anomaly_detection.online.normal_rows import NormalRows, decode_forecasts
 from gossipfl.tasks.anomaly_detection.online.upkeep import Upkeep
 from gossipfl.tasks.anomaly_detection.siblings.tally import Tally
 from gossipfl.tasks.live.predictions import Faulty, Stretch
@@ -48,14 +43,14 @@ class Stored:
             return first
         end_s = events.newest_s + DAY_S  # the next run can lack the limit
         beyond = [(since_s, min(until_s, end_s)) for since_s, until_s in self.faulty.beyond]
-        settings = {
+        entries = {
             "false_events": self.false_events,
             "roles": dict(normal.named),
             "faults": (self.faulty.labelled, beyond),
             "recognised": self.faulty.recognised,
             "tally": attrs.astuple(self.tally),
         }
-        return *first, normal.readings.encode(), normal.reviewed, self.upkeep.encode() | settings
+        return *first, normal.readings.encode(), normal.reviewed, self.upkeep.encode() | entries
 
 
 def decode_stored(values: Any, schema: Schema) -> Stored:
@@ -85,14 +80,14 @@ def _decode(values: Any, schema: Schema) -> Stored:
     normal.readings = decode_normal(readings)
     normal.reviewed = int(reviewed)
     # In this place, release 0.4.0 has the readings before a label was applied.
-    for settings in (part for part in later if isinstance(part, dict)):
-        stored.upkeep.restore(settings)
-        stored.false_events = settings["false_events"]
-        normal.named = dict(settings["roles"])
-        labelled, beyond = map(_stretches, settings["faults"])
-        recognised = _stretches(settings.get("recognised", ()))
+    for entries in (part for part in later if isinstance(part, dict)):
+        stored.upkeep.restore(entries)
+        stored.false_events = entries["false_events"]
+        normal.named = dict(entries["roles"])
+        labelled, beyond = map(_stretches, entries["faults"])
+        recognised = _stretches(entries.get("recognised", ()))
         stored.faulty = Faulty(labelled, beyond=beyond, recognised=recognised)
-        stored.tally = Tally(*map(int, settings.get("tally", ())))
+        stored.tally = Tally(*map(int, entries.get("tally", ())))
     return stored
 
 

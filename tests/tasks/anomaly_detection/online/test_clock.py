@@ -106,6 +106,8 @@ def test_rows_without_dates_have_events_after_the_clock_was_ahead(tmp_path, monk
     machine.run(0.1, power=30)
     assert machine.blamed == ["power"]
     assert machine.rows.gain() is None
+    machine.restart()
+    assert machine.rows.gain() is None
 
 
 def test_a_row_of_next_year_does_not_shorten_the_history(tmp_path):
