@@ -119,12 +119,20 @@ class RowPredictor(Predictor):
         """
         for name in files:
             try:
-                self._take(self._read_rows(name, model), model, now_s, is_again=is_again)
+                recent = self._read_rows(name, model)
+                if name == files[-1]:
+                    self._follow_clock(recent, model, now_s)
+                elif is_again and recent.times is not None and recent.times[0] > now_s + DAY_S:
+                    continue  # written with a wrong date, so its rows would always seem new
+                self._take(recent, model, now_s, is_again=is_again)
             except TooFewRows:  # a logger has begun a new file
                 continue
             except DataError:
                 if name == files[-1]:
                     raise
+
+    def _follow_clock(self, recent: Recent, model: TrainedModel, now_s: float) -> None:
+        """Lets a task correct the times that it keeps, before it takes the newest file."""
 
     def _read_rows(self, name: str, model: TrainedModel) -> Recent:
         most = ROWS_MAX if self._feeds else EXAMPLES_MAX

@@ -5,7 +5,11 @@ Rows are judged in the order of time, so one date in the next year would stop al
 
 from typing import Final
 
+import numpy as np
+from numpy.typing import NDArray
+
 from gossipfl.common.arrays import Exact
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.anomaly_detection.readings import SLOW
 from gossipfl.tasks.live.predictions import AHEAD_S
 
@@ -18,9 +22,26 @@ def is_set_back(judged_s: float, now_s: float) -> bool:
     return judged_s > now_s + SET_BACK_S
 
 
-def agree(written_s: float, now_s: float, step_s: float) -> bool:
-    """Whether the logger has the node's time.  written_s: Unix time in its last line."""
-    return abs(now_s - written_s) <= AHEAD_S + SLOW * step_s
+def since_return(times: Exact, lines: NDArray[np.int64]) -> Exact:
+    """The Unix times that a logger has written since its clock went back, or else its last one.
+
+    times: ascending.  lines: the place of each in its file.
+    """
+    is_newest_first = (np.diff(lines) < 0).sum() > len(lines) / 2
+    written = times[np.argsort(-lines if is_newest_first else lines, kind="stable")]
+    later = np.flatnonzero(written > written[-1] + SET_BACK_S)
+    return written[later[-1] + 1 :] if len(later) else written[-1:]
+
+
+def agree(written_s: float, now_s: float, judged_s: float, step_s: float) -> bool:
+    """Whether the logger confirms the node's time.  written_s: Unix time of its last row.
+
+    If it has gone back by more than a day, it may also be in another time zone.
+    """
+    allowed_s = AHEAD_S + SLOW * step_s
+    if judged_s - written_s > DAY_S:
+        allowed_s += DAY_S
+    return abs(now_s - written_s) <= allowed_s
 
 
 def was_ahead(times: Exact, written_s: float, judged_s: float) -> bool:

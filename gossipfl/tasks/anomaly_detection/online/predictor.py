@@ -248,26 +248,27 @@ class AnomalyPredictor(RowPredictor):
         later = times[self.condition.context_rows :]
         return len(later) > 0 and super()._is_enough(later)
 
-    def _take(self, recent: Recent, model: TrainedModel, now_s: float, *, is_again: bool) -> None:
-        self._has_dates = recent.times is not None
-        if clock.is_set_back(self.condition.events.newest_s, now_s):
-            self._follow_clock(recent, model, now_s)
-        super()._take(recent, model, now_s, is_again=is_again)
-
     def _follow_clock(self, recent: Recent, model: TrainedModel, now_s: float) -> None:
         """Go back to the present, if the newest judged rows had a wrong date."""
         events = self.condition.events
-        if recent.times is None:  # nothing tells which time was right, so events keep theirs
-            events.newest_s = now_s - 1
+        self._has_dates = recent.times is not None
+        if not clock.is_set_back(events.newest_s, now_s):
             return
-        written_s = float(recent.times[recent.table.lines[recent.rows].argmax()])
-        if not clock.agree(written_s, now_s, self._schema.step_s):
+        if recent.times is None:  # nothing tells which time was right, so past events keep theirs
+            events.newest_s = now_s - 1
+            for event in events.lasting:
+                event.rewind(events.newest_s)
+            return
+        written = clock.since_return(recent.times, recent.table.lines[recent.rows])
+        written_s = float(written[-1])
+        if not clock.agree(written_s, now_s, events.newest_s, self._schema.step_s):
             return
         history = self._history_from(model, 0)
         if history is None or history.times is None:
             return
         if clock.was_ahead(history.times, written_s, events.newest_s):
-            time_s = min(written_s, now_s) - 1
+            time_s = min(float(written[0]), now_s) - 1
+            self._newest_s = min(self._newest_s, float(written[0]) - 1)
             events.rewind(time_s)
             self.condition.upkeep.rewind(time_s)
             self._keep(renews_rows=False)

@@ -8,6 +8,9 @@ import msgpack
 import numpy as np
 import pytest
 
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.cluster.protection import Protection
 from gossipfl.data.sampling.origin import arrival_of
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.errors import RemoteProtocolError
@@ -340,9 +343,16 @@ def test_statistics_are_sent_once_and_kept(siblings):
     assert len(first.statistics) < 256
 
 
-def test_a_private_cluster_sends_no_statistics(siblings):
-    private = Thresholds(0)
-    assert private.update(siblings[1][0], 0) == private.greeting(0) == b""
+@pytest.mark.parametrize(
+    "protection",
+    [Protection(), Protection(Privacy(epsilon=3)), Protection(secure_aggregation=True)],
+)
+def test_a_protected_cluster_sends_no_statistics(alone, monkeypatch, protection):
+    monkeypatch.setattr(Manifest, "protection", protection)
+    alone.start(None)
+    alone.run(8)
+    assert alone.condition.shared().statistics
+    assert bool(alone.rows.effects.message) == (not protection.measures)
 
 
 def test_statistics_hold_no_reading():
