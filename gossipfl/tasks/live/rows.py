@@ -120,10 +120,11 @@ class RowPredictor(Predictor):
         for name in files:
             try:
                 recent = self._read_rows(name, model)
+                is_future = recent.times is not None and recent.times[0] > now_s + DAY_S
                 if name == files[-1]:
                     self._follow_clock(recent, model, now_s)
-                elif is_again and recent.times is not None and recent.times[0] > now_s + DAY_S:
-                    continue  # written with a wrong date, so its rows would always seem new
+                elif is_again and is_future:
+                    continue  # its rows would always seem new
                 self._take(recent, model, now_s, is_again=is_again)
             except TooFewRows:  # a logger has begun a new file
                 continue

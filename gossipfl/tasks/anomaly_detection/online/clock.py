@@ -36,7 +36,7 @@ def since_return(times: Exact, lines: NDArray[np.int64]) -> Exact:
 def agree(written_s: float, now_s: float, judged_s: float, step_s: float) -> bool:
     """Whether the logger confirms the node's time.  written_s: Unix time of its last row.
 
-    If it has gone back by more than a day, it may also be in another time zone.
+    A logger that has gone back by more than a day may differ by a time zone.
     """
     allowed_s = AHEAD_S + SLOW * step_s
     if judged_s - written_s > DAY_S:

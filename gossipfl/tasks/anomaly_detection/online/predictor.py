@@ -251,7 +251,6 @@ class AnomalyPredictor(RowPredictor):
     def _follow_clock(self, recent: Recent, model: TrainedModel, now_s: float) -> None:
         """Go back to the present, if the newest judged rows had a wrong date."""
         events = self.condition.events
-        self._has_dates = recent.times is not None
         if not clock.is_set_back(events.newest_s, now_s):
             return
         if recent.times is None:  # nothing tells which time was right, so past events keep theirs
@@ -267,8 +266,9 @@ class AnomalyPredictor(RowPredictor):
         if history is None or history.times is None:
             return
         if clock.was_ahead(history.times, written_s, events.newest_s):
-            time_s = min(float(written[0]), now_s) - 1
-            self._newest_s = min(self._newest_s, float(written[0]) - 1)
+            returned_s = float(written[0])
+            self._newest_s = min(self._newest_s, returned_s - 1)
+            time_s = min(returned_s, now_s) - 1
             events.rewind(time_s)
             self.condition.upkeep.rewind(time_s)
             self._keep(renews_rows=False)
@@ -276,6 +276,7 @@ class AnomalyPredictor(RowPredictor):
     def _read_codes(
         self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
     ) -> tuple[Exact, Exact]:
+        self._has_dates = recent.times is not None
         if self._has_missed(recent):
             self._catch_up(model, float(times[-1]))
         codes = self._judge(recent, new, times, model)

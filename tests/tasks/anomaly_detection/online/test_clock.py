@@ -181,7 +181,8 @@ def test_an_older_file_does_not_confirm_a_clock_that_has_fallen_back(tmp_path):
     machine.behind_s = machine.now_s - paused_s
     machine.restart()
     machine.look()
-    assert [episode.since_s for episode in machine.rows.episodes()] == starts != []
+    assert starts
+    assert [episode.since_s for episode in machine.rows.episodes()] == starts
 
 
 def test_rows_without_dates_have_events_after_the_clock_was_ahead(undated):

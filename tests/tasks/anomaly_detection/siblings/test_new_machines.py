@@ -343,11 +343,16 @@ def test_statistics_are_sent_once_and_kept(siblings):
     assert len(first.statistics) < 256
 
 
+def test_a_private_cluster_sends_no_statistics(siblings):
+    private = Thresholds(0)
+    assert private.update(siblings[1][0], 0) == private.greeting(0) == b""
+
+
 @pytest.mark.parametrize(
     "protection",
     [Protection(), Protection(Privacy(epsilon=3)), Protection(secure_aggregation=True)],
 )
-def test_a_protected_cluster_sends_no_statistics(alone, monkeypatch, protection):
+def test_a_machine_sends_its_statistics_only_without_protection(alone, monkeypatch, protection):
     monkeypatch.setattr(Manifest, "protection", protection)
     alone.start(None)
     alone.run(8)
