@@ -267,6 +267,8 @@ class AnomalyPredictor(RowPredictor):
             return
         if clock.was_ahead(history.times, written_s, events.newest_s):
             returned_s = float(written[0])
+            if any(returned_s <= event.newest_s <= written_s for event in events.known):
+                returned_s = written_s  # these rows were judged after an earlier leap
             self._newest_s = min(self._newest_s, returned_s - 1)
             time_s = min(returned_s, now_s) - 1
             events.rewind(time_s)

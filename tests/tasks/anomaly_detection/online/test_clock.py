@@ -161,6 +161,22 @@ def test_a_fault_between_the_return_of_the_clock_and_the_next_look_is_found(tmp_
 
 
 @pytest.mark.long
+def test_a_second_leap_keeps_the_events_since_the_first(tmp_path):
+    machine = SlowNode(tmp_path / "plant.csv", 8)
+    machine.leap()
+    machine.run(0.1)
+    machine.run(0.1, water=3)
+    machine.run(0.2)
+    (earlier,) = machine.rows.episodes()
+    machine.behind_s = -365 * DAY_S
+    machine.restart()
+    machine.look()
+    machine.behind_s = 0
+    machine.run(0.1)
+    assert machine.rows.episodes() == (earlier,)
+
+
+@pytest.mark.long
 def test_a_file_with_a_wrong_date_is_not_judged_again_after_a_restart(tmp_path):
     machine = SlowNode(tmp_path / "plant.csv", 8)
     machine.add_file(8 * DAY + YEAR, 40, flow=30)
