@@ -25,10 +25,9 @@ from gossipfl.node.device import Device
 from gossipfl.node.joining.joining import join_cluster, read_join
 from gossipfl.node.model_loading import answered_model
 from gossipfl.node.settings import given_config, replaced_lists
-from gossipfl.operator.invitations.hook import InvitationHook
+from gossipfl.operator.custody import Custody
 from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
-from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.status_socket import answer_with
 from gossipfl.tasks.teaching.labels import Label
 
@@ -120,12 +119,11 @@ class Node:
         keep_kernels_in(self._config.state)
         if self._join is not None:
             join_cluster(self._config, read_join(self._join), lambda _: None)
-        if not (self._config.may_be_alone or Home(self._config.state).own_cluster.exists()):
-            return Device(self._config, report, open_inviter=InvitationHook)
-        from gossipfl.operator.alone import open_alone  # other members do not need it
+        if self._config.may_be_alone:
+            from gossipfl.operator.alone import open_alone  # other members do not need it
 
-        companion = open_alone(self._config)
-        return Device(self._config, report, companion=companion, open_inviter=InvitationHook)
+            open_alone(self._config)
+        return Device(self._config, report, open_custody=Custody)
 
     def start(self) -> Self:
         """Run in a thread. Returns when peers can connect, and raises the same errors as `run`.

@@ -1,7 +1,7 @@
 """Runs a node on a real device: sockets, page, and the switch to another definition."""
 
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -68,14 +68,14 @@ class Program(Service, Protocol):
         """Adopt a release that the operator copied here. Raises Untrusted."""
 
 
-class Inviter(Protocol):
-    """Admits invited devices, on a computer that has the cluster's signing key."""
+class KeyCustody(Service, Protocol):
+    """Uses the cluster's signing key, if that is on this computer. It outlives the agents."""
 
     async def answer(self, link: Link, knock: bytes) -> None:
         """Serve a link that began with this knock. Never raises for the peer's faults."""
 
     async def appoint(self, directory: str = "") -> Answer:
-        """Answer the invitations of this operator's directory from now on, also after a restart.
+        """Use this operator's directory from now on, also after a restart.
 
         The answer has the node's `addresses` or an `error`. It is empty until the node listens.
         """
@@ -95,16 +95,13 @@ class Device(OpenedDevice):
         opener: JobOpener = open_job,
         links_max: int = LINKS_MAX,
         may_move: bool = True,
-        companion: Callable[["Device"], Awaitable[None]] | None = None,
-        open_inviter: Callable[["Device"], Inviter] | None = None,
+        open_custody: Callable[["Device"], KeyCustody] | None = None,
     ) -> None:
         """Raises ConfigError, DataError or StateError. See `OpenedDevice` for the other arguments.
 
         links_max: maximum number of links to accept at a time.
-        companion: runs beside the device for as long as it lives.
         """
         self.agent: Agent | None = None
-        self._companion = companion
         self._links_max = links_max
         self._listen = config.listen
         self._has_started = False
@@ -114,7 +111,7 @@ class Device(OpenedDevice):
         super().__init__(
             config, *sinks, run_blocking=run_blocking, opener=opener, may_move=may_move
         )
-        self._inviter = None if open_inviter is None else open_inviter(self)
+        self.custody = None if open_custody is None else open_custody(self)
         if not config.pictures_mb:  # also without a page or a camera
             from gossipfl.monitoring.pictures.store import PictureStore
 
@@ -164,7 +161,7 @@ class Device(OpenedDevice):
     async def _load(self) -> None:
         await self._compile()
         await trio.lowlevel.checkpoint()
-        await self._run_blocking(self._load_pending, self._from_thread())
+        await self.run_blocking(self._load_pending, self._from_thread())
 
     async def _serve_until_replaced(self, agent: Agent) -> bool:
         """Returns False if the agent is done."""
@@ -181,7 +178,7 @@ class Device(OpenedDevice):
 
     async def _cancel_for_another_job(self, scope: trio.CancelScope) -> None:
         choices = [each for each in (self._jobs, self.further) if each is not None]
-        await defined.wait_for_change(self.definitions, choices, self._run_blocking)
+        await defined.wait_for_change(self.definitions, choices, self.run_blocking)
         self.observer.emit("definition.switching", number=self.definitions.number)
         if self.job.coordinator is None:
             await self._compile()
@@ -189,12 +186,12 @@ class Device(OpenedDevice):
             with suppress(Untrusted):  # of a newer version
                 manifest = self.definitions.agreement()
                 warm = partial(warm_for, manifest, self._from_thread(), trains=False)
-                await self._run_blocking(warm)
+                await self.run_blocking(warm)
         scope.cancel()
 
     async def _compile(self) -> None:
         """It can take a minute, in which alarms, page and Ctrl-C have to work."""
-        run = run_abandonable if self._run_blocking is run_in_thread else self._run_blocking
+        run = run_abandonable if self.run_blocking is run_in_thread else self.run_blocking
         for manifest in self.definitions.manifests():
             await run(compile_model, manifest, self._from_thread())
 
@@ -202,8 +199,8 @@ class Device(OpenedDevice):
         # Peers know this port, also if the system has chosen it.
         host, port = parse_address(self._listen)
         self._listen = format_address(host, port or former.peers.handshakes.port)
-        await self._run_blocking(self._close_stores)
-        await self._run_blocking(self._open_job_state, self._from_thread())
+        await self.run_blocking(self._close_stores)
+        await self.run_blocking(self._open_job_state, self._from_thread())
         await trio.lowlevel.checkpoint()
         self._carry_models(former)
         self.agent = await self._open_agent()
@@ -239,7 +236,7 @@ class Device(OpenedDevice):
                         self.clock.keep_noting,
                         partial(self.clock.watch, self.observer),
                         *(each.run for each in self.recorders.values()),  # `_release` closes them
-                        None if self._companion is None else partial(self._companion, self),
+                        self.custody,
                     ):
                         yield
                 finally:
@@ -272,7 +269,7 @@ class Device(OpenedDevice):
     def make_context(self, extra_links: Mapping[bytes, Scheme] = NO_LINKS) -> JobContext:
         """What the services of a program on this device share.  extra_links: see `JobContext`."""
         config = self.config
-        has_threads = self._run_blocking is run_in_thread  # not in virtual time
+        has_threads = self.run_blocking is run_in_thread  # not in virtual time
         environment = Environment(
             transport=WebTransport(
                 TcpTransport(self._listen, links_max=self._links_max),
@@ -281,7 +278,7 @@ class Device(OpenedDevice):
                 self._links_max,
             ),
             discovery=self._discovery(),
-            run_blocking=self._run_blocking,
+            run_blocking=self.run_blocking,
             observer=self.observer,
             rng=_make_rng(config.seed, self.key.public),
             wall_clock=self.clock,
@@ -290,7 +287,7 @@ class Device(OpenedDevice):
             # Watches are scarce, and a node that always wakes often gains nothing from them.
             watches_files=has_threads and config.usual_interval_s >= USUAL_INTERVAL_S,
             moved=wait_for_change,
-            answer_knock=None if self._inviter is None else self._inviter.answer,
+            answer_knock=None if self.custody is None else self.custody.answer,
             inviter_address=noted_inviter(self.home, self.credentials.cluster_id),
         )
         saved = self.saved
@@ -325,7 +322,7 @@ class Device(OpenedDevice):
         )
 
     async def _offer(self) -> bytes:
-        return b"" if self.offering is None else await self.offering.encoded(self._run_blocking)
+        return b"" if self.offering is None else await self.offering.encoded(self.run_blocking)
 
     def _discovery(self) -> Discovery | None:
         if not self.config.mdns:
@@ -341,8 +338,8 @@ class Device(OpenedDevice):
     async def _run_agent(self, agent: Program) -> None:
         async with running() as nursery:
             answers = dict(agent.answers())
-            if self._inviter is not None:
-                answers["invite"] = self._inviter.appoint
+            if self.custody is not None:
+                answers["invite"] = self.custody.appoint
             socket = self.home.status_socket
             await start_status(nursery, socket, answers, self.observer)
             dropped = (
@@ -352,7 +349,7 @@ class Device(OpenedDevice):
                 DroppedFile(self.home.definition, SIGNED_MAX, self.take_definition),
             )
             watch = partial(watch_dropped, has_events=agent.context.environment.watches_files)
-            nursery.start_soon(watch, dropped, self._run_blocking, self.observer)
+            nursery.start_soon(watch, dropped, self.run_blocking, self.observer)
             await agent.run()
 
 

@@ -95,7 +95,7 @@ class OpenedDevice:
         self.further: FurtherJobs | None = None
         self._has_readings = opener is open_job  # seeds and viewers read no sensors
         self._jobs: DefinedJobs | None = None
-        self._run_blocking = run_blocking
+        self.run_blocking = run_blocking
         self._opener = opener
         self._may_move = may_move
         self.config = config
@@ -241,7 +241,7 @@ class OpenedDevice:
             agreement,
             admission.authority,
             newest_definition(self.home, admission),
-            keep=partial(self._run_blocking, write_private, self.home.adopted_definition),
+            keep=partial(self.run_blocking, write_private, self.home.adopted_definition),
             observer=self.observer,
         )
         if self._has_readings:
@@ -340,8 +340,8 @@ class OpenedDevice:
                 admission,
                 wall_clock=self.clock,
                 stored_revocations=read_present(revocations, SIGNED_MAX),
-                keep_revocations=partial(self._run_blocking, write_private, self.home.revocations),
-                keep_admission=partial(self._run_blocking, write_private, self.home.admission),
+                keep_revocations=partial(self.run_blocking, write_private, self.home.revocations),
+                keep_admission=partial(self.run_blocking, write_private, self.home.admission),
             )
         except Untrusted as error:
             raise Untrusted(f"{error}: {READMIT}") from None

@@ -216,6 +216,14 @@ def own_operator(home: Home) -> Operator | None:
     return operator if is_member else None
 
 
+async def run_definer(operator: Operator, device: Device) -> None:
+    """Define and extend the cluster until cancelled, if this device is the one to do that."""
+    config = device.config
+    defines = config.may_be_alone or (config.data is not None and _is_growing(operator))
+    if defines and device.offering is not None and own_operator(device.home) is not None:
+        await Definer(operator, config).run(device)
+
+
 class Definer:
     """Defines the cluster, extends it for its members, and adopts what its operator signs here."""
 

@@ -37,6 +37,7 @@ from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.protocol.wire.releases import COURSE, GROUPS, MODEL, SETTINGS
 from gossipfl.runtime.state.home import CLUSTERS as CLUSTERS
 from gossipfl.runtime.state.home import IN_STATE as IN_STATE
+from gossipfl.runtime.state.home import REMOVED as REMOVED
 from gossipfl.runtime.state.home import Home, refuse_open_to_others
 from gossipfl.tasks.draft_options import Options, given_only, name_of, split
 
@@ -46,7 +47,6 @@ LOCK_RETRY_S: Final = 0.05
 VALID_DAYS: Final = 3650
 SIGNED_BYTES_MAX: Final = 128 * 1024
 SECRET_BYTES: Final = 32
-REMOVED: Final = ".removed-"
 # The role of a program that only watches; see `Certificate.is_viewer`.
 VIEWER: Final = "viewer"
 PEER: Final = "peer"

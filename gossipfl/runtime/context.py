@@ -88,7 +88,8 @@ class Context:
     def _draw_instance(self) -> str:
         if self.job.is_viewer:
             return viewer_instance(self.rng)
-        return marked_instance(self.rng.bytes(INSTANCE_BYTES))
+        random = self.rng.bytes(INSTANCE_BYTES)
+        return marked_instance(random, self.own_key, is_chip=bool(self.extra_links))
 
     @journal.default
     def _open_journal(self) -> Journal:

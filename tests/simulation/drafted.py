@@ -27,6 +27,7 @@ from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
 from gossipfl.node.seeding import coordinator_opener
 from gossipfl.operator import alone
+from gossipfl.operator.custody import Custody
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.viewer.history import History
 from gossipfl.operator.viewer.viewer import Viewer
@@ -169,7 +170,8 @@ class Drafted:
             seed = {"opener": coordinator_opener(CoordinatorSettings())}
             more: Any = seed if machine.role == "seed" else {}
             if machine.is_first:
-                more["companion"] = alone.open_alone(machine.config)
+                alone.open_alone(machine.config)
+                more["open_custody"] = Custody
             device = Device(machine.config, machine.events.append, run_blocking=run_inline, **more)
             machine.device = device
             device.agent = None if device.is_pending else device.make_agent()

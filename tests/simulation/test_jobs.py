@@ -154,7 +154,9 @@ async def test_a_released_node_and_a_seed_keep_the_first_task_and_get_no_frame_o
     monkeypatch.setattr(Neighbour, "put", noting)
     async with fixed.open():
         with monkeypatch.context() as released:
-            released.setattr(context_module, "marked_instance", bytes.hex)
+            released.setattr(
+                context_module, "marked_instance", lambda random, *_, **__: random.hex()
+            )
             released.setattr(
                 device_module, "JobContext", lambda **own: JobContext(**own | {"definitions": None})
             )

@@ -287,7 +287,7 @@ async def test_a_private_cluster_and_an_earlier_release_get_no_word(
     cluster, (teacher, other) = make_rooms(tmp_path, 2)
     async with cluster.open():
         with monkeypatch.context() as patch:
-            patch.setattr("gossipfl.runtime.context.marked_instance", lambda _: "0" * 16)
+            patch.setattr("gossipfl.runtime.context.marked_instance", lambda *_, **__: "0" * 16)
             await cluster.start(other.device)
         await cluster.start(teacher.device)
         await teacher.label()

@@ -94,7 +94,7 @@ def run_device(
         import trio
 
         from gossipfl.node.device import Device
-        from gossipfl.operator.invitations.hook import InvitationHook
+        from gossipfl.operator.custody import Custody
         from gossipfl.runtime.event_printers import SINKS
         from gossipfl.runtime.state.home import Home
 
@@ -102,13 +102,12 @@ def run_device(
         home = Home(settings.state)
         # Other members do without the operator's code, which takes 2 MB.
         makes_cluster = settings.may_be_alone and not home.admission.exists()
-        is_alone = settings.task_options or makes_cluster or home.own_cluster.exists()
-        if is_node and is_alone:
+        if is_node and (settings.task_options or makes_cluster):
             from gossipfl.operator.alone import open_alone
 
-            brought["companion"] = open_alone(settings)
+            open_alone(settings)
         sink = SINKS[events]
-        device = Device(settings, *([sink] if sink else []), open_inviter=InvitationHook, **brought)
+        device = Device(settings, *([sink] if sink else []), open_custody=Custody, **brought)
     if on_open is not None:
         on_open()
     trio.run(device.run)

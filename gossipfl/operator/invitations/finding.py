@@ -8,7 +8,7 @@ import trio
 
 from gossipfl.errors import StateError
 from gossipfl.operator.directory import IN_STATE, Operator, cluster_flag
-from gossipfl.operator.invitations.hook import NODES, read_path
+from gossipfl.operator.places import NODES, read_path
 from gossipfl.protocol.invitations.text import ADDRESSES_MAX
 from gossipfl.runtime.state.home import is_locked
 from gossipfl.runtime.status_socket import ask

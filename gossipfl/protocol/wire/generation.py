@@ -1,19 +1,37 @@
-"""Shows which message types a peer accepts.
+"""Shows which messages a peer accepts.
 
 Releases 0.1 to 0.3 end a link at a type that they do not know, and refuse a longer hello. So later
-nodes end their instance id, which is otherwise random, with a mark.
+nodes end their instance id, which is otherwise random, with a mark. From release 0.7 on, a tag
+stands before the mark. It depends on the node's key, so that ids stay as distinct as before.
 """
 
+import hashlib
 from typing import Final
 
 _MARK: Final = b"\xf4\x0a\x04"
+_RANDOM_BYTES: Final = 3
+_TAG_BYTES: Final = 2
 
 
-def marked_instance(random: bytes) -> str:
-    """The instance id of a node, hexadecimal, from as many random bytes."""
-    return (random[: -len(_MARK)] + _MARK).hex()
+def marked_instance(random: bytes, public_key: bytes, *, is_chip: bool = False) -> str:
+    """The instance id of a node, hexadecimal.  is_chip: whether it serves a microcontroller."""
+    start = random[:_RANDOM_BYTES]
+    digest = hashlib.blake2b(start + public_key, digest_size=_TAG_BYTES).digest()
+    tag = digest[:-1] + bytes([digest[-1] & 0xFE | is_chip])
+    return (start + tag + _MARK).hex()
 
 
 def accepts_new_types(instance: str) -> bool:
     """Whether the node of this instance id accepts the types from `KnownDefinition` on."""
     return instance.endswith(_MARK.hex())
+
+
+def is_tagged(instance: str, public_key: bytes) -> bool:
+    """Whether the node runs release 0.7 or later. One start in 32,768 of an older one passes."""
+    is_plain = instance == marked_instance(bytes.fromhex(instance), public_key)
+    return is_plain or serves_chip(instance, public_key)
+
+
+def serves_chip(instance: str, public_key: bytes) -> bool:
+    """Whether a gateway runs the node for a microcontroller, whose firmware fixes the model."""
+    return instance == marked_instance(bytes.fromhex(instance), public_key, is_chip=True)

@@ -18,6 +18,8 @@ from gossipfl.runtime.state.disk import REFUSALS, is_read_only
 CLUSTERS: Final = Path("~/.gossipfl/clusters")
 # Folder of a state directory for the cluster of a device alone; see `suits_usual_place`.
 IN_STATE: Final = "cluster"
+# Part of the name of an operator's directory that was put aside.
+REMOVED: Final = ".removed-"
 PRIVATE_DIRECTORY: Final = 0o700
 # Temporary files of `write_private`, and their age in seconds when no process writes them any more.
 _TEMPORARY: Final = re.compile(r"\..+\.[0-9a-f]{8}")

@@ -1,0 +1,50 @@
+"""Where the operator's directory of a device's cluster is, and how it lists the nodes beside it."""
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from gossipfl.common.files import read_bytes, read_present
+from gossipfl.common.paths import expand
+from gossipfl.errors import ConfigError, StateError, Untrusted
+from gossipfl.protocol.security.revocations import open_revocations
+from gossipfl.protocol.security.signed import SIGNED_MAX
+from gossipfl.runtime.state.home import CLUSTERS, IN_STATE, REMOVED, Home
+
+# In the operator's directory: a folder with the path of each node's state on this computer.
+NODES: Final = "nodes"
+# In a state directory: the path of the operator's directory that a command has named.
+INVITING: Final = "inviting"
+PATH_BYTES_MAX: Final = 4096
+
+
+def find_directory(home: Home, authority: bytes) -> Path | None:
+    """The operator's directory of the cluster with this public key, if this device has it."""
+    return next((each for each in _candidates(home) if is_directory_of(each, authority)), None)
+
+
+def is_directory_of(directory: Path, authority: bytes) -> bool:
+    """The revocation list identifies the cluster, so a node reads no key of another one."""
+    try:
+        open_revocations(read_bytes(directory / "revocations", SIGNED_MAX), authority=authority)
+        return (directory / "authority.key").exists()
+    except (StateError, Untrusted, OSError):
+        return False
+
+
+def read_path(file: Path) -> Path | None:
+    """The path that a file contains, or None without that file. Raises StateError."""
+    content = read_present(file, PATH_BYTES_MAX)
+    return Path(os.fsdecode(content)) if content and b"\0" not in content else None
+
+
+def _candidates(home: Home) -> Iterator[Path]:
+    yield home.path / IN_STATE  # first, because the state directory may have moved
+    for file in (home.path / INVITING, home.own_cluster):
+        with suppress(StateError):
+            if (noted := read_path(file)) is not None:
+                yield noted
+    with suppress(ConfigError, OSError):  # this user has no home directory, or no cluster
+        yield from sorted(each for each in expand(CLUSTERS).iterdir() if REMOVED not in each.name)
