@@ -13,6 +13,7 @@ import click
 from gossipfl.adapters.spec import AppSpec
 from gossipfl.cli.cluster_define import define
 from gossipfl.cli.cluster_invite import invite
+from gossipfl.cli.cluster_members import admit, open_cluster, revoke
 from gossipfl.cli.options.fields import takes
 from gossipfl.cli.options.headings import APP_SECTION, LEARNING_SECTIONS, START_SECTION
 from gossipfl.cli.options.shared import (
@@ -21,7 +22,7 @@ from gossipfl.cli.options.shared import (
     path_option,
     readings_options,
 )
-from gossipfl.cli.output.next_commands import join_command, takes_gateways
+from gossipfl.cli.output.next_commands import join_command
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_fleet, watch_state
@@ -29,10 +30,8 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.protection import MEASURES
-from gossipfl.common.files import read_bytes, write_private
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
-from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.view import PROBLEMS
 from gossipfl.operator.directory import (
@@ -42,9 +41,7 @@ from gossipfl.operator.directory import (
     find_cluster,
     known_clusters,
 )
-from gossipfl.protocol.security.identity import decode_public, encode_public
-from gossipfl.protocol.security.signed import SIGNED_MAX
-from gossipfl.runtime.state.home import is_locked
+from gossipfl.protocol.security.identity import encode_public
 from gossipfl.tasks.conflicts import check, explained, features_of
 from gossipfl.tasks.draft_options import ANOMALIES, UNEQUAL, corrected, specs_of, split
 from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
@@ -61,6 +58,8 @@ def command() -> None:
     """
 
 
+command.add_command(admit)
+command.add_command(revoke)
 command.add_command(define)
 command.add_command(invite)
 
@@ -309,126 +308,6 @@ def _print_limits(manifest: Agreement) -> None:
         click.echo("Devices with an older version of gossipfl need an update, or --pieces 0 here.")
 
 
-@command.command()
-@click.argument("name")
-@click.option(
-    "--public-key",
-    required=True,
-    help="Key that `gossipfl key` prints on the device.",
-)
-@click.option(
-    "--role",
-    multiple=True,
-    type=click.Choice(["peer", "seed", "gateway", "viewer"]),
-    default=("peer",),
-    show_default=True,
-    help="Role of the device: a node that trains, a seed node, a gateway, or a computer that only "
-    "runs `gossipfl watch`; repeatable.",
-)
-@click.option(
-    "--valid-days",
-    type=int,
-    default=3650,
-    show_default=True,
-    help="Days until the device's certificate expires.",
-)
-@path_option("--output", help="Join file to write. Default: NAME.join")
-@CLUSTER
-def admit(
-    name: str,
-    public_key: str,
-    role: tuple[str, ...],
-    valid_days: int,
-    output: Path | None,
-    cluster: str | None,
-) -> None:
-    """Admit the device NAME and write its join file.
-
-    The file is encrypted for that device, so you can send it over any channel.
-    """
-
-    operator = _open(cluster)
-    join_file = operator.admit(name, decode_public(public_key), role, valid_days)
-    path = output or Path(f"{name}.join")
-    write_private(path, join_file)
-    click.echo(f"Wrote {path}. Copy it to {name}, and run there")
-    click.echo(f"      {join_command(operator, path.name, role)}")
-    if not {"seed", "viewer"} & set(role) and takes_gateways(operator.draft or operator.manifest):
-        click.echo("For a microcontroller, copy it to the gateway instead, and run there")
-        click.echo(f"      gossipfl gateway admit {shlex.quote(path.name)}")
-    if not {"seed", "viewer"} & set(role):  # those are in no group
-        _print_advice(operator)
-
-
-def _print_advice(operator: Operator) -> None:
-    """What the operator has to do for the groups of secure aggregation."""
-    if operator.manifest.has_groups:
-        from gossipfl.operator.grouping import advise, current_groups
-
-        for line in advise(operator, current_groups(operator)):
-            click.echo(line)
-
-
-@command.command()
-@click.argument("name", required=False)
-@click.option(
-    "--serial",
-    type=int,
-    help="Serial number of the device, instead of NAME. Use it if the cluster's directory was "
-    "restored from a backup that is older than the device. `gossipfl status --json` on its "
-    "neighbours shows the number.",
-)
-@path_option(
-    "--output", default=Path("revocations"), help="Revocation list to write. Default: revocations"
-)
-@CLUSTER
-def revoke(name: str | None, serial: int | None, output: Path, cluster: str | None) -> None:
-    """Revoke the device NAME. Its neighbours close their links once they have the new list.
-
-    Copy the written file to one running device, as ~/.gossipfl/node/revocations, or into the
-    directory of its --state. The device reads the file within seconds and sends it on to all
-    others.
-    """
-
-    if (name is None) == (serial is None):
-        raise ConfigError("name the device, or give its --serial")
-    operator = _open(cluster)
-    known = read_bytes(output, SIGNED_MAX) if output.exists() else None
-    if name is not None:
-        signed = operator.revoke(name, known)
-    else:
-        assert serial is not None
-        signed = operator.revoke_serial(serial, known)
-    write_private(output, signed)
-    tell_where(output, "revocations", operator)
-    _print_advice(operator)
-
-
-def tell_where(file: Path, name: str, operator: Operator) -> None:
-    """Say how a signed file gets to the devices.  name: of the file in the state of a device."""
-
-    if is_locked(watch_state(operator)):
-        click.echo(f"Wrote {file}; `gossipfl watch` sends it to the devices")
-    else:
-        click.echo(f"Wrote {file}. Copy it to one running device, as {NodeConfig().state / name}")
-
-
-def _open(cluster: str | None) -> Operator:
-    """The cluster with this name, or the only one.
-
-    Prints a note if its directory is from a backup.
-    """
-
-    operator = Operator(find_cluster(cluster))
-    if operator.ledger.restored:
-        click.echo(
-            f"{operator.path} was restored from a backup: it does not list devices that were "
-            "admitted after the backup. New serial numbers start far above the existing ones.",
-            err=True,
-        )
-    return operator
-
-
 @command.command("list")
 def list_clusters() -> None:
     """List the clusters on this computer, with their directories and numbers of devices."""
@@ -488,7 +367,7 @@ def show(name: str | None, cluster: str | None) -> None:
 
     if name is not None and cluster is not None:
         raise ConfigError("name the cluster once: leave out --cluster")
-    operator = _open(name or cluster)
+    operator = open_cluster(name or cluster)
     manifest = operator.manifest
     # Keys and ids are copied, so a narrow terminal breaks lines, not cells. Programs get the same
     # lines as from version 0.1.0.

@@ -6,7 +6,7 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from gossipfl.cli.cluster import tell_where
+from gossipfl.cli.cluster_members import tell_where
 from gossipfl.cli.options.shared import AS_JSON, CLUSTER, path_option, state_option, together
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.status import describe_conspiracy, describe_release
