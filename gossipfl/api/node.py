@@ -120,7 +120,7 @@ class Node:
         if self._join is not None:
             join_cluster(self._config, read_join(self._join), lambda _: None)
         if self._config.may_be_alone:
-            from gossipfl.operator.alone import open_alone  # other members do not need it
+            from gossipfl.operator.founding import open_alone  # other members do not need it
 
             open_alone(self._config)
         return Device(self._config, report, open_custody=Custody)

@@ -17,8 +17,8 @@ from gossipfl.errors import ConfigError
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.node.offering import Offering
 from gossipfl.operator import alone
-from gossipfl.operator.alone import open_alone
 from gossipfl.operator.directory import Operator, find_cluster, known_clusters
+from gossipfl.operator.founding import open_alone, own_operator
 from gossipfl.operator.viewer.proposals import notice_of
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.identity import DeviceKey
@@ -45,7 +45,7 @@ def config(state: Path, **settings: Any) -> NodeConfig:
 
 def test_devices_of_one_name_get_clusters_of_their_own_once(tmp_path):
     for state in ("a", "b", "a"):
-        assert open_alone(config(tmp_path / state)) is not None
+        open_alone(config(tmp_path / state))
     assert [each.name for each in known_clusters()] == ["room", "room-2"]
     assert [each.name for each in Operator(known_clusters()[1]).members] == ["room"]
 
@@ -53,10 +53,10 @@ def test_devices_of_one_name_get_clusters_of_their_own_once(tmp_path):
 def test_without_a_writable_home_the_cluster_is_in_the_state(tmp_path, monkeypatch):
     (tmp_path / "file").touch()
     monkeypatch.setenv("HOME", str(tmp_path / "file"))
-    assert open_alone(config(tmp_path / "a")) is not None
+    open_alone(config(tmp_path / "a"))
     (tmp_path / "a").rename(tmp_path / "b")
-    assert open_alone(config(tmp_path / "b")) is not None
-    assert Operator(tmp_path / "b" / "cluster").manifest.cluster == "room"
+    open_alone(config(tmp_path / "b"))
+    assert own_operator(Home(tmp_path / "b")).manifest.cluster == "room"
 
 
 @pytest.mark.parametrize("wrong", [{"data": "mqtt://127.0.0.1?onyl=a"}, {"ahead": 24}])
@@ -72,7 +72,8 @@ def test_a_device_that_joins_another_cluster_refuses_a_task(tmp_path):
     home = Home(tmp_path / "a")
     other = Operator(known_clusters()[1])
     take_admission(home, other.admit("a", home.device_key().public, ("peer",)))
-    assert open_alone(config(home.path)) is None
+    open_alone(config(home.path))
+    assert own_operator(home) is None
     with pytest.raises(ConfigError, match="--target is only for a device in a cluster of its own"):
         open_alone(config(home.path, target="air"))
 
@@ -85,7 +86,8 @@ class Room:
 
     async def run(self, rows: int, columns: int, seconds: float = 4000, **task: Any) -> Any:
         """Start with these rows. Returns the cluster's agreement after this time."""
-        companion = open_alone(config(self._folder / "state", **task))
+        settings = config(self._folder / "state", **task)
+        open_alone(settings)
         self.operator = operator = Operator(find_cluster(None))
         path = write_rows(self._folder / "r.csv", dict([*cold_room(rows).items()][:columns]))
         self.offering = Offering(config(self._folder, data=str(path)), {})
@@ -97,7 +99,7 @@ class Room:
             observer=self.observer,
         )
         with trio.move_on_after(seconds):
-            await companion(self)
+            await alone.Definer(operator, settings).run(self)
         return operator.manifest
 
 
@@ -140,7 +142,7 @@ async def test_a_device_alone_has_several_tasks(tmp_path, autojump_clock):
 @asynccontextmanager
 async def defining(rig: Rig) -> AsyncIterator[Definitions]:
     """A definer on the recording of this rig."""
-    companion = open_alone(rig.config)
+    open_alone(rig.config)
     operator = Operator(find_cluster(None))
     definitions = Definitions(
         operator.draft,
@@ -152,7 +154,9 @@ async def defining(rig: Rig) -> AsyncIterator[Definitions]:
     async with rig.run() as recorder, trio.open_nursery() as nursery:
         parts = {"recorders": {"": recorder}, "definitions": definitions, "observer": rig.observer}
         offering = Offering(rig.config, {"": recorder})
-        nursery.start_soon(companion, SimpleNamespace(offering=offering, **parts))
+        nursery.start_soon(
+            alone.Definer(operator, rig.config).run, SimpleNamespace(offering=offering, **parts)
+        )
         yield definitions
         nursery.cancel_scope.cancel()
 

@@ -26,9 +26,9 @@ from gossipfl.node import opened_device
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
 from gossipfl.node.seeding import coordinator_opener
-from gossipfl.operator import alone
 from gossipfl.operator.custody import Custody
 from gossipfl.operator.directory import Operator
+from gossipfl.operator.founding import open_alone
 from gossipfl.operator.viewer.history import History
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
@@ -147,7 +147,7 @@ class Drafted:
         """A device that makes the cluster itself, in the place of the operator's."""
         given = {"state": str(self.folder / name), "listen": f"{name}:7411", "mdns": False}
         config = build_config(given | {"interval_s": 1.0, "seed": SEED} | settings, "test")
-        alone.open_alone(config)
+        open_alone(config)
         self.operator = Operator(Path(Home(config.state).own_cluster.read_text()))
         self.machines.append(Machine(name, config, "peer", is_first=True))
         return self.machines[-1]
@@ -170,7 +170,7 @@ class Drafted:
             seed = {"opener": coordinator_opener(CoordinatorSettings())}
             more: Any = seed if machine.role == "seed" else {}
             if machine.is_first:
-                alone.open_alone(machine.config)
+                open_alone(machine.config)
                 more["open_custody"] = Custody
             device = Device(machine.config, machine.events.append, run_blocking=run_inline, **more)
             machine.device = device

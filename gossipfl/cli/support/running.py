@@ -103,7 +103,7 @@ def run_device(
         # Other members do without the operator's code, which takes 2 MB.
         makes_cluster = settings.may_be_alone and not home.admission.exists()
         if is_node and (settings.task_options or makes_cluster):
-            from gossipfl.operator.alone import open_alone
+            from gossipfl.operator.founding import open_alone
 
             open_alone(settings)
         sink = SINKS[events]

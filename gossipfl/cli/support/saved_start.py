@@ -99,7 +99,7 @@ def _read_config(config: Path | None) -> dict[str, Any]:
 
 
 def _has_other_operator(state: Path) -> bool:
-    from gossipfl.operator.alone import own_operator
+    from gossipfl.operator.founding import own_operator
 
     home = Home(state)
     return home.admission.exists() and own_operator(home) is None

@@ -1,0 +1,194 @@
+"""A device that is in no cluster creates one."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+from typing import Final
+
+from attrs import evolve
+
+from gossipfl.cluster.draft import DEFINER, Draft
+from gossipfl.cluster.manifest import open_agreement
+from gossipfl.common.addresses import Addresses
+from gossipfl.common.files import read_present, write_private
+from gossipfl.common.paths import expand
+from gossipfl.config import NodeConfig
+from gossipfl.data.readers.faults import file_errors
+from gossipfl.errors import OptionError, StateError, TooFewRows
+from gossipfl.node.joining.joining import default_name
+from gossipfl.node.opened_device import check_alarms
+from gossipfl.operator.directory import (
+    CLUSTERS,
+    IN_STATE,
+    PEER,
+    Operator,
+    suits_usual_place,
+)
+from gossipfl.operator.first_file import with_models
+from gossipfl.operator.task_list import Task, define
+from gossipfl.protocol.security.admission import Admission
+from gossipfl.protocol.security.authority import cluster_id_of
+from gossipfl.protocol.security.identity import encode_public
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.moving import JOINING, stored_admission, take_admission
+from gossipfl.runtime.state.protections import check_protections
+from gossipfl.sources.live.drivers import open_driver
+from gossipfl.tasks.draft_options import (
+    OF_TASK,
+    UNEQUAL,
+    Options,
+    corrected,
+    specs_of,
+    split,
+    suited,
+)
+
+PATH_BYTES_MAX: Final = 4096
+
+
+def open_alone(config: NodeConfig) -> None:
+    """Give a device that is in no cluster its own, if it has addresses, or files and a task.
+
+    Call this after a join file was taken. Raises ConfigError, DataError or StateError.
+    """
+    home = Home(config.state)
+    asked = config.task_options
+    for each in split(asked) if asked else ():
+        specs_of(corrected({}, each))
+    if not home.admission.exists():
+        if config.data is None or not config.may_be_alone:
+            return
+        _create(home, config)
+    if asked and own_operator(home) is None and not _has_tasks(home, asked):
+        raise OptionError(
+            f"--{next(iter(asked))} is only for a device in a cluster of its own. Here the "
+            "operator chooses the task: leave it out"
+        )
+
+
+def _create(home: Home, config: NodeConfig) -> None:
+    """Continues an attempt that a power cut has interrupted."""
+    home.lock()
+    try:
+        name = default_name(config)
+        key = home.device_key().public
+        # The owner of the first device is also the operator, who wants to see its predictions.
+        usual = {"show_predictions": True, UNEQUAL: True, DEFINER: encode_public(key)}
+        options = corrected(usual, config.task_options)
+        tasks = _try_out(home, config, Draft.of(name, options))
+        path = _noted_path(home)
+        if path is None or not (path / "authority.key").exists():
+            path = _claim_directory(name) if suits_usual_place(home.path) else home.path / IN_STATE
+            write_private(home.own_cluster, bytes(path.absolute()))
+        if not (path / "authority.key").exists():
+            Operator.create(path, Draft.of(name if path.name == IN_STATE else path.name, options))
+        operator = Operator(path)
+        if tasks:
+            define(operator, [_of_cluster(each, operator.manifest.cluster) for each in tasks])
+        take_admission(home, operator.admit(name, key, (PEER,)))
+    finally:
+        home.unlock()
+
+
+def _try_out(home: Home, config: NodeConfig, draft: Draft) -> list[Task]:
+    """Raises for a typing error, which must not leave a cluster behind.
+
+    Returns the tasks with their models, or [] if these need more rows.
+    """
+    check_protections(config, home, draft)
+    if isinstance(config.data, Addresses):
+        for address in config.data:
+            open_driver(address)
+        return []
+    for machine in config.machines.values():
+        assert isinstance(machine.data, Path)
+        with file_errors(machine.data):
+            machine.data.stat()
+    tasks = []
+    if has_example(config):
+        with suppress(TooFewRows):
+            tasks = with_models(draft.cluster, [*map(Task, split(draft.options))], config)
+    manifests = [each.manifest for each in tasks if each.manifest is not None]
+    check_alarms(config, *(manifests or [draft]))
+    return tasks
+
+
+def _of_cluster(task: Task, name: str) -> Task:
+    assert task.manifest is not None
+    return evolve(task, manifest=evolve(task.manifest, cluster=name))
+
+
+def has_example(config: NodeConfig) -> bool:
+    """Whether the first machine has a file to itself. --machine can select among its columns."""
+    return not isinstance(config.data, Addresses) and not config.machine
+
+
+def _has_tasks(home: Home, asked: Options) -> bool:
+    """Whether the device's cluster began with these tasks, so that the options can stay."""
+    admission = _admission(home)
+    joined = None if admission is None else open_agreement(admission)
+    if not isinstance(joined, Draft):
+        return False
+    tasks = [Task(each) for each in split(joined.options)]
+    return with_tasks(tasks, asked) == tasks
+
+
+def _admission(home: Home) -> Admission | None:
+    joining = home.path / JOINING
+    return stored_admission(joining if joining.exists() else home.admission, home.device_key())
+
+
+def _claim_directory(name: str) -> Path:
+    """A new directory, also if other nodes of this user start at the same moment."""
+    folder = expand(CLUSTERS)
+    for number in count(1):
+        path = folder / (name if number == 1 else f"{name}-{number}")
+        try:
+            path.mkdir(mode=0o700, parents=True)
+        except FileExistsError:
+            continue
+        except OSError as error:
+            raise StateError(f"cannot create {path}: {error.strerror}; check its owner") from None
+        return path
+    raise AssertionError
+
+
+def _noted_path(home: Home) -> Path | None:
+    if (home.path / IN_STATE).exists():  # the state directory may have moved
+        return home.path / IN_STATE
+    noted = read_present(home.own_cluster, PATH_BYTES_MAX)
+    return Path(noted.decode(errors="surrogateescape")) if noted else None
+
+
+def own_operator(home: Home) -> Operator | None:
+    """The cluster that this device has created, if the device is in it and its key is here."""
+    path = _noted_path(home)
+    if path is None or not (path / "authority.key").exists():
+        return None
+    admission = _admission(home)
+    operator = Operator(path)
+    is_member = admission is not None and cluster_id_of(admission.authority) == operator.cluster_id
+    return operator if is_member else None
+
+
+def with_tasks(former: Sequence[Task], asked: Options) -> list[Task]:
+    """The tasks that the owner has asked for, unless the cluster has them all.
+
+    So details remain, such as --judge, and so do tasks that the operator has added.
+    """
+
+    def find(wanted: Options) -> Task | None:
+        keys = "anomalies", "target", "ahead"
+        return next(
+            (e for e in former if all(e.options.get(k) == wanted.get(k) for k in keys)), None
+        )
+
+    wanted = split(asked) if asked else []
+    if all(map(find, wanted)):
+        return list(former)
+    usual = {key: each for key, each in former[0].options.items() if key not in OF_TASK}
+    tasks = [find(each) or Task(corrected(suited(usual, each), each)) for each in wanted]
+    if find(wanted[0]) is None:  # the log says what changes
+        tasks[0] = evolve(tasks[0], manifest=former[0].manifest, is_corrected=True)
+    return tasks
