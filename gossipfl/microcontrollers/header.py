@@ -20,7 +20,8 @@ from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.transforms.targets import VALUE_MAX
 from gossipfl.learning.models.sizes import BYTES_PER_PARAMETER, DEVICE_PARAMETERS_MAX
-from gossipfl.microcontrollers.gateway.suitability import check_size, plan_for
+from gossipfl.microcontrollers.gateway.suitability import plan_for
+from gossipfl.microcontrollers.room import check_size
 from gossipfl.protocol.devices.messages import FLOAT_MAX
 from gossipfl.standalone.c_names import c_text, legend
 from gossipfl.standalone.formats.c_signals import library_tables, work_floats

@@ -24,7 +24,8 @@ from gossipfl.microcontrollers.gateway.service import (
     kept_keyring,
     restore_samples,
 )
-from gossipfl.microcontrollers.gateway.suitability import check_size, plan_for
+from gossipfl.microcontrollers.gateway.suitability import plan_for
+from gossipfl.microcontrollers.room import check_size
 from gossipfl.node.device import Device
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Event, Observer, Sink

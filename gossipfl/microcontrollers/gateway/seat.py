@@ -17,7 +17,8 @@ from gossipfl.microcontrollers.gateway.hosted import Hosted, emit_named
 from gossipfl.microcontrollers.gateway.proxy import Proxy
 from gossipfl.microcontrollers.gateway.register import DeviceFolder, Register
 from gossipfl.microcontrollers.gateway.service import DeviceService, LinkEnd
-from gossipfl.microcontrollers.gateway.suitability import check_size, plan_for
+from gossipfl.microcontrollers.gateway.suitability import plan_for
+from gossipfl.microcontrollers.room import check_size
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
 from gossipfl.protocol.devices.plan import DevicePlan

@@ -21,6 +21,7 @@ from gossipfl.protocol.devices.messages import (
     NO_UPLOADS,
     OTHER_CLASSES,
     OTHER_EXTRACTOR,
+    OTHER_HEADER,
     OTHER_INPUTS,
     OTHER_SCALING,
     OTHER_VALUES,
@@ -52,6 +53,7 @@ SEND_TIMEOUT_S: Final = 10.0
 # repeats its request within 75 s, each time with a higher counter.
 SETTLE_S: Final = 150.0
 _UNFIT_REASONS: Final = {
+    OTHER_HEADER: "its firmware is for other columns or classes",
     MODEL_TOO_LARGE: "the model is too large for the device: choose a smaller one, or compile "
     "larger buffers",
     NO_UPLOADS: "the device cannot train: --allow-sample-upload lets it send its samples instead",

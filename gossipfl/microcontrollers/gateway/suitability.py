@@ -1,6 +1,9 @@
 """Checks whether a cluster can have microcontrollers, and derives their training plan."""
 
 import math
+import zlib
+
+import msgpack
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
@@ -8,24 +11,59 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.recordings.media import medium_of
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.frequencies import PLAIN
-from gossipfl.learning.models.sizes import DEVICE_PARAMETERS_MAX
+from gossipfl.microcontrollers.room import check_size
+from gossipfl.protocol.devices.messages import FINGERPRINT_MAX
 from gossipfl.protocol.devices.plan import DevicePlan
 from gossipfl.tasks.conflicts import check, refuse
 from gossipfl.tasks.registry import task_of
 
 
-def check_size(manifest: Agreement) -> None:
-    """Raises ConfigError if no microcontroller can hold the model."""
-    if manifest.parameters > DEVICE_PARAMETERS_MAX:
-        raise ConfigError(
-            f"microcontrollers train models of up to {DEVICE_PARAMETERS_MAX:,} parameters, but "
-            f"this one has {manifest.parameters:,}: create a cluster with a smaller model, or let "
-            "the gateway train on the samples of these devices (--allow-sample-upload)"
-        )
+def obstacle_for_chips(manifest: Agreement) -> str:
+    """Why no microcontroller can train this model, with the remedy, or ""."""
+    try:
+        plan_for(manifest, NodeConfig())
+        assert isinstance(manifest, Manifest)
+        check_size(manifest)
+    except ConfigError as error:
+        return str(error)
+    return ""
+
+
+def needs_new_firmware(old: Manifest, new: Manifest) -> bool:
+    """Whether firmware with the header of `old` cannot train `new`."""
+    if obstacle_for_chips(old) or obstacle_for_chips(new):
+        return old.id != new.id
+    before = plan_for(old, NodeConfig())
+    after = plan_for(new, NodeConfig())
+    return before.fingerprint != after.fingerprint or not (
+        after.spec.parameters <= before.spec.parameters
+        and len(after.widths) <= len(before.widths)
+        and sum(after.widths[1:]) <= sum(before.widths[1:])
+    )
+
+
+def fingerprint_of(manifest: Manifest) -> int:
+    """1 to 65,535, for the meaning that a header gives to the inputs and outputs of the model.
+
+    Chips send it for as long as they run, so its calculation must never change.
+    """
+    schema = manifest.schema
+    training = manifest.training
+    rules = [(float(x.offset), x.unit) for x in schema.recipe if x.offset or x.unit]
+    inputs: list[object] = [schema.names, rules, schema.knots, manifest.standardises]
+    if extractor := schema.extractor:
+        inputs += [extractor.rows, extractor.scale, float(training.weight_decay)]
+    outputs: list[object] = [schema.target, schema.classes]
+    if not schema.classes:
+        outputs += [schema.target_scale, manifest.model().loss]
+        outputs += [float(training.clip_norm), float(training.weight_decay)]
+    if forecast := schema.chip_forecast:
+        outputs += [float(forecast.low), float(forecast.high), forecast.ahead_s]
+    return 1 + zlib.crc32(msgpack.packb([inputs, outputs])) % FINGERPRINT_MAX
 
 
 def plan_for(manifest: Agreement, config: NodeConfig) -> DevicePlan:
-    """Raises ConfigError, with the option of `gossipfl cluster create` that has to change."""
+    """Raises ConfigError, with the option of `gossipfl cluster define` that has to change."""
     if not isinstance(manifest, Manifest):
         refuse("microcontrollers", "app")
     protection = manifest.protection
@@ -59,6 +97,7 @@ def plan_for(manifest: Agreement, config: NodeConfig) -> DevicePlan:
         interval_s=math.ceil(config.usual_interval_s),
         standardises=manifest.standardises,
         has_extractor=extractor is not None,
+        fingerprint=fingerprint_of(manifest),
         forecast=forecast,
         unit=forecast.unit if forecast else units.pop() if len(units) == 1 else "",
     )

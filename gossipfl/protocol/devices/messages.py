@@ -37,6 +37,10 @@ STANDARDISES: Final = 0x40
 HAS_EXTRACTOR: Final = 0x20
 # Flag in a Hello's field for classes. Older gateways refuse it as another number of classes.
 PREDICTS_VALUES: Final = 0x8000
+# A Hello's field for parameters has a fingerprint in its upper half. Older gateways take the whole
+# field for a large limit.
+FINGERPRINT_SHIFT: Final = 16
+FINGERPRINT_MAX: Final = 0xFFFF
 FLOAT_MAX: Final = float.fromhex("0x1.fffffep127")
 
 # Reasons of a Refusal.
@@ -49,6 +53,7 @@ NO_UPLOADS: Final = 6
 OTHER_SCALING: Final = 7
 OTHER_EXTRACTOR: Final = 8
 OTHER_VALUES: Final = 9
+OTHER_HEADER: Final = 10
 
 
 def _real(low: float, high: float) -> Validator:
@@ -92,7 +97,8 @@ class Key(Message):
 class Hello(Message):
     """The device's limits, its data, and its state of the link.
 
-    parameters_max: 0 for a device that cannot train and offers its samples instead.
+    parameters_max: 0 for a device that cannot train and offers its samples instead. Plus
+        the header's `fingerprint` in the upper 16 bits.
     layers_max: plus TAKES_RUN_ID if the firmware reads replies with a run id, STANDARDISES if
         it standardises the samples, and HAS_EXTRACTOR if they are features of windows.
     classes: their number, or PREDICTS_VALUES plus a checksum, see `DevicePlan.classes`.
@@ -114,6 +120,16 @@ class Hello(Message):
     battery: int = field(validator=integer(0, 255))
     sequence: int = field(validator=integer(0, SEQUENCE_MAX))
     digest: bytes = field(validator=octets(LINK_DIGEST_BYTES, LINK_DIGEST_BYTES))
+
+    @property
+    def parameters(self) -> int:
+        """The maximum number of parameters."""
+        return self.parameters_max & ((1 << FINGERPRINT_SHIFT) - 1)
+
+    @property
+    def fingerprint(self) -> int:
+        """That of the header with which the firmware was built, or 0 if it states none."""
+        return self.parameters_max >> FINGERPRINT_SHIFT
 
     @property
     def layers(self) -> int:

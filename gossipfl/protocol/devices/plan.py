@@ -22,6 +22,7 @@ from gossipfl.protocol.devices.messages import (
     MODEL_TOO_LARGE,
     OTHER_CLASSES,
     OTHER_EXTRACTOR,
+    OTHER_HEADER,
     OTHER_INPUTS,
     OTHER_SCALING,
     OTHER_VALUES,
@@ -46,6 +47,9 @@ class DevicePlan:
     interval_s: seconds between the starts of two rounds of a device.
     standardises: whether the model's inputs are standardised, which devices then do themselves.
     has_extractor: whether they are features of windows. Such firmware also knows the weight decay.
+    fingerprint: of the header that firmware needs.
+    needs_fingerprint: whether to refuse firmware that states none, since it can be for an earlier
+        model.
     forecast: what the devices make their samples from, if they forecast their own sensor.
     unit: of the errors that devices report, if it is known.
     """
@@ -56,6 +60,8 @@ class DevicePlan:
     interval_s: int = 10
     standardises: bool = False
     has_extractor: bool = False
+    fingerprint: int = 0
+    needs_fingerprint: bool = False
     forecast: ChipForecast | None = None
     unit: str = ""
     widths: tuple[int, ...] = field(init=False)
@@ -98,7 +104,7 @@ class DevicePlan:
         if reason is not None:
             return reason
         fits = (
-            self.spec.parameters <= hello.parameters_max
+            self.spec.parameters <= hello.parameters
             and len(self.widths) - 1 <= hello.layers
             and sum(self.widths[1:]) <= hello.units_max
         )
@@ -116,7 +122,10 @@ class DevicePlan:
             return OTHER_INPUTS
         if hello.classes != self.classes:
             return OTHER_CLASSES
-        return OTHER_SCALING if hello.standardises != self.standardises else None
+        if hello.standardises != self.standardises:
+            return OTHER_SCALING
+        is_compared = self.needs_fingerprint or bool(hello.fingerprint and self.fingerprint)
+        return OTHER_HEADER if is_compared and hello.fingerprint != self.fingerprint else None
 
     def keep(self, hello: Hello) -> int:
         """The number of entries in a delta of this device."""

@@ -19,7 +19,8 @@ from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.microcontrollers.gateway.settings import load_settings
 from gossipfl.microcontrollers.gateway.status import GatewayStatus
-from gossipfl.microcontrollers.gateway.suitability import check_size, plan_for
+from gossipfl.microcontrollers.gateway.suitability import plan_for
+from gossipfl.microcontrollers.room import check_size
 from tests.fleet.statuses import RELEASED
 
 MANIFEST: dict[str, Any] = {
