@@ -1,8 +1,8 @@
-"""The draft of a cluster that begins without a file, and the definitions of all clusters.
+"""The definitions of a cluster, and the draft that stands for a model while there is none.
 
 A definition lists the tasks of a cluster, with one manifest each. The authority signs it with a
 number, and the highest number counts. Join files always contain the agreement with which the
-cluster was created. If that is a manifest, it is also the first one of each definition.
+cluster was created. It is in force until there is a definition.
 """
 
 from collections.abc import Mapping
@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.agreement import Agreement, id_of_body, one_of
 from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
-from gossipfl.cluster.protection import MEASURES, PRIVACY, Protection
+from gossipfl.cluster.protection import Protection
 from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.authority import Authority
@@ -32,6 +32,8 @@ TASKS_MAX: Final = 8
 NAME_MAX: Final = 200
 # The option of a draft with the public key of the node that extends its definitions, as text.
 DEFINER: Final = "definer"
+# What the node of a microcontroller offers instead of columns.
+CHIP_OFFER: Final = b"chip"
 
 
 @frozen(kw_only=True, slots=False)
@@ -101,18 +103,15 @@ def _protection(options: Mapping[str, Any]) -> Protection:
     return Protection(privacy, bool(options.get("secure_aggregation")))
 
 
-def check_kept(joined: Agreement, defined: Agreement) -> None:
-    """Raises Untrusted unless a task of a definition has the protection of the join file."""
-    promised = joined.protection
-    found = defined.protection
-    lost = promised.measures - found.measures
-    if promised.privacy and found.privacy != promised.privacy:
-        lost |= {PRIVACY}
-    if lost:
-        raise Untrusted(
-            f"it lacks the {MEASURES[min(lost)]} that the join file promises: ask the operator for "
-            "another definition"
-        )
+def without_model(joined: Agreement, protection: Protection) -> Draft:
+    """What a device of this cluster runs while it cannot use a manifest."""
+    if isinstance(joined, Draft) and joined.protection == protection:
+        return joined
+    options = {
+        "privacy": protection.privacy.text,
+        "secure_aggregation": protection.secure_aggregation,
+    }
+    return Draft.of(joined.cluster, options)
 
 
 @frozen

@@ -96,6 +96,16 @@ class Protection:
         """The same, as the table of conflicts names them."""
         return {each.replace("-", "_") for each in self.measures}
 
+    def lost_in(self, other: "Protection") -> str:
+        """How the other one protects rows less, such as "no secure aggregation", or ""."""
+        if lost := self.measures - other.measures:
+            return "no " + " and no ".join(MEASURES[name] for name in sorted(lost))
+        has_more_budget = other.privacy.epsilon > self.privacy.epsilon
+        trusts_more = self.privacy.alone and not other.privacy.alone
+        if self.privacy and (has_more_budget or trusts_more):
+            return f"differential privacy of {other.privacy.text} instead of {self.privacy.text}"
+        return ""
+
     def rules(self, item: Item, key: str = "") -> dict[Form, str]:
         """The forms that the item must have together, and their reasons.
 

@@ -1,4 +1,4 @@
-"""Chooses the first job of a cluster that began without a file, and says when jobs change."""
+"""Chooses the first job of a device, and says when its jobs change."""
 
 from collections.abc import Callable, Sequence
 from typing import Final
@@ -7,8 +7,7 @@ import trio
 from attrs import define
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Definition, check_kept
-from gossipfl.cluster.manifest import decode_manifest
+from gossipfl.cluster.draft import Definition, Draft
 from gossipfl.errors import DataError, GossipFLError
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.further import FurtherJobs
@@ -23,8 +22,8 @@ READING_SHARE: Final = 0.05
 # Seconds in which neighbours get a new definition, before the links end.
 PASS_ON_S: Final = 1.0
 ADDED_LATER: Final = (
-    "Other classes or sensors need no setting: the cluster's first device adds them while it runs, "
-    "or says in its log why not"
+    "Other classes or sensors need no setting: the node that has the cluster's key adds them while "
+    "it runs, or says in its log why not"
 )
 
 OpenJob = Callable[[Agreement, Observer], Job]
@@ -35,9 +34,12 @@ class DefinedJobs:
     """The job of the newest definition, or the job without a model if that cannot be opened."""
 
     _definitions: Definitions
-    _without_model: Job
     _open_job: OpenJob  # can block, and raises GossipFLError
+    _open_without_model: OpenJob
+    # The job with which the device has started. It is used once, if its agreement is in force.
+    _opened: Job | None = None
     _tried: Definition | None = None
+    _has_switched: bool = False
     may_heal: bool = False
 
     @property
@@ -53,29 +55,41 @@ class DefinedJobs:
     def open(self, observer: Observer, open_job: OpenJob | None = None) -> Job:
         """It can block. No agent may run meanwhile, because the job reads the privacy ledger.
 
-        open_job: replaces the usual one.
+        open_job: replaces the usual one. Raises GossipFLError like `give_up`.
         """
-        self._tried = tried = self._definitions.newest
-        if tried is None:
-            return self._without_model
+        definitions = self._definitions
+        opened = self._opened
+        self._opened = None
+        self._has_switched |= opened is None and self._tried != definitions.newest
+        self._tried = definitions.newest
+        if opened is not None and opened.agreement.id == self.manifest_id:
+            return opened
         try:
             job = (open_job or self._open_job)(self._agreement(), observer)
         except GossipFLError as error:
-            if self._without_model.is_viewer:  # it has nothing to record
-                raise
             job = self.give_up(error, observer)
             self.may_heal = isinstance(error, DataError)
             return job
-        self._definitions.obstacle = ""
+        definitions.obstacle = ""
         self.may_heal = False
         return job
 
     def give_up(self, error: GossipFLError, observer: Observer) -> Job:
-        """Report why the definition cannot be used. Returns the job without a model."""
-        assert self._tried is not None
-        self._definitions.obstacle = reason = self._explain(error)
+        """Report why the definition cannot be used. Returns the job without a model.
+
+        Raises the error for a viewer, which has nothing to record, and at a start with the model of
+        the join file.
+        """
+        definitions = self._definitions
+        is_of_join_file = not isinstance(definitions.starting, Draft)
+        if self._tried is None or (is_of_join_file and not self._has_switched):
+            raise error
+        job = self._open_without_model(definitions.without_model, observer)
+        if job.is_viewer:
+            raise error
+        definitions.obstacle = reason = self._explain(error)
         observer.emit("definition.unusable", number=self._tried.number, reason=reason)
-        return self._without_model
+        return job
 
     def _explain(self, error: GossipFLError) -> str:
         may_be_added = isinstance(error, DataError) and self._definitions.definer
@@ -91,10 +105,7 @@ class DefinedJobs:
         return True
 
     def _agreement(self) -> Agreement:
-        assert self._tried is not None
-        found = decode_manifest(self._tried.body)
-        check_kept(self._definitions.joined, found)
-        return found
+        return self._definitions.accepted(self._tried)
 
 
 async def wait_for_change(

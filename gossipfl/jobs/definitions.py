@@ -7,8 +7,9 @@ from typing import Any, Final
 import trio
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Definition, Draft, open_definition
+from gossipfl.cluster.draft import Definition, Draft, open_definition, without_model
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.protection import Protection
 from gossipfl.errors import GossipFLError, StateError, Untrusted
 from gossipfl.fleet.states import RECORDING, UNFIT, UNFIT_ADVICE, State
 from gossipfl.runtime.observer import Observer
@@ -22,13 +23,18 @@ AWAITS: Final = (
 AWAITS_FIRST: Final = (
     "It gets the columns from the cluster's first device, whose `gossipfl status` says when."
 )
+CONSENT: Final = (
+    "Only this device's owner can accept less protection: start the node once with "
+    "--allow-downgrade, or let the operator restore it"
+)
 OTHERS_RUN: Final = "Its other tasks continue. Correct this, or let the operator drop the task."
 
 
 class Definitions:
     """Verifies and stores definitions.
 
-    joined: the agreement in the join file. A manifest stays the first task for ever.
+    joined: the agreement in the join file.
+    promised: the protection that the device's rows have had. None if it has no rows.
     changed: set, and then replaced, when there is a newer definition.
     obstacle: why the device cannot run the first task of the newest one, or "".
     obstacles: the same for each further task that it cannot run, by its name.
@@ -50,6 +56,7 @@ class Definitions:
         """keep: stores a signed definition so that it survives a power cut; raises StateError."""
         self.joined = joined
         self.newest = stored
+        self.promised: Protection | None = None
         self.draft = joined if isinstance(joined, Draft) else None
         self.obstacles: dict[str, str] = {}
         self.changed = trio.Event()
@@ -71,7 +78,7 @@ class Definitions:
     @property
     def manifest_id(self) -> bytes:
         """The id of the first task's agreement, also if the device cannot use it."""
-        return self.newest.manifest_id if self.newest and self.draft else self.joined.id
+        return self.newest.manifest_id if self.newest else self.joined.id
 
     @property
     def further(self) -> dict[str, bytes]:
@@ -82,6 +89,35 @@ class Definitions:
     def agreement(self) -> Agreement:
         """That of the first task. Raises Untrusted if it needs a newer version."""
         return first_agreement(self.joined, self.newest)
+
+    def accepted(self, definition: Definition | None) -> Agreement:
+        """The first task of a definition, or without one the agreement in the join file.
+
+        Raises Untrusted if it needs a newer version, or protects the rows less than so far.
+        """
+        agreement = first_agreement(self.joined, definition)
+        if self.promised and (lost := self.promised.lost_in(agreement.protection)):
+            raise Untrusted(f"it has {lost}. {CONSENT}")
+        return agreement
+
+    def update_promise(self, *, may_weaken: bool = False) -> None:
+        """Hold later definitions to the protection of the newest one, unless that is weaker."""
+        with suppress(Untrusted):
+            if self.promised:
+                agreement = self.agreement() if may_weaken else self.accepted(self.newest)
+                self.promised = agreement.protection
+
+    @property
+    def without_model(self) -> Draft:
+        """The agreement of the device while it cannot use the first task."""
+        return without_model(self.joined, self.promised or self.joined.protection)
+
+    @property
+    def starting(self) -> Agreement:
+        """The agreement that a device has to be able to run in order to start."""
+        is_joined = self.manifest_id == self.joined.id
+        is_kept = self.promised in (None, self.joined.protection)
+        return self.joined if is_joined and is_kept else self.without_model
 
     def manifests(self) -> tuple[Manifest, ...]:
         """Those of all tasks that this version can read."""

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Final
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import TASKS_MAX, check_kept
+from gossipfl.cluster.draft import TASKS_MAX
 from gossipfl.cluster.manifest import Manifest, decode_manifest
-from gossipfl.errors import ConfigError, DataError, GossipFLError
+from gossipfl.errors import ConfigError, DataError, GossipFLError, Untrusted
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
 from gossipfl.runtime.observer import Observer
@@ -87,7 +87,8 @@ class FurtherJobs:
             self.opened.pop().store.close()
 
     def _open(self, task: str, observer: Observer) -> Job:
-        manifest = _beside(self._definitions.agreement(), decode_manifest(self._tried[task]))
+        first = self._definitions.accepted(self._definitions.newest)
+        manifest = _beside(first, decode_manifest(self._tried[task]))
         return self._open_job(manifest, observer, Home(self._home.of_job(manifest.id)).path)
 
     def _remove_dropped(self) -> None:
@@ -103,9 +104,10 @@ class FurtherJobs:
 
 
 def _beside(first: Agreement, further: Agreement) -> Manifest:
-    """The further manifest. Raises ConfigError if both cannot run on one device."""
-    check_kept(first, further)
-    check_kept(further, first)
+    """The further manifest. Raises ConfigError or Untrusted if both cannot run on one device."""
+    for one, other in ((first, further), (further, first)):
+        if lost := one.protection.lost_in(other.protection):
+            raise Untrusted(f"one of the tasks has {lost}: ask the operator for another definition")
     if not (isinstance(first, Manifest) and isinstance(further, Manifest)):
         raise ConfigError("a cluster with a model of another framework has only one task")
     return further

@@ -62,9 +62,7 @@ def open_job(
             raise ConfigError(f"--{name}: this cluster trains a model of layers; give --data FILE")
     if isinstance(agreement, Draft):
         _check_data(config)
-        return Job(
-            agreement, learner=NoLearner(), recorders=recorders, machines=(*config.machines,)
-        )
+        return open_without_model(config, agreement, recorders)
     assert isinstance(agreement, Manifest)
     context = partial(_context, config, own_key)
     if own_learner := task_of(agreement.schema).open_learner(agreement, config, context):
@@ -84,6 +82,13 @@ def open_job(
     if records is None and all(each.readings.train is None for each in rows.values()):
         check_unlabelled(agreement)
     return Job(agreement, sources, rows, recorders=recorders)
+
+
+def open_without_model(
+    config: NodeConfig, draft: Agreement, recorders: Mapping[str, "Recorder"]
+) -> Job:
+    """The job of a node that only records."""
+    return Job(draft, learner=NoLearner(), recorders=recorders, machines=(*config.machines,))
 
 
 def seed_of_rows(agreement: Agreement, own_key: bytes) -> bytes:

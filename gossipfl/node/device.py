@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 import numpy as np
 import trio
 
+from gossipfl.cluster.draft import CHIP_OFFER, Draft
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.common.arrays import Floats
 from gossipfl.config import USUAL_INTERVAL_S, NodeConfig
@@ -253,7 +254,7 @@ class Device(OpenedDevice):
         try:
             agent = Agent(self.make_context(extra_links))
         except GossipFLError as error:
-            if self._jobs is None or not self.job.has_model:
+            if not self.job.has_model:
                 raise
             self.job = self._jobs.give_up(error, self.observer)
             agent = Agent(self.make_context(extra_links))
@@ -314,15 +315,18 @@ class Device(OpenedDevice):
             environment=environment,
             extra_links=extra_links,
             carried=self._carried,
-            is_drafted=self.definitions.draft is not None,
+            is_drafted=isinstance(self.definitions.starting, Draft),
             definitions=self.definitions,
-            offer=self._offer,
+            offer=_offer_of_chip if extra_links else self._offer,
             open_columns=lambda: self.offering,
             further=() if self.further is None else tuple(self.further.opened),
         )
 
     async def _offer(self) -> bytes:
-        return b"" if self.offering is None else await self.offering.encoded(self.run_blocking)
+        promised = self.definitions.promised
+        if self.offering is None or promised is None:
+            return b""
+        return await self.offering.encoded(self.run_blocking, promised)
 
     def _discovery(self) -> Discovery | None:
         if not self.config.mdns:
@@ -351,6 +355,11 @@ class Device(OpenedDevice):
             watch = partial(watch_dropped, has_events=agent.context.environment.watches_files)
             nursery.start_soon(watch, dropped, self.run_blocking, self.observer)
             await agent.run()
+
+
+async def _offer_of_chip() -> bytes:
+    await trio.lowlevel.checkpoint()
+    return CHIP_OFFER
 
 
 def open_page(config: NodeConfig) -> "OwnPage | None":

@@ -1,4 +1,4 @@
-"""Outlines this device's recording or file, for the operator of a cluster without a file."""
+"""Outlines this device's recording or file, for the operator's next definition."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -55,25 +55,20 @@ UNPROTECTED = Protection()
 
 
 class Offering:
-    """Outlines all machines of a device.  protection: that of its cluster."""
+    """Outlines all machines of a device."""
 
-    def __init__(
-        self,
-        config: NodeConfig,
-        recorders: Mapping[str, "Recorder"],
-        protection: Protection = UNPROTECTED,
-    ) -> None:
-        self._is_plain = protection.is_plain("outlines")
-        self._is_private = bool(protection.privacy)
+    def __init__(self, config: NodeConfig, recorders: Mapping[str, "Recorder"]) -> None:
         machines = config.machines.items()
         self._machines = {name: _Machine(own, recorders.get(name)) for name, own in machines}
 
-    async def encoded(self, run_blocking: RunBlocking) -> bytes:
-        """What may leave the device."""
+    async def encoded(
+        self, run_blocking: RunBlocking, protection: Protection = UNPROTECTED
+    ) -> bytes:
+        """What may leave a device with this protection."""
         found = await self.outline(run_blocking)
-        if self._is_private:
+        if protection.privacy:
             found = _without_kinds(found)
-        return encode_offer(found if self._is_plain else bare(found))
+        return encode_offer(found if protection.is_plain("outlines") else bare(found))
 
     async def outline(self, run_blocking: RunBlocking, *, anew: bool = False) -> Outline:
         """With several machines, its figures are those of the one with the most rows.

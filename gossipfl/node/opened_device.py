@@ -19,7 +19,7 @@ from gossipfl.jobs.defined import DefinedJobs, OpenJob
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.further import FurtherJobs
 from gossipfl.jobs.job import Job
-from gossipfl.jobs.opening import JobOpener, open_job, open_unread
+from gossipfl.jobs.opening import JobOpener, open_job, open_unread, open_without_model
 from gossipfl.learning.models.sizes import PARAMETERS_ADVISED
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
 from gossipfl.protocol.security.identity import encode_public
@@ -48,7 +48,13 @@ from gossipfl.runtime.state.moving import (
 )
 from gossipfl.runtime.state.opening import open_store, report_store
 from gossipfl.runtime.state.privacy_ledger import open_ledger
-from gossipfl.runtime.state.protections import check_protections, note_consent, note_protections
+from gossipfl.runtime.state.protections import (
+    check_protections,
+    keep_promise,
+    note_consent,
+    note_protections,
+    read_promise,
+)
 from gossipfl.runtime.state.reading import OtherCluster
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
@@ -94,7 +100,6 @@ class OpenedDevice:
         """
         self.further: FurtherJobs | None = None
         self._has_readings = opener is open_job  # seeds and viewers read no sensors
-        self._jobs: DefinedJobs | None = None
         self.run_blocking = run_blocking
         self._opener = opener
         self._may_move = may_move
@@ -146,34 +151,43 @@ class OpenedDevice:
             with suppress(Untrusted):  # of another version
                 former = current_agreement(self.home, self._admission()).protection.measures
             self._join(joining)
-        if self._has_readings:
-            note_protections(self.home, self.definitions.joined, self.observer, former)
+        self._note_promise(self.observer, former)
         if isinstance(self.manifest, Draft):
-            self._open_draft()
+            # A ledger may only begin before the database, and any definition can be private.
+            with suppress(StateError):
+                open_ledger(self.home)
+        self._jobs = DefinedJobs(
+            self.definitions, self._open_job, self._open_without_model, self.job
+        )
         if self._has_readings:
             self.further = FurtherJobs(self.definitions, self.home, self._open_further)
         self._open_job_state(self.observer)
 
+    def _note_promise(self, observer: Observer, former: frozenset[str] = frozenset()) -> None:
+        """Store the protection of the newest definition.  former: see `note_protections`."""
+        definitions = self.definitions
+        definitions.update_promise()
+        if definitions.promised is None:
+            return
+        authority = self.credentials.authority
+        stored = read_promise(self.home, authority) or definitions.joined.protection
+        if definitions.promised != stored:
+            keep_promise(self.home, authority, definitions.promised)
+        note_protections(self.home, definitions.starting, observer, former)
+
     @cached_property
     def offering(self) -> "Offering | None":
-        """Describes the device's columns. None without readings, and if they are protected."""
-        protection = self.definitions.joined.protection
-        if self.config.data is None or not protection.is_plain("sensors"):
+        """Describes the device's columns. None without readings."""
+        if self.config.data is None:
             return None
         from gossipfl.node.offering import Offering  # only the operator's requests need memory
 
-        return Offering(self.config, self.recorders, protection)
-
-    def _open_draft(self) -> None:
-        # A ledger may only begin before the database, and any definition can be private.
-        with suppress(StateError):
-            open_ledger(self.home)
-        self._jobs = DefinedJobs(self.definitions, self.job, self._open_job)
+        return Offering(self.config, self.recorders)
 
     def _open_job_state(self, observer: Observer) -> None:
         """Open the jobs of the newest definition, and their databases. It blocks."""
-        if self._jobs is not None:
-            self.job = self._jobs.open(observer, self._open_first)
+        self._note_promise(observer)
+        self.job = self._jobs.open(observer, self._open_first)
         self.store, self.saved = self._open_store(observer)
         has_models = self.job.has_model or bool(self.definitions.further)
         self.is_pending = has_models and bool(self.job.recorders)
@@ -189,10 +203,8 @@ class OpenedDevice:
 
     def _load_pending(self, observer: Observer) -> None:
         """Read the recording, and load the kernels. It blocks, and raises GossipFLError."""
-        if self._jobs is not None:
+        if not self.job.rows:
             self.job = self._jobs.open(observer)
-        elif not self.job.rows:
-            self.job = self._open_job(self.manifest, observer)
         self._complete(observer)
 
     def _end_pending(self) -> None:
@@ -216,7 +228,7 @@ class OpenedDevice:
                 f"this device stays in cluster {before}, because it cannot join the other one: "
                 f"{error}. Without --join, it continues in {before}"
             ) from None
-        note_consent(self.home, self.definitions.joined)
+        note_consent(self.home, self.definitions.starting)
         move(self.home, joining.sealed, returns=joining.returns)
         self.definitions.newest = newest_definition(self.home, joining.admission)
         self.observer.emit(
@@ -232,8 +244,6 @@ class OpenedDevice:
         revocations: the stored list of this cluster, if it exists.
         """
         agreement = open_agreement(admission)
-        if self._has_readings:
-            check_protections(self.config, self.home, agreement)
         self.clock = DeviceClock(self.home.path / "clock", admission.certificate_of(self.key))
         self.clock.report(self.observer)
         self.credentials = self._credentials(admission, revocations)
@@ -245,6 +255,12 @@ class OpenedDevice:
             observer=self.observer,
         )
         if self._has_readings:
+            stored = read_promise(self.home, admission.authority)
+            self.definitions.promised = stored or agreement.protection
+            self.definitions.update_promise(may_weaken=self.config.allow_downgrade)
+        agreement = self.definitions.starting
+        if self._has_readings:
+            check_protections(self.config, self.home, agreement)
             schema = agreement.schema if isinstance(agreement, Manifest) else None
             self.recorders = open_recorders(self.config, self._name, self.observer, schema)
             self._opener = partial(open_job, recorders=self.recorders)
@@ -255,6 +271,12 @@ class OpenedDevice:
         """The job with which the device can begin to listen."""
         unread = partial(open_unread, recorders=self.recorders) if self.recorders else None
         return self._open_job(agreement, observer, unread)
+
+    def _open_without_model(self, draft: Agreement, observer: Observer) -> Job:
+        """The settings were checked at the start, so a file that is missing now stops nothing."""
+        if self._has_readings:
+            return open_without_model(self.config, draft, self.recorders)
+        return self._open_job(draft, observer)
 
     def _open_job(
         self, agreement: Agreement, observer: Observer, opener: JobOpener | None = None
@@ -348,11 +370,11 @@ class OpenedDevice:
 
     def _open_store(self, observer: Observer) -> tuple[Store, Saved]:
         path = self.home.database
-        owner = self.manifest.id if self._jobs is None else self._jobs.manifest_id
+        owner = self._jobs.manifest_id
         try:
             store, saved, aside = open_store(path, owner)
         except OtherCluster:
-            if self._jobs is not None:
+            if self.definitions.draft or self.definitions.number:
                 hand_over(self.home, owner)
             elif self._may_move:  # version 0.2 replaced the admission only
                 move(self.home, read_bytes(self.home.admission, JOIN_FILE_MAX))

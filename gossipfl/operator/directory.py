@@ -104,7 +104,7 @@ class Operator:
     @property
     def manifests(self) -> tuple[Agreement, ...]:
         """Those of the newest definition, or else the agreement in the join files."""
-        first = self._first()
+        first = self.joined
         definition = self.definition
         if definition is None:
             return (first,)
@@ -113,7 +113,7 @@ class Operator:
     @property
     def draft(self) -> Draft | None:
         """What the join files contain, if the cluster began without a file."""
-        first = self._first()
+        first = self.joined
         return first if isinstance(first, Draft) else None
 
     @property
@@ -148,7 +148,9 @@ class Operator:
             write_ledger(self.path, ledger)
         return open_definition(signed, self._authority.public)
 
-    def _first(self) -> Agreement:
+    @property
+    def joined(self) -> Agreement:
+        """The agreement in the join files."""
         signed = read_bytes(self.path / "manifest", SIGNED_BYTES_MAX)
         manifest = open_manifest(signed, self._authority.public)
         return manifest.beginning_with(read_present(self.path / "start", START_MAX))
@@ -321,7 +323,7 @@ class Operator:
     def _admission(self, certificate: bytes) -> Admission:
         definition = self.definition
         # Earlier releases can join a cluster with one task from a file, but read no definition.
-        if definition is not None and self.draft is None and len(definition.bodies) == 1:
+        if definition is not None and definition.bodies == (self.joined.body,):
             definition = None
         return Admission(
             definition=b"" if definition is None else definition.signed,

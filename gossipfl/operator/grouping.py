@@ -63,8 +63,8 @@ def plan_groups(
     """
     if not operator.manifest.has_groups:
         raise ConfigError(
-            "this cluster has no secure aggregation, and it cannot be added: create one with "
-            "--secure-aggregation, and take the devices along with --devices-of"
+            "this cluster has no secure aggregation: switch it on with "
+            f"`gossipfl cluster define --secure-aggregation{cluster_flag(operator.path)}`"
         )
     admitted = _devices(operator)
     newest = operator.newest_release(GROUPS)
@@ -116,7 +116,7 @@ def release_groups(operator: Operator, plan: GroupPlan) -> bytes:
         every = _read_history(operator) | keys_in(plan.groups.groups)
         listed = sorted(sorted(map(bytes.hex, each)) for each in every)
         write_private(operator.path / HISTORY, json.dumps(listed).encode())
-        return compose_groups(number, (operator.draft or operator.manifest).id, plan.groups), b""
+        return compose_groups(number, operator.joined.id, plan.groups), b""
 
     return operator.release(GROUPS, composed)
 

@@ -57,7 +57,7 @@ class Context:
     saved: what the store held when the node started.
     extra_links: exchange schemes of links outside the mesh, such as a gateway's devices, by name.
     carried: by the id of a new agreement, parameters and rounds of the model that it continues.
-    is_drafted: whether the cluster began without a file.
+    is_drafted: whether the first model is from a definition, or awaits one.
     task: the name of a further job. Empty for the first job, whose context is that of the device.
     machine: the name of one of several machines. Empty in the context of the device.
     instance: random id of this run of the node, hexadecimal, as peers and topologies see it.

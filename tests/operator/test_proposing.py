@@ -69,7 +69,7 @@ def test_an_offer_has_two_digits_of_robust_bounds(tmp_path: Path, values: Any, b
 def test_a_protected_offer_has_the_same_bytes_for_sensors_of_the_same_kinds(tmp_path: Path) -> None:
     def sent(name: str, rows: dict[str, Any], protection: Protection) -> bytes:
         config = build_config({"data": str(write_rows(tmp_path / name, rows))}, "test")
-        return trio.run(Offering(config, {}, protection).encoded, run_inline)
+        return trio.run(Offering(config, {}).encoded, run_inline, protection)
 
     one = cold_room(100) | {"mode": ["eco", "boost"] * 50, "door": [0, 1] * 50}
     other = cold_room(300) | {"mode": ["holiday", "party", "night"] * 100, "door": [0, 0, 1] * 100}

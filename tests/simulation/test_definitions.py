@@ -190,7 +190,7 @@ async def test_two_definitions_with_one_number_are_reported_and_never_mixed(
         assert (a.neighbours(), a.agent.mixer.applied) == ({"b"}, 0)
 
 
-async def test_no_definition_resets_the_privacy_ledger(cluster, autojump_clock):
+async def test_a_protection_ends_only_with_consent_and_its_ledger_stays(cluster, autojump_clock):
     schema = evolve(FIRST.schema, independent=True)
     private = manifest_of("x", standardise="none", schema=schema, training=type(FIRST.training)())
     private = evolve(private, privacy=Privacy(epsilon=3.0, alone=True))
@@ -200,7 +200,20 @@ async def test_no_definition_resets_the_privacy_ledger(cluster, autojump_clock):
         await until(lambda: a.status()["rounds"] >= 3, within_s=60)
         spent = read_account(a.home).epsilon
         await a.device.take_definition(cluster.sign(2, FIRST))
-        await until(lambda: a.agent.context.agreement == FIRST, within_s=60)
+        for _ in range(2):
+            await until(lambda: not a.agent.context.job.has_model, within_s=60)
+            assert "no differential privacy" in a.device.definitions.obstacle
+            assert "--allow-downgrade" in a.device.definitions.obstacle
+            assert a.agent.context.protection.privacy
+            assert decode_offer(await a.agent.context.offer()).is_bare
+            await cluster.stop(a)
+            cluster.start(a)
+        for consents in (True, False):
+            await cluster.stop(a)
+            a.config = evolve(a.config, allow_downgrade=consents)
+            cluster.start(a)
+            assert a.agent.context.agreement == FIRST
+        assert len(a.found("cluster.downgraded")) == 1
         assert read_account(a.home).epsilon >= spent > 0
 
 

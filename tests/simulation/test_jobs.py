@@ -179,7 +179,7 @@ async def test_no_definition_adds_a_task_without_noise_to_a_private_cluster(
     cluster = Drafted(tmp_path, monkeypatch, private)
     (a,) = admit(cluster, "a")
     async with cluster.open():
-        await a.device.take_definition(cluster.sign(1, SIDE, SUM))
+        await a.device.take_definition(cluster.sign(1, private, SUM))
         await until(lambda: bool(a.found("task.unusable")), within_s=60)
         assert "privacy" in a.found("task.unusable")[0]["reason"]
         assert [job.context.agreement for job in a.agent.jobs] == [private]

@@ -93,9 +93,8 @@ class Handshakes:
                     secure = await secure_accept(link, credentials.for_handshake(), first)
                 else:
                     secure = await secure_dial(link, credentials.for_handshake())
-                ours = self._hello(wish)
-                await send(secure, ours)
-            theirs = await self._receive_hello(secure, ours)
+                await send(secure, self._hello(wish))
+            theirs = await self._receive_hello(secure)
         credentials.check_current(secure.identity)
         return secure, theirs
 
@@ -105,21 +104,13 @@ class Handshakes:
         revocations = context.credentials.revocations.version
         return Hello(context.agreement.id, context.instance, self.port, revocations, wish.value)
 
-    async def _receive_hello(self, link: SecureLink[Certificate], ours: Hello) -> Hello:
+    async def _receive_hello(self, link: SecureLink[Certificate]) -> Hello:
+        """Members with different manifests link too, so that the newer definition can spread."""
         theirs = decode(await link.receive())
         if isinstance(theirs, Refusal):
             raise Untrusted(f"{link.identity.name} refused us: {theirs.reason}")
         if not isinstance(theirs, Hello):
             raise RemoteProtocolError(f"{link.identity.name} did not say hello first")
-        # Members with different definitions link, so that the newer one can spread.
-        if theirs.manifest_id != ours.manifest_id and not self._context.is_drafted:
-            reason = (
-                f"your manifest is {theirs.manifest_id.hex()[:8]}, "
-                f"ours {ours.manifest_id.hex()[:8]}: "
-                "both devices need join files of the same cluster version"
-            )
-            await send(link, Refusal(reason))
-            raise Untrusted(f"{link.identity.name} runs another manifest; {reason}")
         return theirs
 
 

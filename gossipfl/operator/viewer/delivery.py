@@ -115,12 +115,11 @@ class Delivery:
 
     async def _offer(self, neighbour: Neighbour, published: _Published) -> None:
         release = published.release
-        is_drafted = self._context.is_drafted
         if neighbour.id in published.receivers:
             return
         # Groups hold for all definitions, and members without a model pass no release on.
-        if not (is_drafted and release.subject == GROUPS):
-            is_other = is_drafted and release.manifest_id != neighbour.hello.manifest_id
+        if release.subject != GROUPS:
+            is_other = release.manifest_id != neighbour.hello.manifest_id
             if is_other or len(published.receivers) >= ENTRIES_MAX:  # another one ends the link
                 return
         published.receivers.add(neighbour.id)

@@ -46,7 +46,7 @@ def is_lasting(name: str) -> bool:
 
 
 def current_agreement(home: Home, admission: Admission) -> Agreement:
-    """The agreement in the join file, or the first task of the definition if that is a draft.
+    """The first task of the newest definition, or else the agreement in the join file.
 
     Raises Untrusted, also for a manifest that needs a newer version.
     """
@@ -55,7 +55,9 @@ def current_agreement(home: Home, admission: Admission) -> Agreement:
 
 def first_agreement(joined: Agreement, definition: Definition | None) -> Agreement:
     """The same from the agreement in the join file."""
-    return decode_manifest(definition.body) if definition and isinstance(joined, Draft) else joined
+    if definition is None or definition.body == joined.body:  # only that one has its start
+        return joined
+    return decode_manifest(definition.body)
 
 
 def find_task(

@@ -14,7 +14,14 @@ from typing import Final
 import trio
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.protection import MEASURES, RELEASABLE, SECURE_AGGREGATION, Release
+from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
+from gossipfl.cluster.protection import (
+    MEASURES,
+    RELEASABLE,
+    SECURE_AGGREGATION,
+    Protection,
+    Release,
+)
 from gossipfl.common.files import read_present, write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError
@@ -23,6 +30,8 @@ from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import DISCLOSED
 
+# The file of a device whose protection is no longer that of its join file.
+PROMISED: Final = "promised"
 FILE_MAX: Final = 1000
 DISCLOSED_MAX: Final = 2**22
 
@@ -65,19 +74,37 @@ class Disclosures:
         self.released = released
 
 
+def read_promise(home: Home, authority: bytes) -> Protection | None:
+    """The protection that the device's rows have had in the cluster with this public key."""
+    with suppress(StateError, ValueError, TypeError, ConfigError):
+        cluster, privacy, is_summed = json.loads(read_present(home.path / PROMISED, FILE_MAX))
+        if cluster == authority.hex():
+            return Protection(
+                parse_privacy(str(privacy)) if privacy else Privacy(), bool(is_summed)
+            )
+    return None
+
+
+def keep_promise(home: Home, authority: bytes, promised: Protection) -> None:
+    """Store what `read_promise` returns."""
+    content = json.dumps([authority.hex(), promised.privacy.text, promised.secure_aggregation])
+    with suppress(StateError):  # a node also runs on a full disk
+        write_private(home.path / PROMISED, content.encode())
+
+
 def check_protections(config: NodeConfig, home: Home, agreement: Agreement) -> None:
     """Raises ConfigError if the device must not run in this cluster."""
     for name in config.require:
         if name not in agreement.protection.measures:
             raise ConfigError(
-                f"cluster {agreement.cluster} was created without {MEASURES[name]}, which "
-                f"--require demands: ask the operator for a cluster with --{name}"
+                f"cluster {agreement.cluster} is without {MEASURES[name]}, which --require "
+                f"demands: ask the operator for `gossipfl cluster define --{name}`"
             )
     # Released versions let devices leave differential privacy, so that only causes a warning.
     if _needs_consent(home, agreement) and not config.allow_downgrade:
         raise ConfigError(
             f"cluster {agreement.cluster} has no secure aggregation, which this device had so far, "
-            "so members would get its own updates and statistics: to accept that, join once with "
+            "so members would get its own updates and statistics: to accept that, start once with "
             "--allow-downgrade"
         )
 
@@ -104,7 +131,7 @@ def note_protections(
     for name in sorted((MEASURES.keys() & stored | former) - present):
         observer.emit(
             "cluster.downgraded",
-            problem=f"Cluster {agreement.cluster} was created without {MEASURES[name]}, which "
+            problem=f"Cluster {agreement.cluster} is without {MEASURES[name]}, which "
             "protected this device's rows so far.",
             advice=f"If that is not intended, stop the node now. `--require {name}` refuses such "
             "clusters.",
