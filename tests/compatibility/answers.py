@@ -1,6 +1,7 @@
 """Keys of what the importable gossipfl prints as JSON, and of what its running nodes answer."""
 
 import json
+import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -9,7 +10,7 @@ from typing import Any
 
 from attrs import frozen
 
-from tests.compatibility.nodes import LOCAL, Running, ask, call, free_port, running, unpack
+from tests.compatibility.nodes import HERE, LOCAL, Running, ask, call, free_port, running, unpack
 
 CLASSES = ("--data", "data/kitchen.csv", "--target", "activity", "--hidden", "8")
 VALUES = ("--data", "data/values.csv", "--target", "ax", "--linear", "--learning-rate", "0.01")
@@ -40,6 +41,8 @@ COMMANDS = {
     "evaluate, task": ("evaluate", "fourth/shed/recording", *TASK, "--json"),
     "predict, whole recordings": ("predict", "fourth/data/worn.wav", *WINDOWS, "--whole", "--json"),
     "simulate, groups": ("simulate", "3", *CLASSES, *SHORT, "--secure-aggregation", "--json", "-"),
+    "compare": ("compare", "sixth/data/dryers", "--target", "energy", *SHORT, "--json"),
+    "replay": ("replay", "third/data/pump.csv", "--history-days", "1", "--json"),
     "swarm": ("swarm", "2", *CLASSES, *SHORT, "--interval-s", "0.1", "--json", "-"),
 }
 
@@ -99,10 +102,17 @@ def printed(folder: Path, *arguments: str) -> Any:
     return keys(json.JSONDecoder().raw_decode(call(folder, *arguments))[0])
 
 
+def unpack_for_commands(folder: Path) -> Path:
+    """All state that COMMANDS name."""
+    with tarfile.open(HERE / "sixth.tar.xz") as archive:
+        archive.extractall(folder, filter="tar")
+    return unpack(folder)
+
+
 def answers() -> dict[str, Any]:
     """Name of a command or of a question to a node -> keys."""
     with TemporaryDirectory(prefix="gossipfl-") as place:
-        folder = unpack(Path(place))
+        folder = unpack_for_commands(Path(place))
         found = {name: printed(folder, *arguments) for name, arguments in COMMANDS.items()}
         with mesh(folder, with_device=False) as nodes:
             return found | asked(nodes)

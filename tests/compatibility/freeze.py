@@ -18,6 +18,7 @@ from tests.compatibility.events import events
 from tests.compatibility.fifth_release import fifth_release
 from tests.compatibility.fourth_release import fourth_release
 from tests.compatibility.python_api import documented, module_names
+from tests.compatibility.sixth_release import sixth_release
 from tests.compatibility.statuses import statuses
 from tests.compatibility.third_release import third_release
 
@@ -40,6 +41,7 @@ SUBJECTS = {
     "fifth": (fifth_release, 1),
     "fourth": (fourth_release, 1),
     "modules": (module_names, 0),
+    "sixth": (sixth_release, 1),
     "statuses": (statuses, 1),
     "third": (third_release, 1),
 }

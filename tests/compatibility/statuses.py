@@ -7,6 +7,7 @@ from typing import Any
 
 import gossipfl
 from tests.compatibility import fifth_release as fifth
+from tests.compatibility import sixth_release as sixth
 from tests.compatibility.answers import mesh
 from tests.compatibility.nodes import LOCAL, free_port, running, unpack
 
@@ -20,6 +21,7 @@ def statuses() -> dict[str, Any]:
                 answers[name] = fifth.status_when(node, folder / name, lambda x: x.get("tasks"))
         answers["group"] = _of_group(folder)
         answers["gateway for values"] = _of_gateway(folder)
+        answers["invited"] = _of_invited(sixth.unpack(Path(place)))
     release = gossipfl.__version__.rpartition(".")[0]
     return {f"{release} {name}": answer for name, answer in answers.items()}
 
@@ -46,6 +48,11 @@ def _of_group(folder: Path) -> dict[str, Any]:
         for name in ("south", "west"):
             stack.enter_context(fifth.resumed(folder, name, "--peer", host))
         return fifth.status_when(north, folder / "north", has_summed)
+
+
+def _of_invited(folder: Path) -> dict[str, Any]:
+    with running(folder, "node"), running(folder, "node", "--state", "press2") as node:
+        return sixth.measured(node, folder / "press2")
 
 
 def _of_gateway(folder: Path) -> dict[str, Any]:

@@ -10,9 +10,8 @@ import pytest
 
 from gossipfl.cli.output.plain import print_json
 from gossipfl.node.harness.demo import Proof, Report
-from tests.compatibility.answers import COMMANDS, printed
+from tests.compatibility.answers import COMMANDS, printed, unpack_for_commands
 from tests.compatibility.events import events
-from tests.compatibility.nodes import unpack
 
 FROZEN = Path(__file__).parent / "frozen"
 ANSWERS = json.loads((FROZEN / "answers.json").read_text())
@@ -32,7 +31,7 @@ def missing(before: Any, now: Any, place: str = "") -> Iterator[str]:
 
 @pytest.fixture(scope="module")
 def today(tmp_path_factory) -> dict[str, Any]:
-    folder = unpack(tmp_path_factory.mktemp("answers"))
+    folder = unpack_for_commands(tmp_path_factory.mktemp("answers"))
     return {name: printed(folder, *arguments) for name, arguments in COMMANDS.items()}
 
 

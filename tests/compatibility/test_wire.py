@@ -17,8 +17,11 @@ from gossipfl.fleet import vitals
 from gossipfl.fleet.report import decode_label, decode_report, encode_label, encode_report
 from gossipfl.protocol.compression.dense import DenseCodec
 from gossipfl.protocol.compression.sparse import SparseCodec
+from gossipfl.protocol.invitations import messages as invited
+from gossipfl.protocol.invitations.text import Invitation
 from gossipfl.protocol.membership.records import Obituary, Presence, id_of, is_by, read_obituary
 from gossipfl.protocol.security.admission import open_with
+from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.noise import Handshake
 from gossipfl.protocol.security.revocations import open_revocations
@@ -276,6 +279,31 @@ def test_every_value_of_the_vitals_has_the_same_bytes():
     assert vitals.encode(vitals.to_codes(found), {}).hex() == RELEASED["vitals"]
     assert (found.rounds, found.accuracy, found.error, found.loss) == (130, 0.75, 0.5, 0.25)
     assert (found.classes, found.shares, found.days, found.unusual) == (b"c", b"s", b"d", b"u")
+
+
+def test_gains_have_the_same_bytes():
+    found = [
+        vitals.from_codes(vitals.decode(bytes.fromhex(code), {})) for code in RELEASED["gains"]
+    ]
+    assert [vitals.encode(vitals.to_codes(each), {}).hex() for each in found] == RELEASED["gains"]
+    errors, anomalies = (each.gain for each in found)
+    assert (errors.verdict, errors.together, errors.alone, errors.unit) == ("gain", 0.25, 0.5, "kW")
+    assert (anomalies.rows, anomalies.helped.early, anomalies.helped.spared) == (1200, 48, 3)
+
+
+def test_an_invited_device_and_its_inviter_use_the_same_bytes():
+    """`tests/protocol/invitations` has the text of an invitation and the knock."""
+    assert invited.PROLOGUE == b"gossipfl invitation 1"
+    invitation = Invitation(bytes(range(16)), bytes(range(16, 32)))
+    assert invitation.key.hex() == RELEASED["key of an invitation"]
+    authority = Authority.from_seed(bytes(32))
+    proof = bytes.fromhex(RELEASED["proof of an inviter"])
+    assert invited.write_proof(authority, bytes(range(32))) == proof
+    invited.check_proof(authority.cluster_id, proof, bytes(range(32)))
+    assert invited.write_answer(invited.Verdict.ADMITTED, b"join") == [b"\0\0\0\0\4", b"join"]
+    verdicts = "ADMITTED USED EXPIRED WITHDRAWN EXPOSED RESTORED CLOCK_BEHIND REVOKED OTHER_ROLE"
+    names = [invited.Verdict(number).name for number in range(10)]
+    assert names == [*verdicts.split(), "NOT_STORED"]
 
 
 def test_a_report_about_machines_has_the_same_bytes():
