@@ -197,7 +197,7 @@ async def test_a_protection_ends_only_with_consent_and_its_ledger_stays(cluster,
     (a,) = admit(cluster, "a")
     async with cluster.open():
         await a.device.take_definition(cluster.sign(1, private))
-        await until(lambda: a.status()["rounds"] >= 3, within_s=60)
+        await until(lambda: read_account(a.home).epsilon > 0, within_s=60)
         spent = read_account(a.home).epsilon
         await a.device.take_definition(cluster.sign(2, FIRST))
         for _ in range(2):
