@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from gossipfl.cli.device_demo import demo
+from gossipfl.cli.options.any_size import ANY_SIZE
 from gossipfl.cli.options.fields import takes
 from gossipfl.cli.options.model_choice import ModelChoice
 from gossipfl.cli.options.shared import path_option
@@ -19,6 +20,7 @@ from gossipfl.errors import ConfigError, StateError
 
 if TYPE_CHECKING:
     from gossipfl.cluster.trained import UsableModel
+    from gossipfl.microcontrollers.header import DeviceFacts
 
 FORECASTING = click.option(
     "--cluster",
@@ -127,11 +129,25 @@ def _find_model(chosen: ModelChoice, cluster: str | None) -> "UsableModel":
     return TrainedModel(manifest, manifest.initial_model(), None)
 
 
+def _find_facts(chosen: ModelChoice, cluster: str | None, any_size: bool) -> "DeviceFacts":
+    """Raises ConfigError, before any file is written, if chips cannot train the model."""
+    from gossipfl.microcontrollers.header import facts_of
+    from gossipfl.microcontrollers.room import check_memory, memory_warning
+
+    facts = facts_of(_find_model(chosen, cluster))
+    if not any_size:
+        check_memory(facts.manifest)
+        if warning := memory_warning(facts.manifest):
+            click.echo(f"Warning: {warning}", err=True)
+    return facts
+
+
 @command.command()
 @click.argument("output", type=click.Path(path_type=Path))
 @FORECASTING
+@ANY_SIZE
 @takes(chosen=ModelChoice)
-def header(output: Path, cluster: str | None, chosen: ModelChoice) -> None:
+def header(output: Path, cluster: str | None, any_size: bool, chosen: ModelChoice) -> None:
     """Write what a device has to know about its cluster to the file OUTPUT.
 
     A name that ends with .py gives a module for MicroPython, any other a C header. The file
@@ -141,12 +157,11 @@ def header(output: Path, cluster: str | None, chosen: ModelChoice) -> None:
     from gossipfl.microcontrollers.header import (
         device_header,
         device_module,
-        facts_of,
         preparation,
         room_text,
     )
 
-    facts = facts_of(_find_model(chosen, cluster))
+    facts = _find_facts(chosen, cluster, any_size)
     write = device_module if output.suffix == ".py" else device_header
     write_private(output, write(facts).encode())
     schema = facts.manifest.schema
@@ -195,18 +210,20 @@ def samples(file: Path, output: Path, chosen: ModelChoice, given: FileFormat) ->
 @click.argument("kind", type=click.Choice(list(NEXT)))
 @click.argument("output", type=click.Path(path_type=Path))
 @FORECASTING
+@ANY_SIZE
 @takes(chosen=ModelChoice)
-def library(kind: str, output: Path, cluster: str | None, chosen: ModelChoice) -> None:
+def library(
+    kind: str, output: Path, cluster: str | None, any_size: bool, chosen: ModelChoice
+) -> None:
     """Write the library for a build system to the folder OUTPUT, with examples.
 
     A name that ends with .zip gives an archive. The library contains the description of the
     cluster if a node here has learnt something, or with --model or --cluster.
     """
-    from gossipfl.microcontrollers.header import facts_of
     from gossipfl.microcontrollers.library import description_of, library_files, write_library
 
     try:
-        files = library_files(kind, facts_of(_find_model(chosen, cluster)))
+        files = library_files(kind, _find_facts(chosen, cluster, any_size))
     except StateError as error:
         if chosen.model is not None or cluster is not None:
             raise

@@ -6,6 +6,7 @@ from typing import Any, Final
 import click
 
 from gossipfl.cli.node import REST
+from gossipfl.cli.options.any_size import ANY_SIZE
 from gossipfl.cli.options.fields import config_options, flags_of
 from gossipfl.cli.options.shared import AS_JSON, path_option, state_option
 from gossipfl.cli.support.lazy import Group
@@ -40,7 +41,8 @@ def command() -> None:
 @command.command()
 @click.argument("name")
 @STATE
-def enrol(name: str, state: Path) -> None:
+@ANY_SIZE
+def enrol(name: str, state: Path, any_size: bool) -> None:
     """Add the device NAME to this gateway and print a one-time code for it.
 
     Repeat the command if the device has lost its flash memory. The previous code becomes invalid.
@@ -49,6 +51,8 @@ def enrol(name: str, state: Path) -> None:
     from gossipfl.protocol.security.identity import encode_public
 
     register = Register(state)
+    if name not in register.names():
+        register.check_model(any_size=any_size)
     place, code = register.enrol(name)
     click.echo(f"code        {code}   (for the device, once)")
     if register.has_seat and not place.home.admission.exists():
@@ -57,7 +61,7 @@ def enrol(name: str, state: Path) -> None:
     key = encode_public(place.home.device_key().public)
     click.echo(f"public key  {key}")
     if not place.home.admission.exists():
-        click.echo("Next: on the computer where you created the cluster, run")
+        click.echo("Next: on a computer with the cluster's signing key, run")
         click.echo(f"      gossipfl cluster admit {name} --public-key {key}")
         click.echo(f"Copy {name}.join to this gateway, and run here")
         click.echo(f"      gossipfl gateway admit {name}.join{state_flag(state, 'gateway')}")
@@ -66,9 +70,10 @@ def enrol(name: str, state: Path) -> None:
 @command.command()
 @click.argument("join_file", type=click.Path(path_type=Path))
 @STATE
-def admit(join_file: Path, state: Path) -> None:
+@ANY_SIZE
+def admit(join_file: Path, state: Path, any_size: bool) -> None:
     """Store the join file of a device, or of the gateway. A running gateway uses it immediately."""
-    click.echo(f"{Register(state).admit(join_file)} is admitted")
+    click.echo(f"{Register(state).admit(join_file, any_size=any_size)} is admitted")
 
 
 @command.command()

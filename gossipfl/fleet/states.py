@@ -96,6 +96,7 @@ STAND_INS: Final = {
     Trouble.SOURCE: Trouble.DATA_LOST,
     Trouble.NO_ROWS: Trouble.DATA_LOST,
     Trouble.NO_READINGS: Trouble.COLUMN,
+    Trouble.FIRMWARE: Trouble.DEFINITION,
 }
 # The most important first, because only one is shown.
 _TROUBLES: Final = {
@@ -103,6 +104,11 @@ _TROUBLES: Final = {
     Trouble.SOURCE: SOURCE,
     Trouble.NO_ROWS: NO_ROWS,
     Trouble.NO_READINGS: NO_READINGS,
+    Trouble.FIRMWARE: _troubled(
+        "Its firmware is for another model, so it does not learn.",
+        "Write a new library with `gossipfl device library arduino gossipfl.zip`, or that of its "
+        "build system. Then build and flash it. It keeps its key.",
+    ),
     Trouble.DEFINITION: UNFIT,
     Trouble.DATA_LOST: _troubled("Its data cannot be read.", SENTENCES["data.lost"].advice),
     Trouble.TRAINING: _troubled(

@@ -92,6 +92,7 @@ class Trouble(IntFlag):
     SOURCE = 8192
     GROUP = 16384
     TWIN = 32768
+    FIRMWARE = 1048576
 
 
 @frozen(kw_only=True)

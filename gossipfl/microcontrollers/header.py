@@ -34,7 +34,7 @@ MESSAGE_MAX: Final = 320
 # A slot has room for a checkpoint and for the messages of 30 exchanges, in whole flash pages.
 PAGE_BYTES: Final = 4096
 RECORDS_BYTES: Final = 400 + 60 * MESSAGE_MAX
-# The default of config.h. Devices with a stored state cannot change the size of their slots.
+# The default of config.h.
 SLOT_BYTES_MIN: Final = 49_152
 # Vectors of the model's length on a device: anchor, residual, model and velocity. Values add the
 # gradient.
@@ -47,6 +47,7 @@ class DeviceFacts:
 
     scale: None if the cluster does not standardise.
     classes: what the device states as its classes, see `DevicePlan.classes`.
+    fingerprint: see `fingerprint_of`.
     """
 
     manifest: Manifest
@@ -55,6 +56,7 @@ class DeviceFacts:
     batch: int
     scale: Scale | None
     classes: int
+    fingerprint: int
 
     @property
     def values(self) -> dict[str, Any]:
@@ -118,6 +120,7 @@ def facts_of(model: UsableModel) -> DeviceFacts:
         batch=min(manifest.training.batch_size, BATCH_MAX),
         scale=model.scale,
         classes=plan.classes,
+        fingerprint=plan.fingerprint,
     )
 
 
@@ -167,6 +170,7 @@ def device_header(facts: DeviceFacts) -> str:
         "",
         f"#define GFL_FEATURES {schema.inputs}",
         f"#define GFL_CLASSES {facts.classes}",
+        f"#define GFL_FINGERPRINT {facts.fingerprint}",
         *(_value_macros(facts) if facts.values else [f"#define GFL_CLASS_NAMES {names}"]),
         "",
         *(f"#define GFL_{name} {value}" for name, value in facts.sizes.items()),
@@ -269,7 +273,7 @@ def device_module(facts: DeviceFacts) -> str:
             "# The number of a class is its place in this list.",
             f"CLASSES = {schema.classes!a}",
             "# For gossipfl_device.room.Room(**ROOM).",
-            f"ROOM = {{{room}}}",
+            f'ROOM = {{{room}, "fingerprint": {facts.fingerprint}}}',
             "# For gossipfl_device.scaling.ScaledRows(rows, *SCALE), unless it is None.",
             f"SCALE = {scale}",
             *_value_lines(facts),

@@ -61,6 +61,10 @@ LAYOUTS: Final[dict[str, tuple[tuple[str, str | None], ...]]] = {
 # The files about the cluster, where they differ from those for C.
 DESCRIPTIONS: Final = {MICROPYTHON: ("cluster.py",), ESPHOME: ("gossipfl_cluster.h", "cluster.py")}
 
+# Bytes for the state in the examples' partition tables, and if it replaces the core dump behind it.
+USUAL_PARTITION_BYTES: Final = 0x20000
+WITH_CORE_DUMP_BYTES: Final = 0x30000
+
 # The examples that a cluster of forecasts gets instead, by their path in a library.
 FORECAST_EXAMPLES: Final = {
     "examples/esp-idf/main/main.c": "examples/forecast/main.c",
@@ -75,6 +79,21 @@ def _convertible_units(unit: str) -> str:
     quantity = quantity_of(stated_unit(unit))
     units = [each for each in UNITS if quantity_of(each) == quantity]
     return f"# The units of the same quantity, if it is known.\nCONVERTIBLE = {units!a}\n"
+
+
+def _with_room(partitions: bytes, size: int) -> bytes:
+    """The partition table with at least `size` bytes for the state.
+
+    The state keeps its address as long as possible, so that new firmware finds the device's key.
+    """
+    if size <= USUAL_PARTITION_BYTES:
+        return partitions
+    if size > WITH_CORE_DUMP_BYTES:
+        partitions = partitions.replace(b"0x1E0000", b"0x170000").replace(b"0x1F0000", b"0x180000")
+        partitions = partitions.replace(b"0x3D0000", b"0x300000")
+    lines = [line for line in partitions.splitlines() if not line.startswith(b"coredump")]
+    lines[-1] = lines[-1].replace(b"0x%X" % USUAL_PARTITION_BYTES, b"0x%X" % size)
+    return b"\n".join([*lines, b""])
 
 
 def library_files(kind: str, facts: DeviceFacts | None) -> dict[str, bytes]:
@@ -102,6 +121,8 @@ def library_files(kind: str, facts: DeviceFacts | None) -> dict[str, bytes]:
         for name in files.keys() & FORECAST_EXAMPLES.keys():
             files[name] = (FIRMWARE / FORECAST_EXAMPLES[name]).read_bytes()
     if facts is not None:
+        for name in [name for name in files if name.endswith("partitions.csv")]:
+            files[name] = _with_room(files[name], 2 * facts.sizes["SLOT_BYTES"])
         for name in DESCRIPTIONS.get(kind, [description_of(kind)]):
             describe = device_module if name.endswith(".py") else device_header
             files[name] = describe(facts).encode()

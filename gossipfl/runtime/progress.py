@@ -40,6 +40,7 @@ class Progress:
     slowed: the learning rate is below the cluster's, because training diverged.
     trouble: why the latest round could not train; None if it could.
     pause: why the node does not train now, and what ends that; None while it trains.
+    needs_firmware: the microcontroller of this node was built for another model.
     may_train: whether the conditions of `--train-when` apply.
     is_untaught: the node has no labels, and nor have its neighbours, so its model is untrained.
     release, settings_release: numbers of the adopted releases, or 0.
@@ -87,6 +88,7 @@ class Progress:
     mode: Mode = Mode.GOSSIP
     learning_rate: float | None = None
     slowed: bool = False
+    needs_firmware: bool = False
     trouble: str | None = None
     pause: Pause | None = None
     may_train: bool = True

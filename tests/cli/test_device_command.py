@@ -4,6 +4,7 @@ import re
 import runpy
 import shutil
 import subprocess
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -15,6 +16,7 @@ from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.lab.swarm.microcontrollers import DeviceView, Report
+from gossipfl.learning.models.sequential import perceptron
 from gossipfl.microcontrollers.library import PORTS
 from gossipfl.standalone.model_files import write_model_file
 
@@ -205,3 +207,34 @@ def test_values_follow_the_features_in_the_samples_of_a_device(ok, tmp_path):
         [3, 4, 22],
     ]
     assert "SAMPLE_INPUTS 2" in (tmp_path / "rows.h").read_text()
+
+
+def write_model(path: Path, hidden: int) -> str:
+    schema = Schema(columns=30, target="on", classes="01")
+    manifest = Manifest(cluster="home", schema=schema, layers=perceptron((hidden,)))
+    scale = Scale(mean=np.zeros(30, "f4"), inverse_deviation=np.ones(30, "f4"))
+    write_model_file(path, TrainedModel(manifest, manifest.initial(), scale))
+    return str(path)
+
+
+@pytest.mark.parametrize("command", [("header",), ("library", "arduino")])
+def test_a_model_that_no_esp32_can_train_is_refused_at_once(command, ok, refused, tmp_path):
+    output = tmp_path / "output"
+    arguments = "device", *command, str(output), "--model", write_model(tmp_path / "m", 1000)
+    assert "gossipfl cluster define --hidden 32" in refused(*arguments)
+    assert not output.exists()
+    ok(*arguments, "--any-size")
+
+
+@pytest.mark.parametrize(("hidden", "is_moved"), [(32, False), (150, False), (400, True)])
+def test_the_partition_of_the_examples_has_room_for_the_state(hidden, is_moved, run, tmp_path):
+    model = write_model(tmp_path / "m", hidden)
+    assert not run("device", "library", "arduino", str(tmp_path), "--model", model)[0]
+    slot = re.findall(r"SLOT_BYTES (\d+)", (tmp_path / "src/gossipfl_cluster.h").read_text())[0]
+    table = (tmp_path / "examples/Learn/partitions.csv").read_text()
+    rows = re.findall(r"(?m)^(\w+),.*,\s*(0x\w+),\s*(0x\w+)$", table)
+    places = {name: (int(start, 16), int(size, 16)) for name, start, size in rows}
+    assert places["gossipfl"][1] >= 2 * int(slot)
+    assert (places["gossipfl"][0] != 0x3D0000) == is_moved
+    for (start, size), (later, _) in pairwise([*places.values(), (0x400000, 0)]):
+        assert start + size <= later

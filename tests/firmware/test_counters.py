@@ -7,9 +7,21 @@ from collections.abc import Callable
 
 import numpy as np
 import pytest
+from attrs import evolve
 
-from tests.firmware.device import Device, Make, Wire, check_link, copied, wire_for
-from tests.firmware.library import SMALL
+from tests.firmware.device import (
+    Device,
+    Make,
+    Wire,
+    c_devices,
+    check_link,
+    copied,
+    device_for,
+    plan_of,
+    session_for,
+    wire_for,
+)
+from tests.firmware.library import SMALL, built
 from tests.firmware.micropython.board import Board
 
 WIDTHS = (5, 4, 3)
@@ -99,3 +111,23 @@ def test_power_cuts_while_a_slot_is_repaired_repeat_no_counter(make: Make, strid
         restart(wire, 5)
         found = wire.counters()
         assert found == sorted(set(found))
+
+
+@pytest.mark.parametrize("parameters", [40, 200], ids=["larger", "smaller"])
+def test_firmware_with_other_slots_keeps_key_and_counter(tmp_path_factory, parameters) -> None:
+    """The checkpoint of the large model does not fit into a small slot."""
+    large = evolve(SMALL, parameters=200, units=23, slot=3072)
+    before, after = (large, SMALL) if parameters == 200 else (SMALL, large)
+    widths = (5, 20, 3) if parameters == 200 else WIDTHS
+    wire = wire_for(c_devices(built(tmp_path_factory, before)), widths)
+    wire.run_until(lambda look: look.sequence > 70)
+    flashed = device_for(c_devices(built(tmp_path_factory, after)), WIDTHS)
+    common = 2 * SMALL.slot
+    flashed.flash(common)[:] = wire.device.flash(common)
+    flashed.reset()
+    session = session_for(plan_of(WIDTHS))
+    session.keyring = wire.session.keyring
+    again = Wire(flashed, session)
+    again.run_until(lambda _: session.state.sequence > 2)
+    assert not again.errors
+    assert min(again.counters()) > max(wire.counters())

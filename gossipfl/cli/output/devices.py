@@ -37,7 +37,7 @@ def print_devices(gateway: GatewayStatus) -> None:
     console.print(table)
     for device in gateway.devices:
         if device.unfit:
-            console.print(f"{device.name}: {device.unfit}")
+            console.print(f"{device.name}: {device.unfit}", markup=False)
         lines = _describe_score(device.score) if device.score else []
         if device.state == "collecting":
             lines.insert(0, "collects readings, and learns once they give examples")

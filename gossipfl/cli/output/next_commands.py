@@ -35,6 +35,8 @@ def join_command(operator: Operator, file_name: str, roles: Sequence[str]) -> st
 
 def takes_gateways(agreement: Agreement) -> bool:
     """Whether the cluster learns from rows that a microcontroller can have."""
+    if isinstance(agreement, Draft):
+        return not agreement.options.keys() & {"anomalies", "ahead"}
     if not isinstance(agreement, Manifest):
         return False
     return not (agreement.schema.environment or medium_of(agreement.schema).needs_network)

@@ -474,7 +474,9 @@ SENTENCES: Final[dict[str, Sentence]] = {
         about=_DEVICE,
         solved_by=("device.greeted",),
     ),
-    "device.unfit": _problem("{device} cannot train this model: {reason}.", about=_DEVICE),
+    "device.unfit": _problem(
+        "{device} cannot train this model: {reason}.", about=_DEVICE, solved_by=("device.greeted",)
+    ),
     "device.unusual": Sentence("A reading of {device} was far from its prediction.", about=_DEVICE),
     "device.left_out": _problem(
         "{device} has left out faulty readings.",

@@ -150,6 +150,7 @@ class Gateway:
         register = self._register
         open_seat = partial(HostedSeat, register, self._config, run_blocking=self._run_blocking)
         while True:
+            pause_s = 0.0
             try:
                 if not register.has_seat:
                     await trio.sleep(POLL_S)
@@ -157,16 +158,19 @@ class Gateway:
                 seat = await self._run_blocking(open_seat, *self._sinks)
                 seat.begin()
                 self._seat = seat
+                self._seat_failure = seat.obstacle or None
                 async with running() as nursery:
-                    nursery.start_soon(self._watch_register, nursery, seat)
+                    if not seat.obstacle:
+                        nursery.start_soon(self._watch_register, nursery, seat)
                     await seat.run()
             except* (GossipFLError, OSError) as group:
+                pause_s = RETRY_S
                 name = register.seat.name
                 self._seat_failure = str(first_error(group))
                 self._throttled.emit("device.failed", name, device=name, reason=self._seat_failure)
             self._ready = {None: self._ready.get(None, set())}
             self._seat = None
-            await trio.sleep(RETRY_S)
+            await trio.sleep(pause_s)
 
     async def _watch_register(self, nursery: trio.Nursery, seat: HostedSeat | None = None) -> None:
         """Starts each device that is admitted, or else behind this seat, also after a failure."""
@@ -187,17 +191,22 @@ class Gateway:
         """
         try:
             with closing(await self._run_blocking(self._open, name, seat)) as hosted:
-                self._services[name] = hosted.service()
                 self._failures.pop(name, None)
+                if (service := hosted.service()) is not None:
+                    self._services[name] = service
+                else:
+                    self._note_failure(name, hosted.obstacle)
                 await hosted.run()
         except* (GossipFLError, OSError) as group:
             self._failed_s[name] = trio.current_time()
-            reason = str(first_error(group))
-            self._failures[name] = reason
-            self._throttled.emit("device.failed", name, device=name, reason=reason)
+            self._note_failure(name, str(first_error(group)))
         finally:
             self._services.pop(name, None)
             self._hosted.discard(name)
+
+    def _note_failure(self, name: str, reason: str) -> None:
+        self._failures[name] = reason
+        self._throttled.emit("device.failed", name, device=name, reason=reason)
 
     def _open(self, name: str, seat: HostedSeat | None) -> Hosted:
         most = file_limit() / (FILES_EACH + (0 if seat else self._config.view_max))
@@ -229,7 +238,7 @@ class Gateway:
             starting=len(unserved),
             failures={name: why for name, why in self._failures.items() if name in unserved},
             seat=self._seat.agent.report_status() if self._seat else None,
-            seat_failure=None if self._seat else self._seat_failure,
+            seat_failure=self._seat_failure,
             note=self._seat.note if self._seat else "",
             memory_bytes=peak_bytes(),
             events=dict(sorted(self._observer.counts.items())),

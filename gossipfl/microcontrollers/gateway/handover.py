@@ -23,11 +23,13 @@ from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.microcontrollers.gateway.copies import forget_stamp
 from gossipfl.microcontrollers.gateway.register import KEYRING_BYTES_MAX, DeviceFolder, Register
 from gossipfl.protocol.devices.keyring import decode_keyring
-from gossipfl.protocol.security.admission import JOIN_FILE_MAX
+from gossipfl.protocol.security.admission import JOIN_FILE_MAX, seal_for
 from gossipfl.protocol.security.fields import check_size, pack, sized, unpack
 from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey
 from gossipfl.protocol.security.signed import SIGNED_MAX
+from gossipfl.runtime.state.definition import newest_definition
 from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.moving import stored_admission
 from gossipfl.runtime.state.recovery import settle
 from gossipfl.runtime.state.saved import UNREADABLE
 
@@ -92,10 +94,20 @@ def _pack(folder: DeviceFolder) -> DeviceTransfer:
         name=folder.name.encode(),
         secret=home.device_key().secret,
         enrolment=folder.enrolment().encode(),
-        admission=read_present(home.admission, JOIN_FILE_MAX),
+        admission=_with_definition(home),
         revocations=read_present(home.revocations, SIGNED_MAX),
         database=read_present(home.database, DATABASE_MAX),
     )
+
+
+def _with_definition(home: Home) -> bytes:
+    """The join file, with the definition to which the database belongs."""
+    key = home.device_key()
+    admission = stored_admission(home.admission, key)
+    newest = None if admission is None else newest_definition(home, admission)
+    if admission is None or newest is None or newest.signed == admission.definition:
+        return read_present(home.admission, JOIN_FILE_MAX)
+    return seal_for(key.public, attrs.evolve(admission, definition=newest.signed))
 
 
 def _merge_log(home: Home) -> None:

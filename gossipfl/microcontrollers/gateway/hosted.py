@@ -9,27 +9,33 @@ import trio
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.jobs.job import Job
+from gossipfl.jobs.undefined import NoLearner
 from gossipfl.microcontrollers.gateway.copies import is_copy, note_power_cut, stamp
+from gossipfl.microcontrollers.gateway.following import (
+    make_agent,
+    obstacle_of,
+    wait_for_other_model,
+)
 from gossipfl.microcontrollers.gateway.learner import DeviceLearner
 from gossipfl.microcontrollers.gateway.proxy import Proxy
 from gossipfl.microcontrollers.gateway.register import ONE_SEAT, DeviceFolder
 from gossipfl.microcontrollers.gateway.service import (
-    DEVICE,
     DeviceService,
     LinkEnd,
     end_at,
     kept_keyring,
     restore_samples,
 )
-from gossipfl.microcontrollers.gateway.suitability import plan_for
+from gossipfl.microcontrollers.gateway.suitability import plan_for, served_plan
 from gossipfl.microcontrollers.room import check_size
 from gossipfl.node.device import Device
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Event, Observer, Sink
-from gossipfl.runtime.service import running
+from gossipfl.runtime.service import running, wait_for_any
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
 
@@ -65,19 +71,25 @@ class Hosted(ABC):
         self._saved = saved
         self._observer = observer
         self._run_blocking = run_blocking
+        self._service: DeviceService | None = None
         self._rotating = self._stamped = False
         # A power cut resets the counter, so two replies could be encrypted with one nonce. So the
         # disk has to know, before the first reply, that the gateway runs.
         self._had_power_cut = note_power_cut(folder.home, saved)
         store.outlast_power_cuts()
 
+    @property
+    def obstacle(self) -> str:
+        """Why there is no service, or ""."""
+        return ""
+
     @abstractmethod
-    def service(self) -> DeviceService:
-        """Creates the service. Raises StateError."""
+    def service(self) -> DeviceService | None:
+        """Creates the service, unless there is an `obstacle`. Raises StateError."""
 
     @abstractmethod
     async def run(self) -> None:
-        """Runs until cancelled, or until the device is handed over to another gateway."""
+        """Runs until cancelled, the device is handed over, or the cluster has another model."""
 
     def close(self) -> None:
         """Releases what `run` has not, also if that was never called."""
@@ -96,41 +108,45 @@ class Hosted(ABC):
 
     async def _watch_folder(self) -> None:
         """Carries out what `gossipfl gateway` commands request; returns when the device leaves."""
+        is_admitted = self._folder.is_ready
         while self._folder.is_served:
+            if self._folder.is_ready != is_admitted:  # it moves behind the gateway's seat
+                return
             try:
-                await self._stamp()
-                self._take_enrolment()
-                self._rotate()
+                if self._service is not None:
+                    await self._stamp(self._service)
+                    self._take_enrolment(self._service)
+                    self._rotate(self._service)
             except StateError as error:
                 self._observer.emit("device.failed", reason=str(error))
             await trio.sleep(POLL_S)
         self._observer.emit("device.leaves")
 
-    async def _stamp(self) -> None:
+    async def _stamp(self, service: DeviceService) -> None:
         """Stamps the folder once the counter is right.
 
         A stamp on an older copy would make it pass for the original after a crash.
         """
-        if not self._stamped and not self._service.session.settling:
+        if not self._stamped and not service.session.settling:
             self._journal.put(await self._run_blocking(stamp, self._folder.home))
             self._stamped = True
 
-    def _take_enrolment(self) -> None:
+    def _take_enrolment(self, service: DeviceService) -> None:
         enrolled = self._folder.enrolment()
-        if enrolled.identity.id != self._service.session.keyring.identity.id:
-            self._service.enrol(enrolled)
+        if enrolled.identity.id != service.session.keyring.identity.id:
+            service.enrol(enrolled)
             self._observer.emit("device.enrolled")
 
-    def _rotate(self) -> None:
+    def _rotate(self, service: DeviceService) -> None:
         if not self._folder.rotation_requested:
             return
         if not self._rotating:
-            self._service.session.rotate()
+            service.session.rotate()
             self._rotating = True
-        elif not self._service.session.rotating:
+        elif not service.session.rotating:
             self._folder.clear_rotation()
             self._rotating = False
-            key = self._service.session.keyring.identity.epoch
+            key = service.session.keyring.identity.epoch
             self._observer.emit("device.rotated", key=key)
 
 
@@ -158,15 +174,24 @@ class HostedDevice(Hosted):
         )
         super().__init__(folder, device.store, device.saved, device.observer, run_blocking)
 
-    def service(self) -> DeviceService:
-        learner = self._device.job.learner
-        assert isinstance(learner, DeviceLearner)
-        self._agent = self._device.make_agent({DEVICE: learner.plan.replayed()})
+    @property
+    def obstacle(self) -> str:
+        return obstacle_of(self._device)
+
+    def service(self) -> DeviceService | None:
+        device = self._device
+        self._manifest_id = device.definitions.manifest_id
+        self._agent = make_agent(device)
+        learner = device.job.learner
+        if not isinstance(learner, DeviceLearner):
+            return None
+        learner.plan = served_plan(learner.plan, device.definitions.joined)
         return self._make_service(end_at(self._agent), learner)
 
     async def run(self) -> None:
+        changed = partial(wait_for_other_model, self._device.definitions, self._manifest_id)
         async with running(partial(self._device.live, self._agent), self._service):
-            await self._watch_folder()
+            await wait_for_any(self._watch_folder, changed)
 
 
 def _open_learner(
@@ -177,15 +202,13 @@ def _open_learner(
     observer: Observer,
 ) -> Job:
     if isinstance(manifest, Draft):
-        raise ConfigError(
-            "the firmware of a microcontroller has fixed columns, so it cannot join a cluster that "
-            "began without a file: create one with --like FILE"
-        )
+        return Job(manifest, learner=NoLearner())
     if manifest.has_groups:
         raise ConfigError(ONE_SEAT)
+    plan = plan_for(manifest, config)
+    assert isinstance(manifest, Manifest)
     if not takes_samples:
         check_size(manifest)
-    plan = plan_for(manifest, config)
     seed = int.from_bytes(own_key[:SEED_BYTES], "big")
     return Job(manifest, learner=DeviceLearner(plan, Proxy(plan, seed) if takes_samples else None))
 

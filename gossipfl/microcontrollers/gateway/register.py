@@ -10,7 +10,7 @@ With secure aggregation the gateway itself is admitted. Its node has the folder 
 import re
 import secrets
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.common.paths import expand
@@ -21,7 +21,10 @@ from gossipfl.protocol.devices.keys import CODE_BYTES, print_code
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.moving import stored_admission
+from gossipfl.runtime.state.moving import ADMISSION, stored_admission
+
+if TYPE_CHECKING:
+    from gossipfl.cluster.agreement import Agreement
 
 GATEWAY: Final = Path("~/.gossipfl/gateway")
 DEVICES_MAX: Final = 1024
@@ -166,42 +169,49 @@ class Register:
         folder.home.device_key()
         return folder, folder.enrol()
 
-    def admit(self, join_file: Path) -> str:
+    def admit(self, join_file: Path, *, any_size: bool = False) -> str:
         """Stores a join file for the device or gateway that it is for, and returns that name.
 
-        Raises ConfigError or Untrusted if it belongs to no device of this gateway, or if the device
-        is in another cluster.
+        any_size: accept a model that is too large for an ESP32.
+        Raises ConfigError or Untrusted if it belongs to no device of this gateway, if the device
+        is in another cluster, or if chips cannot train the model.
         """
         sealed = read_bytes(join_file, JOIN_FILE_MAX)
         try:
             given = open_with(self.key(), sealed)
         except Untrusted:
-            return self._admit_device(join_file, sealed)
-        self._admit_seat(given, sealed)
+            return self._admit_device(join_file, sealed, any_size)
+        self._admit_seat(given, sealed, any_size)
         return given.certificate_of(self.key()).name
 
-    def _admit_seat(self, given: Admission, sealed: bytes) -> None:
-        from gossipfl.cluster.manifest import open_agreement  # both are slow to import
-        from gossipfl.microcontrollers.gateway.suitability import plan_for
+    def check_model(self, *, any_size: bool) -> None:
+        """Raises ConfigError if the gateway is a member, and chips cannot train the model."""
+        given = stored_admission(self.seat / ADMISSION, self.key()) if self.has_seat else None
+        if given is not None:
+            _check_model(_agreement(self.seat, given), any_size)
 
-        agreement = open_agreement(given)
+    def _admit_seat(self, given: Admission, sealed: bytes, any_size: bool) -> None:
+        agreement = _agreement(self.seat, given)
         key = self.key()
         if not agreement.has_groups:
             raise ConfigError(
                 "a gateway is itself a member only with secure aggregation: the operator revokes "
                 "it, and admits the key that `gossipfl gateway enrol` prints for each device"
             )
-        plan_for(agreement, NodeConfig())
+        _check_model(agreement, any_size or self.has_seat)
         home = Home(self.seat)
         stored = stored_admission(home.admission, key)
         if stored is not None and stored.authority != given.authority:
             raise ConfigError(_OTHER_CLUSTER)
         write_private(home.path / "device.key", key.secret)
         write_private(home.admission, sealed)
+        # A definition has switched secure aggregation on. The devices keep their keys.
+        for folder in map(self.place, self.ready()):
+            own = stored_admission(folder.home.admission, folder.home.device_key())
+            if own is not None and own.authority == given.authority:
+                folder.home.admission.unlink()
 
-    def _admit_device(self, join_file: Path, sealed: bytes) -> str:
-        from gossipfl.cluster.manifest import open_agreement
-
+    def _admit_device(self, join_file: Path, sealed: bytes, any_size: bool) -> str:
         for name in self.names():
             folder = DeviceFolder(self._devices / name)
             # Only the key of the right device opens the file, so its name is not needed.
@@ -210,7 +220,8 @@ class Register:
                 given = open_with(key, sealed)
             except Untrusted:
                 continue
-            if open_agreement(given).has_groups:
+            agreement = _agreement(folder.home.path, given)
+            if agreement.has_groups:
                 raise ConfigError(ONE_SEAT)
             stored = stored_admission(folder.home.admission, key)
             if stored is None and self.has_seat:  # its database belongs to the seat's cluster
@@ -221,9 +232,37 @@ class Register:
                     f"{name} is in another cluster. To move the device, enrol it here with a new "
                     "name, and let the operator admit that one"
                 )
+            _check_model(agreement, any_size or (stored is not None and not is_other))
             write_private(folder.home.admission, sealed)
             return name
         raise Untrusted(
             f"{join_file} belongs to no device of this gateway; the operator has to admit the "
             "public key that `gossipfl gateway enrol` printed"
         )
+
+
+def _agreement(folder: Path, given: Admission) -> "Agreement":
+    """That of the newest definition, in the join file or in this folder of a node."""
+    from gossipfl.cluster.draft import open_definition  # all are slow to import
+    from gossipfl.cluster.manifest import open_agreement
+    from gossipfl.runtime.state.definition import current_agreement, first_agreement
+
+    if folder.exists():
+        return current_agreement(Home(folder), given)
+    definition = open_definition(given.definition, given.authority) if given.definition else None
+    return first_agreement(open_agreement(given), definition)
+
+
+def _check_model(agreement: "Agreement", any_size: bool) -> None:
+    """Raises ConfigError if chips cannot train it. A draft has no model yet."""
+    from gossipfl.cluster.draft import Draft
+    from gossipfl.cluster.manifest import Manifest
+    from gossipfl.microcontrollers.gateway.suitability import plan_for
+    from gossipfl.microcontrollers.room import check_memory
+
+    if isinstance(agreement, Draft):
+        return
+    plan_for(agreement, NodeConfig())
+    assert isinstance(agreement, Manifest)
+    if not any_size:
+        check_memory(agreement)

@@ -10,14 +10,21 @@ from typing import Final
 import attrs
 
 from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.draft import Draft
 from gossipfl.config import NodeConfig
 from gossipfl.jobs.job import Job
+from gossipfl.jobs.undefined import NoLearner
 from gossipfl.microcontrollers.gateway.boards import Boards
+from gossipfl.microcontrollers.gateway.following import (
+    make_agent,
+    obstacle_of,
+    wait_for_other_model,
+)
 from gossipfl.microcontrollers.gateway.hosted import Hosted, emit_named
 from gossipfl.microcontrollers.gateway.proxy import Proxy
 from gossipfl.microcontrollers.gateway.register import DeviceFolder, Register
 from gossipfl.microcontrollers.gateway.service import DeviceService, LinkEnd
-from gossipfl.microcontrollers.gateway.suitability import plan_for
+from gossipfl.microcontrollers.gateway.suitability import plan_for, served_plan
 from gossipfl.microcontrollers.room import check_size
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
@@ -25,9 +32,14 @@ from gossipfl.protocol.devices.plan import DevicePlan
 from gossipfl.protocol.gossip.link import LinkState
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Observer, Sink
-from gossipfl.runtime.service import running
+from gossipfl.runtime.service import running, wait_for_any
+from gossipfl.runtime.state.definition import hand_over
+from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.journal import Journal
 from gossipfl.runtime.state.opening import open_store, report_store
+from gossipfl.runtime.state.reading import OtherCluster
+from gossipfl.runtime.state.saved import Saved
+from gossipfl.runtime.state.store import Store
 
 LESS_EXACT: Final = (
     "With secure aggregation, boards predict values less exactly: where their rows differ, the "
@@ -57,7 +69,16 @@ class HostedSeat:
         )
 
     def begin(self) -> None:
-        self.agent = self._device.make_agent()
+        definitions = self._device.definitions
+        self._manifest_id = definitions.manifest_id
+        self.agent = make_agent(self._device)
+        if isinstance(boards := self.agent.training.learner, Boards):
+            boards.plan = served_plan(boards.plan, definitions.joined)
+
+    @property
+    def obstacle(self) -> str:
+        """Why it can have no boards, or ""."""
+        return obstacle_of(self._device)
 
     @property
     def note(self) -> str:
@@ -65,7 +86,9 @@ class HostedSeat:
         return note_on(boards.plan) if isinstance(boards, Boards) else ""
 
     async def run(self) -> None:
-        await self._device.live(self.agent)
+        """Runs until cancelled, or until the cluster has another model."""
+        changed = partial(wait_for_other_model, self._device.definitions, self._manifest_id)
+        await wait_for_any(partial(self._device.live, self.agent), changed)
 
 
 class HostedBoard(Hosted):
@@ -81,14 +104,15 @@ class HostedBoard(Hosted):
         boards = seat.training.learner
         assert isinstance(boards, Boards)
         if not takes_samples:
-            check_size(context.agreement)
+            assert context.job.manifest is not None
+            check_size(context.job.manifest)
         self._boards = boards
         self._model = seat.mixer.replica
         self._proxy = Proxy(boards.plan, 0) if takes_samples else None
         with ExitStack() as held:
             folder.home.lock()
             held.callback(folder.home.unlock)
-            store, saved, self._aside = open_store(folder.home.database, context.agreement.id)
+            store, saved, self._aside = _open_board_store(folder.home, context.agreement.id)
             self._store = held.enter_context(closing(store))
             observer = observer.adding(device=folder.name)
             super().__init__(folder, store, saved, observer, context.run_blocking)
@@ -110,7 +134,17 @@ class HostedBoard(Hosted):
         self._held.close()
 
 
+def _open_board_store(home: Home, manifest_id: bytes) -> tuple[Store, Saved, str | None]:
+    try:
+        return open_store(home.database, manifest_id)
+    except OtherCluster:  # of an earlier definition
+        hand_over(home, manifest_id)
+        return open_store(home.database, manifest_id)
+
+
 def _open_boards(
     config: NodeConfig, manifest: Agreement, own_key: bytes, observer: Observer
 ) -> Job:
+    if isinstance(manifest, Draft):
+        return Job(manifest, learner=NoLearner())
     return Job(manifest, learner=Boards(plan_for(manifest, config)))

@@ -37,6 +37,7 @@ from gossipfl.protocol.devices.session import DeviceSession, Outcome, Unsettled
 from gossipfl.protocol.gossip.link import LinkState, Resynced
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.runtime.observer import Observer
+from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.journal import Journal
 from gossipfl.runtime.state.saved import Kept, Saved
 from gossipfl.runtime.throttled_events import ThrottledEvents
@@ -52,22 +53,21 @@ SEND_TIMEOUT_S: Final = 10.0
 # Seconds after which a device has used a counter above all earlier ones. A device without a reply
 # repeats its request within 75 s, each time with a higher counter.
 SETTLE_S: Final = 150.0
+NEW_FIRMWARE: Final = (
+    "It needs new firmware, and keeps its key: beside a node of the cluster, run `gossipfl device "
+    "library arduino gossipfl.zip` (or esp-idf, zephyr, micropython), then build and flash it"
+)
 _UNFIT_REASONS: Final = {
-    OTHER_HEADER: "its firmware is for other columns or classes",
-    MODEL_TOO_LARGE: "the model is too large for the device: choose a smaller one, or compile "
-    "larger buffers",
+    MODEL_TOO_LARGE: "the model is too large for its firmware",
     NO_UPLOADS: "the device cannot train: --allow-sample-upload lets it send its samples instead",
-    OTHER_INPUTS: "its samples have another number of inputs than the cluster: build the firmware "
-    "with the header that `gossipfl device header` writes",
+    OTHER_HEADER: "its firmware is for other columns or classes",
+    OTHER_INPUTS: "its samples have another number of inputs than the cluster",
     OTHER_CLASSES: "the number of classes in its samples differs from the cluster's, or it "
     "predicts values",
-    OTHER_VALUES: "the cluster predicts values, but the firmware classes, or the values of another "
-    "cluster: build it with what `gossipfl device library` writes, in version 0.5 or newer",
-    OTHER_SCALING: "only one of cluster and device standardises the inputs: build the firmware "
-    "with the header that `gossipfl device header` writes",
-    OTHER_EXTRACTOR: "only one of cluster and device computes features of windows: build C "
-    "firmware with the header that `gossipfl device header` writes, or create the cluster with "
-    "--front-end none for a device that passes raw readings",
+    OTHER_VALUES: "the cluster predicts values, but the firmware classes, or other values",
+    OTHER_SCALING: "only one of cluster and device standardises the inputs",
+    OTHER_EXTRACTOR: "only one of cluster and device computes features of windows, which takes C "
+    "firmware. `gossipfl cluster define --front-end none` suits a device that passes raw readings",
 }
 
 
@@ -98,6 +98,7 @@ class LinkEnd:
     """The gateway's end of a device's link.
 
     replica: gets the device's deltas.  is_stored: whether the journal takes the exchanges.
+    progress: of the device's own node, which reports it to viewers.
     """
 
     name: str
@@ -106,13 +107,16 @@ class LinkEnd:
     replica: Replica
     state: LinkState
     is_stored: bool
+    progress: Progress = Factory(Progress)
 
 
 def end_at(agent: Agent) -> LinkEnd:
     """For a device with its own node."""
     context = agent.context
     state = agent.mixer.extra_link_state(DEVICE)
-    return LinkEnd(context.name, context.observer, agent.journal, agent.mixer.replica, state, True)
+    replica = agent.mixer.replica
+    progress = context.progress
+    return LinkEnd(context.name, context.observer, agent.journal, replica, state, True, progress)
 
 
 class DeviceService:
@@ -246,7 +250,11 @@ class DeviceService:
 
     def _note_hello(self, hello: Hello, outcome: Outcome) -> None:
         reason = outcome.answer.reason if isinstance(outcome.answer, Refusal) else None
+        needs_firmware = reason not in (None, NO_UPLOADS)
+        self._end.progress.needs_firmware = needs_firmware
         self.info.unfit = None if reason is None else _UNFIT_REASONS[reason]
+        if needs_firmware:
+            self.info.unfit = f"{self.info.unfit}. {NEW_FIRMWARE}"
         if reason is not None:
             self._throttled.emit(
                 "device.unfit", str(reason), device=self.name, reason=self.info.unfit

@@ -4,6 +4,7 @@ import math
 import zlib
 
 import msgpack
+from attrs import evolve
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
@@ -43,7 +44,7 @@ def needs_new_firmware(old: Manifest, new: Manifest) -> bool:
 
 
 def fingerprint_of(manifest: Manifest) -> int:
-    """1 to 65,535, for the meaning that a header gives to the inputs and outputs of the model.
+    """2 to 65,535, for the meaning that a header gives to the inputs and outputs of the model.
 
     Chips send it for as long as they run, so its calculation must never change.
     """
@@ -59,7 +60,13 @@ def fingerprint_of(manifest: Manifest) -> int:
         outputs += [float(training.clip_norm), float(training.weight_decay)]
     if forecast := schema.chip_forecast:
         outputs += [float(forecast.low), float(forecast.high), forecast.ahead_s]
-    return 1 + zlib.crc32(msgpack.packb([inputs, outputs])) % FINGERPRINT_MAX
+    return 2 + zlib.crc32(msgpack.packb([inputs, outputs])) % (FINGERPRINT_MAX - 1)
+
+
+def served_plan(plan: DevicePlan, joined: Agreement) -> DevicePlan:
+    """Firmware without a fingerprint is served only while the model of the join file lasts."""
+    is_first = isinstance(joined, Manifest) and fingerprint_of(joined) == plan.fingerprint
+    return evolve(plan, needs_fingerprint=not is_first)
 
 
 def plan_for(manifest: Agreement, config: NodeConfig) -> DevicePlan:

@@ -30,6 +30,7 @@ def find_troubles(context: JobContext, rounds: int) -> Trouble:
         Trouble.DRIFT: drifts,
         Trouble.USELESS: is_useless(progress.validation_loss, progress.constant_loss, rounds),
         Trouble.DEFINITION: bool(context.definitions and context.definitions.obstacle),
+        Trouble.FIRMWARE: progress.needs_firmware,
         Trouble.GROUP: group_problem(progress.group) is not None,
         Trouble.UNTAUGHT: progress.is_untaught,
         Trouble.CLOCK: counts["clock.behind"] > counts["clock.right"],

@@ -97,8 +97,9 @@ class Key(Message):
 class Hello(Message):
     """The device's limits, its data, and its state of the link.
 
-    parameters_max: 0 for a device that cannot train and offers its samples instead. Plus
-        the header's `fingerprint` in the upper 16 bits.
+    parameters_max: 0 for a device that cannot train and offers its samples instead. Other devices
+        add their `fingerprint` as the upper 16 bits.
+    entries_max: of a delta. A device that cannot train has its `fingerprint` here, or 1.
     layers_max: plus TAKES_RUN_ID if the firmware reads replies with a run id, STANDARDISES if
         it standardises the samples, and HAS_EXTRACTOR if they are features of windows.
     classes: their number, or PREDICTS_VALUES plus a checksum, see `DevicePlan.classes`.
@@ -129,7 +130,9 @@ class Hello(Message):
     @property
     def fingerprint(self) -> int:
         """That of the header with which the firmware was built, or 0 if it states none."""
-        return self.parameters_max >> FINGERPRINT_SHIFT
+        if self.parameters_max:
+            return self.parameters_max >> FINGERPRINT_SHIFT
+        return self.entries_max if self.entries_max > 1 else 0
 
     @property
     def layers(self) -> int:

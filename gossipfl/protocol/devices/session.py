@@ -168,7 +168,7 @@ class DeviceSession:
 
     def _on_hello(self, hello: Hello) -> _Answer:
         self._hello = self._exchange = None
-        if not hello.parameters:  # it cannot train
+        if not hello.parameters_max:  # it cannot train
             reason = self._plan.reason_against_rows(hello)
             return (self._taken() if reason is None else Refusal(reason)), ()
         reason = self._plan.reason_against(hello)

@@ -15,7 +15,7 @@ from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.state.home import PRIVATE_DIRECTORY, Home
 from gossipfl.runtime.state.reading import KEPT_PREFIX
-from gossipfl.runtime.state.recovery import TABLES, settle
+from gossipfl.runtime.state.recovery import RUNNING, TABLES, settle
 from gossipfl.runtime.state.saved import with_checksum
 from gossipfl.runtime.state.store import backup_path, writing
 
@@ -31,12 +31,13 @@ TITLED: Final = "titled"
 EARLIER: Final = "earlier"
 # What services keep in the database that does not depend on the model: all of the alarms, what
 # is known about other members, what the MQTT broker has got, and the device's group with its shares
-# of ranges.
+# of ranges. On a gateway also the key and counter of the chip, and whether those are the newest.
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
     *("beyond limits", "delivery", "levels", "watched"),
     *("members", "fleet", "absences", "mqtt topics", MACHINES, TITLED),
     *("groups", "own group", "ranges"),
+    *("device", "stamp", RUNNING),
 )
 
 

@@ -149,8 +149,8 @@ class FakeHosted:
         if folder.name == "b":
             raise OSError(errno.EMFILE, "Too many open files")
 
-    def service(self) -> None:
-        return None
+    def service(self) -> object:
+        return object()
 
     async def run(self) -> None:
         await trio.sleep_forever()

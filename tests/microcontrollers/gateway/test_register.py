@@ -4,11 +4,13 @@ import shutil
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import write_private
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, StateError, Untrusted
+from gossipfl.learning.models.sequential import perceptron
 from gossipfl.microcontrollers.gateway.copies import is_copy, note_power_cut, stamp
 from gossipfl.microcontrollers.gateway.handover import hand_over, take_over
 from gossipfl.microcontrollers.gateway.register import DeviceFolder, Register
@@ -16,6 +18,8 @@ from gossipfl.microcontrollers.gateway.service import KEPT, kept_keyring
 from gossipfl.operator.directory import Operator
 from gossipfl.protocol.devices.keyring import keyring_of
 from gossipfl.protocol.devices.keys import read_code
+from gossipfl.runtime.state.definition import current_agreement
+from gossipfl.runtime.state.moving import stored_admission
 from gossipfl.runtime.state.opening import open_store
 from gossipfl.runtime.state.saved import Kept
 
@@ -242,3 +246,23 @@ def test_a_bad_folder_does_not_hide_the_other_boards(tmp_path: Path) -> None:
     register.path("fan").chmod(0o755)
     register.path("notes.txt").write_text("")
     assert register.boards() == ["fan", "lamp"]
+
+
+def test_a_device_is_handed_over_with_the_definition_of_its_database(tmp_path, operator) -> None:
+    here, there = Register(tmp_path / "here"), Register(tmp_path / "there")
+    admitted(here, operator, "lamp")
+    folder = here.place("lamp")
+    linear = evolve(MANIFEST, layers=())
+    write_private(folder.home.adopted_definition, operator.define([linear], {}).signed)
+    hand_over(folder, there.key().public, tmp_path / "lamp.device")
+    home = take_over(there, tmp_path / "lamp.device").home
+    assert current_agreement(home, stored_admission(home.admission, home.device_key())) == linear
+
+
+def test_a_model_that_no_esp32_can_train_is_refused_at_the_admission(tmp_path, operator) -> None:
+    register = Register(tmp_path / "gateway")
+    operator.define([evolve(MANIFEST, layers=perceptron((150, 150)))], {})
+    with pytest.raises(ConfigError, match="cluster define --hidden 32"):
+        admitted(register, operator, "lamp")
+    assert not register.ready()
+    assert register.admit(register.home.path / "lamp.join", any_size=True) == "lamp"

@@ -12,16 +12,24 @@ from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.files import write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
+from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.trainer.execution import predict
 from gossipfl.microcontrollers.gateway.boards import Boards
+from gossipfl.microcontrollers.gateway.gateway import Gateway
 from gossipfl.microcontrollers.gateway.handover import hand_over, take_over
 from gossipfl.microcontrollers.gateway.register import Register
 from gossipfl.microcontrollers.gateway.seat import HostedBoard
+from gossipfl.microcontrollers.gateway.service import KEPT
+from gossipfl.microcontrollers.gateway.settings import load_settings
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.operator.directory import Operator
 from gossipfl.protocol.devices.messages import Offer, Sleep
+from gossipfl.protocol.devices.plan import DevicePlan
 from gossipfl.protocol.gossip.replica import Replica
+from gossipfl.runtime.environment import run_inline
+from gossipfl.runtime.service import running
 from gossipfl.runtime.state.opening import open_store
+from gossipfl.runtime.state.saved import Kept
 from tests.firmware.device import Device as Chip
 from tests.firmware.test_values import DATA, FEATURES, ROWS, SCALE, SQUARED, TARGETS
 from tests.firmware.values import ValueDevice, compile_for, facts_for
@@ -180,3 +188,34 @@ async def test_a_board_that_predicts_values_learns_in_its_group(autojump_clock, 
         nursery.cancel_scope.cancel()
     errors = [board.chip.predict(each) for each in FEATURES] - TARGETS
     assert (np.sqrt(np.square(errors).mean(0)) < 0.15 * TARGETS.std(0)).all()
+
+
+def test_devices_move_behind_the_seat_when_a_definition_adds_secure_aggregation(tmp_path: Path):
+    register, operator = Register(tmp_path / "gateway"), Operator.create(tmp_path / "a", MANIFEST)
+    admit(register, operator, "lamp", register.enrol("lamp")[0].home.device_key().public)
+    operator.define([GROUPED], {})
+    admit(register, operator, "hall", register.key().public)
+    assert (register.boards(), register.ready()) == (["lamp"], [])
+
+
+async def test_a_board_keeps_its_key_and_counter_when_its_seat_gets_another_model(tmp_path: Path):
+    register, operator = Register(tmp_path / "gateway"), Operator.create(tmp_path / "a", GROUPED)
+    admit(register, operator, "hall", register.key().public)
+    folder, _ = register.enrol("lamp")
+    used = attrs.evolve(folder.enrolment(), counter=7)
+    with closing(open_store(folder.home.database, GROUPED.id)[0]) as store:
+        store.write([Kept(KEPT, used.encode())])
+    flags = {"mdns": False, "listen": "127.0.0.1:0"}
+    gateway = Gateway(register, load_settings(None, flags)[0], [], run_blocking=run_inline)
+
+    def plan() -> DevicePlan | None:
+        service = gateway._services.get("lamp")
+        return service and service._learner.plan
+
+    wider = attrs.evolve(GROUPED, layers=perceptron((5,)))
+    async with running(gateway._hold_seat):
+        await until(plan, within_s=120)
+        assert not plan().needs_fingerprint
+        await gateway._seat.agent.context.definitions.adopt(operator.define([wider], {}).signed)
+        await until(lambda: plan() and plan().spec == wider.model(), within_s=120)
+        assert gateway._services["lamp"].session.keyring == used

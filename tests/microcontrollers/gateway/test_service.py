@@ -87,7 +87,7 @@ async def test_a_device_that_does_not_standardise_is_reported(
         status = rig.services[0].status()
         nursery.cancel_scope.cancel()
     assert status.exchanges == 0
-    assert "gossipfl device header" in status.unfit
+    assert "gossipfl device library" in status.unfit
 
 
 @pytest.mark.long

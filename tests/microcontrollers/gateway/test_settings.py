@@ -86,7 +86,7 @@ def test_unsuitable_clusters_are_rejected_with_a_remedy(
 
 def test_models_that_no_microcontroller_can_hold_are_refused() -> None:
     check_size(Manifest(**MANIFEST))
-    with pytest.raises(ConfigError, match=r"up to 65,535 parameters, but this one has 1.*smaller"):
+    with pytest.raises(ConfigError, match=r"up to 65,535 parameters, .* has 1.*cluster define"):
         check_size(Manifest(**{**MANIFEST, "layers": perceptron((25_000,))}))
 
 

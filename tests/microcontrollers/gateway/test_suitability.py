@@ -40,7 +40,7 @@ def test_firmware_lasts_until_inputs_or_outputs_change_or_the_model_grows(change
 
 
 def test_the_fingerprint_that_chips_have_stays_the_same():
-    assert fingerprint_of(MANIFEST) == 18371
+    assert fingerprint_of(MANIFEST) == 16236
 
 
 def test_an_obstacle_names_the_definition_that_removes_it():

@@ -17,6 +17,7 @@ gc.threshold(4096)  # frequent collections keep the heap from fragmenting
 from gossipfl_device.agent import Agent
 from gossipfl_device.numbers import zeros
 from gossipfl_device.port import UdpPort
+from gossipfl_device.room import Room
 from gossipfl_device.rows import RowFile
 
 gc.threshold(-1)
@@ -90,7 +91,8 @@ def main(host, port, folder, inputs, classes, code="", test_rows=""):
         values = Values(**values)
     read, outputs = (ValueFile, values) if values else (RowFile, int(classes))
     rows = prepared(read(f"{folder}/rows", int(inputs), outputs), folder)
-    agent = ValueAgent(wire, rows, values) if values else Agent(wire, rows)
+    room = Room(**described(folder, "ROOM") or {})
+    agent = ValueAgent(wire, rows, values, room) if values else Agent(wire, rows, room)
     if not agent.enrolled:
         agent.enrol(code)
     test = read(test_rows, int(inputs), outputs) if test_rows else None

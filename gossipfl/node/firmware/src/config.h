@@ -81,6 +81,12 @@
 /* GFL_MEANS, GFL_INVERSE_DEVIATIONS: lists of numbers by which the library standardises raw
  * readings, in clusters that do so. `gossipfl device header` writes them. Otherwise undefined. */
 
+/* Stands for the columns and classes of a header, so that the gateway refuses firmware for others.
+ * `gossipfl device header` writes it. */
+#ifndef GFL_FINGERPRINT
+#define GFL_FINGERPRINT 0
+#endif
+
 /* Inputs that the library adds to the features of a sample, each for a piece of a feature's range.
  * `gossipfl device header` writes GFL_PIECE_SIZES, five numbers for each, and GFL_PIECE_COLUMNS. */
 #ifndef GFL_PIECES
@@ -128,9 +134,9 @@
 #endif
 #endif
 
-/* Bytes of each of the two slots for the state. A slot consists of whole flash pages. If this or
- * GFL_FLASH_WORD changes, erase the flash memory and enrol the device again: it could load an old
- * state and repeat nonces. */
+/* Bytes of each of the two slots for the state. A slot consists of whole flash pages. Firmware with
+ * another size keeps key and counter, if the first slot stays at its address. If GFL_FLASH_WORD
+ * changes, erase the flash memory and enrol the device again: it could repeat nonces. */
 #ifndef GFL_SLOT_BYTES
 #define GFL_SLOT_BYTES 49152
 #endif

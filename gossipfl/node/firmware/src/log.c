@@ -46,6 +46,8 @@ static const char *reason_line(uint8_t reason)
     case GFL_OTHER_VALUES:
         return "refused: the cluster predicts values that this firmware does not know: build it "
                "with the header of `gossipfl device header`";
+    case GFL_OTHER_HEADER:
+        return "refused: this firmware is for other columns or classes: see `gossipfl gateway status`";
     case GFL_NOT_NOW:
         return "refused: the gateway is busy";
     case GFL_NO_UPLOADS:

@@ -14,7 +14,7 @@ size_t gfl_write_hello(uint8_t *out, const struct gfl_samples *samples, uint8_t 
                        uint32_t sequence, const uint8_t digest[GFL_DIGEST_BYTES])
 {
     out[0] = GFL_HELLO;
-    gfl_store32(out + 1, GFL_UPLOAD ? 0 : GFL_PARAMETERS_MAX);
+    gfl_store32(out + 1, GFL_UPLOAD ? 0 : GFL_PARAMETERS_MAX | (uint32_t)GFL_FINGERPRINT << 16);
     gfl_store16(out + 5, GFL_UNITS_MAX);
     out[7] = GFL_LAYERS_MAX | GFL_TAKES_RUN_ID;
 #ifdef GFL_MEANS
@@ -25,7 +25,7 @@ size_t gfl_write_hello(uint8_t *out, const struct gfl_samples *samples, uint8_t 
 #endif
     out[8] = GFL_MOMENTUM;
     gfl_store16(out + 9, GFL_BATCH_MAX);
-    gfl_store16(out + 11, GFL_ENTRIES_MAX);
+    gfl_store16(out + 11, GFL_UPLOAD && GFL_FINGERPRINT > 0 ? GFL_FINGERPRINT : GFL_ENTRIES_MAX);
     gfl_store16(out + 13, GFL_MESSAGE_MAX);
     gfl_store16(out + 15, (uint16_t)gfl_inputs(samples));
     gfl_store16(out + 17, samples->classes);

@@ -45,6 +45,7 @@ enum gfl_reason {
     GFL_OTHER_SCALING = 7, /* only one of cluster and firmware standardises, see GFL_MEANS */
     GFL_OTHER_EXTRACTOR = 8, /* only one of cluster and firmware extracts features, see window.h */
     GFL_OTHER_VALUES = 9, /* the cluster predicts values, and the firmware classes or other values */
+    GFL_OTHER_HEADER = 10, /* the firmware is for other columns or classes, see GFL_FINGERPRINT */
     GFL_DIVERGED = 249, /* training gave numbers that are not finite */
     GFL_WRONG_CLASS = 250, /* a sample has a class that the cluster lacks: see wrong_sample */
     GFL_SAMPLES_UNFIT = 251, /* no feature, one class, or too many features for this firmware */

@@ -112,6 +112,21 @@ static bool erased_from(const struct gfl_port *port, uint32_t slot, uint32_t pla
     return true;
 }
 
+/* The checkpoint of firmware with larger slots can end beyond the first slot. Its identity and its
+ * counter come first, so they are still readable. Returns whether it has loaded them. */
+static bool rescue(const struct gfl_port *port, gfl_visitor *visit, void *context)
+{
+    uint8_t head[HEAD_BYTES];
+    bool has_orders = false;
+    read_at(port, base(0), head, sizeof head);
+    walk(port, 0, GFL_RECORD_ORDERS, note, &has_orders);
+    if (gfl_load32(head) != MAGIC || !has_orders)
+        return false;
+    walk(port, 0, GFL_RECORD_IDENTITY, visit, context);
+    walk(port, 0, GFL_RECORD_COUNTER, visit, context);
+    return true;
+}
+
 bool gfl_store_open(struct gfl_store *store, const struct gfl_port *port, gfl_visitor *visit,
                     void *context)
 {
@@ -121,7 +136,7 @@ bool gfl_store_open(struct gfl_store *store, const struct gfl_port *port, gfl_vi
     store->slot = slot;
     store->generation = slot ? second : first;
     if (!store->generation)
-        return false;
+        return rescue(port, visit, context);
     store->used[slot ^ 1] = walk(port, slot ^ 1, GFL_RECORD_COUNTER, visit, context);
     store->used[slot] = walk(port, slot, 0, visit, context);
     store->appendable = first && second && erased_from(port, 0, store->used[0])

@@ -40,6 +40,7 @@ _HALF = "<I2sBI"
 _ORDERS = "<BHHIffHB8sI"
 _ORDERS_BYTES = 33
 _INTERVAL_S_MAX = 604_800
+_PARAMETERS_MAX = 0xFFFF
 _SAMPLES_MAX = 0x7FFFFFFF
 
 
@@ -52,9 +53,10 @@ def write_hello(
 ) -> bytes:
     """HELLO: the limits of this board, its samples, and the state of its link."""
     return struct.pack(
-        "<BIHBBHHHHHIBI8s",
+        "<BHHHBBHHHHHIBI8s",
         HELLO,
-        room.parameters,
+        min(room.parameters, _PARAMETERS_MAX),
+        room.fingerprint,
         room.units,
         room.layers | _TAKES_RUN_ID | (_STANDARDISES if rows.standardises else 0),
         0,  # no velocity, so the gateway increases the learning rate instead

@@ -11,6 +11,7 @@ class Room:
     batch: samples in one training step.
     entries: of a delta.
     message: bytes before encryption, 128 to 2000.
+    fingerprint: stands for the columns and classes, so that the gateway notices other ones.
     """
 
     def __init__(
@@ -21,6 +22,7 @@ class Room:
         batch: int = 16,
         entries: int = 96,
         message: int = 320,
+        fingerprint: int = 0,
     ) -> None:
         if not MESSAGE_MIN <= message <= MESSAGE_MAX:
             raise ValueError("a message has room for 128 to 2000 bytes")
@@ -30,3 +32,4 @@ class Room:
         self.batch = batch
         self.entries = entries
         self.message = message
+        self.fingerprint = fingerprint

@@ -1,0 +1,78 @@
+"""Computers with a home directory of their own, on which a test types the manual's commands."""
+
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+# Only ends a test that would never end.
+DEADLINE_S: Final = 240.0
+LOCAL: Final = ("--no-mdns", "--listen", "127.0.0.1:0")
+T = TypeVar("T")
+
+
+def until(look: Callable[[], T | None]) -> T:
+    """The first result that is true."""
+    deadline_s = time.monotonic() + DEADLINE_S
+    while not (found := look()):
+        assert time.monotonic() < deadline_s
+        time.sleep(0.1)
+    return found
+
+
+class Computer:
+    def __init__(self, home: Path) -> None:
+        home.mkdir()
+        self.home = home
+        cache = os.environ.get("XDG_CACHE_HOME", str(Path.home() / ".cache"))
+        self._variables = {**os.environ, "HOME": str(home), "XDG_CACHE_HOME": cache}
+
+    def run(self, *arguments: str) -> str:
+        """The output of a command that has to succeed."""
+        done = subprocess.run(
+            [sys.executable, "-m", "gossipfl", *arguments],
+            cwd=self.home,
+            env=self._variables,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        assert not done.returncode, done.stderr
+        return done.stdout
+
+    @contextmanager
+    def running(self, name: str, *command: object) -> Iterator[Path]:
+        """Runs a program during the block. Yields the file with its output."""
+        log = self.home / f"{name}.log"
+        with ExitStack() as held:
+            output = held.enter_context(log.open("w"))
+            process = subprocess.Popen(
+                [*map(str, command)],
+                cwd=self.home,
+                env=self._variables,
+                stdout=output,
+                stderr=output,
+            )
+            held.callback(process.wait)
+            held.callback(process.terminate)
+            yield log
+
+    @contextmanager
+    def serving(self, *arguments: str) -> Iterator[Callable[..., dict[str, Any]]]:
+        """Runs a node or a gateway. Yields a function that waits for an event with some fields."""
+        command = sys.executable, "-m", "gossipfl", *arguments, *LOCAL, "--events", "json"
+        with self.running(arguments[0], *command) as log:
+            yield lambda name, **fields: until(lambda: _find(log, {"event": name, **fields}))
+
+
+def _find(log: Path, fields: dict[str, Any]) -> dict[str, Any] | None:
+    text = log.read_text()
+    assert "Traceback" not in text, text
+    lines = text.split("\n")[:-1]
+    events = (json.loads(line) for line in lines if line.startswith("{"))
+    return next((each for each in events if fields.items() <= each.items()), None)
