@@ -14,7 +14,7 @@ from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.lab.swarm.evaluation import View
 from gossipfl.lab.swarm.swarm import Swarm
 from gossipfl.topologies.complete import Complete
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 
 NODES = 3
 PATIENCE_S = 600.0
@@ -33,7 +33,7 @@ def numpy_cluster(path: Path, **settings) -> Cluster:
         keep_ratio=0.1,
     )
     learners = [make_learner(manifest, source, context(i, NODES)) for i in range(NODES)]
-    return Cluster(path, learners, manifest=manifest, **settings)
+    return SteadyCluster(path, learners, manifest=manifest, **settings)
 
 
 async def accuracies(cluster: Cluster, seconds: float) -> list[float]:

@@ -16,7 +16,7 @@ import trio
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.frameworks import find_arrays, make_learner
 from gossipfl.cluster.foreign import ForeignManifest
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import SteadyCluster
 
 QUICKSTARTS: Final = Path(sys.prefix) / "quickstarts"
 STAND_INS: Final = Path(__file__).parent / "stand_ins"
@@ -73,7 +73,7 @@ async def learn(source: str, path: Path, seconds: float) -> list[dict]:
     arrays = find_arrays("flower", source, None, contexts[0])
     manifest = ForeignManifest(cluster="lab", framework="flower", arrays=arrays, keep_ratio=0.2)
     learners = [make_learner(manifest, source, context) for context in contexts]
-    cluster = Cluster(path, learners, manifest=manifest)
+    cluster = SteadyCluster(path, learners, manifest=manifest)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(seconds)

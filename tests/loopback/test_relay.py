@@ -9,7 +9,7 @@ from gossipfl.gossip.links import address_watch
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.transports.relay import parse_relay_address
 from gossipfl.transports.tcp import TcpTransport
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import skewed
 
@@ -29,7 +29,7 @@ def exchanged(device: Device, before: int) -> bool:
 @pytest.mark.smoke
 async def test_two_nodes_link_through_a_seed_over_tcp(tmp_path, monkeypatch):
     rng = np.random.default_rng(0)
-    cluster = Cluster(tmp_path, [*skewed(rng, 2), CoordinatorSettings()], mdns=False)
+    cluster = SteadyCluster(tmp_path, [*skewed(rng, 2), CoordinatorSettings()], mdns=False)
     monkeypatch.setattr(cluster.network, "transport", lambda _: TcpTransport("127.0.0.1:0"))
     monkeypatch.setattr(address_watch, "LOOK_S", 0.5)
     *nodes, seed = cluster.devices

@@ -13,7 +13,7 @@ from gossipfl.transports.tcp import TcpTransport
 from gossipfl.transports.web.transport import WebTransport
 from tests.equipment.mosquitto import free_port, make_certificates
 from tests.loopback.test_relay import NOBODY, PATIENCE_S, exchanged, relayed
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import skewed
 from tests.transports.web.servers import PROGRAMS, web_server
 
@@ -25,7 +25,7 @@ async def test_two_nodes_mesh_through_a_web_server(
     if PROGRAMS[server] is None:
         pytest.skip(f"no {server} here: scripts/web-servers installs it")
     made, seed_port = make_certificates(tmp_path), free_port()
-    cluster = Cluster(
+    cluster = SteadyCluster(
         tmp_path, [*skewed(np.random.default_rng(0), 2), CoordinatorSettings()], mdns=False
     )
     *nodes, seed = cluster.devices

@@ -17,7 +17,7 @@ from gossipfl.protocol.compression import Delta
 from gossipfl.protocol.compression.plugin import PluginCodec, open_codec
 from gossipfl.protocol.coordinator.rules import make_rule
 from tests.examples.conftest import EXAMPLES
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.simulation.readings import skewed
 
 LARGEST = (EXAMPLES / "plugin/gossipfl_weather/largest.py").read_text().replace("Largest", "Plugin")
@@ -54,7 +54,7 @@ def test_an_invalid_payload_is_the_fault_of_the_peer(codec, values, rest):
 
 async def test_nodes_go_on_after_a_payload_that_fails(codec, autojump_clock, tmp_path, monkeypatch):
     codec(LARGEST)
-    cluster = Cluster(tmp_path, skewed(np.random.default_rng(1), 2), manifest=CODED)
+    cluster = SteadyCluster(tmp_path, skewed(np.random.default_rng(1), 2), manifest=CODED)
     scheme = type(CODED.make_scheme())
     read = scheme.read
     payloads = []

@@ -12,7 +12,7 @@ from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.runtime import clock as clock_module
 from gossipfl.runtime.clock import NOTE_INTERVAL_S, DeviceClock
 from gossipfl.runtime.observer import Observer
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.device import START_S
 from tests.simulation.readings import skewed
 
@@ -129,7 +129,7 @@ async def test_time_is_stored_while_the_clock_runs_evenly(
 
 
 async def test_a_node_without_a_clock_links_to_others(autojump_clock, tmp_path: Path) -> None:
-    cluster = Cluster(tmp_path, skewed(np.random.default_rng(1), 3))
+    cluster = SteadyCluster(tmp_path, skewed(np.random.default_rng(1), 3))
     late, *_ = cluster.devices
     late.clock_off_s = -START_S
     async with cluster.open():

@@ -88,7 +88,7 @@ class Cluster:
     """An authority, the devices that it admitted, and the network between them.
 
     near: another cluster on the same network, with an authority and a key of its own.
-    settings: fields of NodeConfig for every node.
+    settings: fields of NodeConfig for every node. All others have the defaults of the product.
     """
 
     def __init__(
@@ -135,8 +135,7 @@ class Cluster:
         )
         home = self._directory / name / "0"
         home.mkdir(parents=True)
-        plain = {"interval_s": 1.0, "resend_s": 3.0, "validation": 0.0} | self._settings
-        config = NodeConfig(state=home, **plain)
+        config = NodeConfig(state=home, **self._settings)
         return Device(name, key, admission, readings, home, config, self.manifest)
 
     @asynccontextmanager
@@ -406,6 +405,18 @@ class Cluster:
             features = (features - mean) * inverse
         scores = predict(device.manifest.model(), decode_vector(answer["average"]), features)
         return float((scores.argmax(1) == test.targets).mean())
+
+
+class SteadyCluster(Cluster):
+    """A round each second, on all rows: without the default pace, and without own models.
+
+    Only for tests that count rounds, frames or rows, state their times in rounds, or have so many
+    nodes or restarts that the 400 quick rounds of the default pace would take too long.
+    """
+
+    def __init__(self, directory: Path, readings: list[NodeInput], **options: Any) -> None:
+        steady = {"interval_s": 1.0, "resend_s": 3.0, "validation": 0.0}
+        super().__init__(directory, readings, **steady | options)
 
 
 def open_records(device: Device) -> PrivacyRecords:

@@ -13,7 +13,7 @@ from gossipfl.fleet.metrics import write_metrics
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.monitoring.page.sentence import describe_fleet
 from tests.simulation import test_anomalies
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.device import START_S, Device
 from tests.simulation.readings import skewed
 from tests.simulation.test_predictions import SHOWN, SIDES, watched, write
@@ -36,7 +36,7 @@ def steps(events) -> list[str]:
 
 
 async def test_an_alarm_of_a_node_survives_a_power_cut(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device = cluster.devices[0]
     settings = {"data": tmp_path / "log.csv", "time_zone": "UTC", "alarm": ("right for 3 min",)}
     device.config = evolve(device.config, **settings)
@@ -69,7 +69,7 @@ async def test_an_alarm_of_a_node_survives_a_power_cut(autojump_clock, tmp_path,
 
 @pytest.mark.smoke
 async def test_an_alarm_ends_when_its_owner_removes_it(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device = cluster.devices[0]
     without = evolve(device.config, data=tmp_path / "log.csv", time_zone="UTC")
     device.config = evolve(without, alarm=("x > 0",))
@@ -87,7 +87,7 @@ async def test_an_alarm_ends_when_its_owner_removes_it(autojump_clock, tmp_path,
 
 
 async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
     first, second, _ = cluster.devices
     async with watched(cluster, tmp_path):
         await trio.sleep(2 * MINUTE_S)
@@ -109,7 +109,7 @@ async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path
 
 
 async def test_rows_between_two_looks_and_during_a_restart_count(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device, path = cluster.devices[0], tmp_path / "log.csv"
     device.config = evolve(device.config, data=path, alarm=("x > 0", "right"), silence="off")
     minute = 0
@@ -144,7 +144,7 @@ async def test_rows_between_two_looks_and_during_a_restart_count(autojump_clock,
 
 
 async def test_silent_rows_and_devices_come_first_and_are_reported(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
     healthy, off, dead = cluster.devices
 
     async def follow(minutes: int, *devices: Device) -> None:
@@ -201,7 +201,7 @@ async def test_the_message_about_unusual_readings_names_the_column(
 
 
 async def test_a_state_that_a_column_has_never_had_is_reported(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 1), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 1), **USUAL)
     (device,), path = cluster.devices, tmp_path / "log.csv"
     path.write_text("x,y,lock\n" + "1,2,locked\n2,1,unlocked\n" * 9)
     alarms = "lock is unlokced", "lock is Unlocked", "lock != locked"

@@ -20,7 +20,7 @@ from gossipfl.learning.quality import is_useless
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.runtime.observer import Observer
 from gossipfl.tasks.live.predictions import Prediction
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import START_S, Device
 from tests.simulation.test_own_models import facts
 
@@ -82,7 +82,9 @@ def clock(autojump_clock: MockClock) -> MockClock:
 
 
 def make_pumps(folder: Path, rows: list[int]) -> tuple[Cluster, list[Pump]]:
-    cluster = Cluster(folder, [None] * len(rows), manifest=PUMPS, validation=0.1, interval_s=5.0)  # type: ignore
+    cluster = SteadyCluster(
+        folder, [None] * len(rows), manifest=PUMPS, validation=0.1, interval_s=5.0
+    )  # type: ignore
     pumps = []
     for number, (device, count) in enumerate(zip(cluster.devices, rows, strict=True)):
         device.clock_off_s = -START_S

@@ -4,7 +4,7 @@ import attrs
 import trio
 
 from gossipfl.learning.settings import TrainingSettings
-from tests.simulation.cluster import MANIFEST, Cluster, settle, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, settle, until
 from tests.simulation.readings import skewed
 
 # With so large steps the loss stops falling early and often.
@@ -12,7 +12,7 @@ RESTLESS = attrs.evolve(MANIFEST, training=TrainingSettings(learning_rate=2.0, b
 
 
 async def test_the_best_model_survives_a_restart(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), validation=0.4)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), validation=0.4)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(30)
@@ -30,7 +30,9 @@ async def test_the_best_model_survives_a_restart(autojump_clock, tmp_path, rng):
 
 
 async def test_a_node_rests_and_resumes_but_never_stops_mixing(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=RESTLESS, stop_after=1, validation=0.4)
+    cluster = SteadyCluster(
+        tmp_path, skewed(rng, 3), manifest=RESTLESS, stop_after=1, validation=0.4
+    )
     first = cluster.devices[0]
     rested = 0
     async with cluster.open():

@@ -10,7 +10,7 @@ import trio
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from tests.equipment.pump_days import DAYS, PUMP, RISEN, write_day
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, SteadyCluster
 
 COLUMNS = ("pressure", "flow", "current")
 PUMPS = attrs.evolve(
@@ -33,7 +33,7 @@ async def test_a_node_with_psi_among_nodes_with_bar_says_so_once(
     autojump_clock, tmp_path: Path, rng
 ):
     rows = [*(pump(rng) for _ in range(4)), pump(rng, 14.5038, 1, 1)]
-    cluster = Cluster(tmp_path / "devices", rows, manifest=PUMPS)
+    cluster = SteadyCluster(tmp_path / "devices", rows, manifest=PUMPS)
     for device in cluster.devices:
         device.folder = tmp_path / f"folder-{device.name}"
         device.folder.mkdir()
@@ -65,7 +65,7 @@ async def test_a_new_sensor_is_reported_and_then_corrected(
         features=readings.astype("f4"), targets=states, columns=PUMP.row_columns, source="earlier"
     )
     manifest = attrs.evolve(PUMPS, schema=PUMP)
-    cluster = Cluster(tmp_path, [known], manifest=manifest, folder_interval_s=1.0)
+    cluster = SteadyCluster(tmp_path, [known], manifest=manifest, folder_interval_s=1.0)
     (device,) = cluster.devices
     device.folder = tmp_path / "days"
     device.folder.mkdir()

@@ -13,7 +13,7 @@ from gossipfl.cluster.privacy.terms import MIXING_ROUNDS, ROUNDS_A_STEP, STEPS, 
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import SteadyCluster
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE, frames, others
 
@@ -42,7 +42,7 @@ async def test_nodes_train_once_the_operator_starts_a_course(
     test, readings = clouds(rng, 500), [clouds(rng, 200) for _ in range(NODES)]
     settings = {"mdns": not is_central, "hints": not is_central}
     seeds = [CoordinatorSettings(deadline_s=10.0)] if is_central else []
-    cluster = Cluster(tmp_path, [*readings, *seeds], manifest=SHARED, **settings)
+    cluster = SteadyCluster(tmp_path, [*readings, *seeds], manifest=SHARED, **settings)
     nodes = cluster.devices[:NODES]
     for device in nodes if is_central else ():
         device.config = attrs.evolve(device.config, peer=(cluster.devices[-1].address,))
@@ -71,7 +71,7 @@ async def test_private_steps_use_the_scale_of_a_trained_start(autojump_clock, tm
     start = TrainedModel(plain, plain.model().initial(1), scale).start()
     manifest = attrs.evolve(SHARED, standardise="feature", start=start)
     test = patients(500)
-    cluster = Cluster(tmp_path, [patients(200) for _ in range(NODES)], manifest=manifest)
+    cluster = SteadyCluster(tmp_path, [patients(200) for _ in range(NODES)], manifest=manifest)
     async with cluster.open():
         await cluster.start()
         await cluster.devices[0].running.take_release(cluster.course(1, steps=SHORT))
@@ -81,7 +81,7 @@ async def test_private_steps_use_the_scale_of_a_trained_start(autojump_clock, tm
 
 
 async def test_a_restarted_node_continues_its_course(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 60) for _ in range(NODES)], manifest=SHARED)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 60) for _ in range(NODES)], manifest=SHARED)
     first = cluster.devices[0]
     async with cluster.open():
         await cluster.start()
@@ -101,7 +101,7 @@ async def test_a_restarted_node_continues_its_course(autojump_clock, tmp_path, r
 
 
 async def test_rows_pay_only_for_the_courses_in_which_they_took_part(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 60) for _ in range(NODES + 1)], manifest=SHARED)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 60) for _ in range(NODES + 1)], manifest=SHARED)
     first, last = cluster.devices[0], cluster.devices[-1]
     async with cluster.open():
         await cluster.start()
@@ -122,7 +122,7 @@ def test_messages_in_a_course_follow_from_private_steps_alone(tmp_path, rng, sen
         return np.full(spec.parameters, float(len(data[0]))), 1.0
 
     async def live(path, readings):
-        cluster = Cluster(path, readings, manifest=SHARED)
+        cluster = SteadyCluster(path, readings, manifest=SHARED)
         async with cluster.open():
             await cluster.start()
             await cluster.devices[0].running.take_release(cluster.course(1))
@@ -140,7 +140,7 @@ def test_messages_in_a_course_follow_from_private_steps_alone(tmp_path, rng, sen
 
 
 async def test_nodes_pause_when_many_partners_are_revoked(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 60) for _ in range(NODES + 3)], manifest=SHARED)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 60) for _ in range(NODES + 3)], manifest=SHARED)
     gone, left = cluster.devices[NODES - 1 :], cluster.devices[: NODES - 1]
     async with cluster.open():
         await cluster.start()

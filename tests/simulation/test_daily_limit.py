@@ -12,7 +12,7 @@ from gossipfl.protocol.membership.detector import Detector
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
 from gossipfl.transports.memory import MemoryNetwork
 from gossipfl.transports.memory_link import MemoryLink
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import clouds, skewed
 
 LIMIT = 50_000
@@ -60,7 +60,7 @@ def limit(device, **settings):
 @pytest.mark.parametrize("nodes", [2, 3])
 async def test_quick_neighbours_spare_a_limited_node(autojump_clock, tmp_path, rng, packets, nodes):
     usual = {"interval_s": None, "probe_interval_s": 5.0, "shuffle_interval_s": 30.0}
-    cluster = Cluster(tmp_path, skewed(rng, nodes), **usual)
+    cluster = SteadyCluster(tmp_path, skewed(rng, nodes), **usual)
     poor = limit(cluster.devices[0], bytes_per_day=1_000_000)
     async with cluster.open():
         await cluster.start()
@@ -76,7 +76,7 @@ async def test_a_node_visits_neighbours_that_ask_too_often(
     autojump_clock, tmp_path, rng, packets, monkeypatch
 ):
     monkeypatch.setattr(Detector, "handle_ping_request", lambda *_: [])  # as a pair of release 0.5
-    cluster = Cluster(tmp_path, skewed(rng, 2), **SLOW)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **SLOW)
     poor = limit(cluster.devices[0])
     async with cluster.open():
         await cluster.start()
@@ -89,7 +89,7 @@ async def test_a_node_visits_neighbours_that_ask_too_often(
 
 @pytest.mark.parametrize("mdns", [True, False])
 async def test_many_limited_nodes_all_exchange(autojump_clock, tmp_path, rng, packets, mdns):
-    cluster = Cluster(tmp_path, skewed(rng, 12), bytes_per_day=2 * LIMIT, mdns=mdns, **SLOW)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 12), bytes_per_day=2 * LIMIT, mdns=mdns, **SLOW)
     first, *others = cluster.devices
     for device in () if mdns else others:
         device.config = attrs.evolve(device.config, peer=(first.address,))
@@ -107,8 +107,10 @@ async def test_many_limited_nodes_all_exchange(autojump_clock, tmp_path, rng, pa
 async def test_dead_peers_and_wrong_keys_are_tried_within_the_limit(
     autojump_clock, tmp_path, rng, packets, peer
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 2)[:1], mdns=False, **SLOW)
-    other = Cluster(tmp_path, skewed(rng, 2)[:1], near=cluster, name="other", mdns=False, **SLOW)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2)[:1], mdns=False, **SLOW)
+    other = SteadyCluster(
+        tmp_path, skewed(rng, 2)[:1], near=cluster, name="other", mdns=False, **SLOW
+    )
     poor = limit(cluster.devices[0], peer=(peer,), bytes_per_day=20_000)
     async with cluster.open(), other.open():
         await other.start()
@@ -119,7 +121,7 @@ async def test_dead_peers_and_wrong_keys_are_tried_within_the_limit(
 
 @pytest.mark.parametrize("limited", ["seed", "client"])
 async def test_seeds_and_clients_keep_the_limit(autojump_clock, tmp_path, rng, packets, limited):
-    cluster = Cluster(tmp_path, [CoordinatorSettings(), *skewed(rng, 2)], mdns=False, **SLOW)
+    cluster = SteadyCluster(tmp_path, [CoordinatorSettings(), *skewed(rng, 2)], mdns=False, **SLOW)
     seed, *clients = cluster.devices
     for client in clients:
         client.config = attrs.evolve(client.config, peer=(seed.address,), hints=False)
@@ -132,7 +134,7 @@ async def test_seeds_and_clients_keep_the_limit(autojump_clock, tmp_path, rng, p
 
 
 async def test_a_crash_loop_gains_no_bytes(autojump_clock, tmp_path, rng, packets):
-    cluster = Cluster(tmp_path, skewed(rng, 3), **SLOW)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), **SLOW)
     poor = limit(cluster.devices[0])
     async with cluster.open():
         await cluster.start()
@@ -144,7 +146,7 @@ async def test_a_crash_loop_gains_no_bytes(autojump_clock, tmp_path, rng, packet
 
 
 async def test_a_release_passes_through_limited_nodes(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), bytes_per_day=LIMIT, **SLOW)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), bytes_per_day=LIMIT, **SLOW)
     first, second = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -158,7 +160,7 @@ async def test_a_release_passes_through_limited_nodes(autojump_clock, tmp_path, 
 async def test_a_limit_that_is_too_small_is_reported_with_one_that_does(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 2), bytes_per_day=10_000, **SLOW)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), bytes_per_day=10_000, **SLOW)
     first, _ = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -174,7 +176,7 @@ async def test_a_limit_that_is_too_small_is_reported_with_one_that_does(
 
 
 async def test_a_damaged_count_is_reported(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), bytes_per_day=LIMIT)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), bytes_per_day=LIMIT)
     first, _ = cluster.devices
     (first.config.state / "sent").write_bytes(b"torn")
     async with cluster.open():

@@ -10,14 +10,14 @@ import trio
 from gossipfl.node.model_loading import completed
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.runtime.state.reading import read_model
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.readings import clouds, skewed
 
 IN_FREQUENCIES = attrs.evolve(MANIFEST, exchange_basis="dct1:2x1")
 
 
 async def test_nodes_learn_and_both_ends_keep_equal_anchors(autojump_clock, tmp_path: Path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=IN_FREQUENCIES)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=IN_FREQUENCIES)
     test, device = clouds(rng, 400), cluster.devices[0]
     async with cluster.open():
         await cluster.start()
@@ -44,7 +44,7 @@ async def test_nodes_learn_and_both_ends_keep_equal_anchors(autojump_clock, tmp_
 async def test_a_seed_coordinates_them(autojump_clock, tmp_path: Path, rng, trust):
     manifest = attrs.evolve(IN_FREQUENCIES, trust=trust)
     readings = [*skewed(rng, 3), CoordinatorSettings(deadline_s=10.0)]
-    cluster = Cluster(tmp_path, readings, manifest=manifest, mdns=False, hints=False)
+    cluster = SteadyCluster(tmp_path, readings, manifest=manifest, mdns=False, hints=False)
     *nodes, seed = cluster.devices
     for device in nodes:
         device.config = attrs.evolve(device.config, peer=(seed.address,))

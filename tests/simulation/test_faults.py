@@ -11,7 +11,7 @@ import trio
 from gossipfl.transports.faults import Faults
 from tests.durations import soaked
 from tests.simulation.checks import assert_links_agree, seeded
-from tests.simulation.cluster import SEED, Cluster, settle, until
+from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
 
@@ -21,7 +21,7 @@ BAD: Final = Faults(delay_s=0.02, jitter_s=0.05, loss=0.2, duplicate=0.1, reorde
 @pytest.mark.smoke
 async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, 5), seed=SEED + 1, faults=BAD)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5), seed=SEED + 1, faults=BAD)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(200)
@@ -42,7 +42,7 @@ async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(autojump_clo
 async def test_kills_at_random_moments_desynchronise_no_link(autojump_clock, tmp_path, rng, case):
     """The network delays frames, so that a kill also loses frames on their way."""
     rng = np.random.default_rng([SEED, case])
-    cluster = Cluster(
+    cluster = SteadyCluster(
         tmp_path,
         skewed(rng, 4),
         seed=SEED + case,
@@ -84,7 +84,7 @@ async def test_a_model_survives_a_kill(autojump_clock, tmp_path, rng):
     """Exchanges after the last checkpoint are replayed from the journal, so none is applied
     twice.
     """
-    cluster = Cluster(tmp_path, skewed(rng, 3), checkpoint_interval_s=1e6)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), checkpoint_interval_s=1e6)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(3)
@@ -106,7 +106,7 @@ async def test_a_node_sends_only_what_its_slow_disk_has_stored(autojump_clock, t
     """A write takes longer than the repetition interval of requests, so each kill interrupts a
     write.
     """
-    cluster = Cluster(tmp_path, skewed(rng, 3), interval_s=0.3, resend_s=0.5)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), interval_s=0.3, resend_s=0.5)
     for device in cluster.devices:
         device.disk_s = 1.3
     async with cluster.open():
@@ -122,7 +122,7 @@ async def test_a_node_sends_only_what_its_slow_disk_has_stored(autojump_clock, t
 
 async def test_a_node_with_a_wiped_disk_resynchronises_its_links(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, 4))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4))
     victim = cluster.devices[1]
     async with cluster.open():
         await cluster.start()
@@ -144,7 +144,7 @@ async def test_a_node_with_a_wiped_disk_resynchronises_its_links(autojump_clock,
 
 async def test_a_full_disk_does_not_stop_the_mesh(autojump_clock, tmp_path, rng, monkeypatch):
     """The node logs the failure, goes on in memory, and writes the rest once there is space."""
-    cluster = Cluster(tmp_path, skewed(rng, 3))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     victim = cluster.devices[0]
     async with cluster.open():
         await cluster.start()
@@ -177,7 +177,7 @@ def fill(device: Device, monkeypatch: pytest.MonkeyPatch) -> None:
 async def test_an_unanswered_request_is_repeated_unchanged(autojump_clock, tmp_path: Path):
     """One direction loses all frames for a while."""
     rng = np.random.default_rng(SEED)
-    cluster = Cluster(tmp_path, skewed(rng, 2), probe_interval_s=1e6)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), probe_interval_s=1e6)
     one, other = cluster.devices
     async with cluster.open():
         await cluster.start()

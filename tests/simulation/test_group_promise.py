@@ -20,7 +20,7 @@ from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.groups import census
 from gossipfl.protocol.groups.seat import Seat
-from tests.simulation.cluster import SEED, Cluster, open_records
+from tests.simulation.cluster import SEED, SteadyCluster, open_records
 from tests.simulation.grouped import SECURE
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE
@@ -127,7 +127,7 @@ class Life:
         self._rng = rng = np.random.default_rng([SEED, seed])
         counts = rng.permutation([3, *rng.integers(ENOUGH, 60, 5)])
         readings = [clouds(rng, each) for each in counts]
-        self.cluster = Cluster(path, readings, manifest=MANIFESTS[kind], seed=seed)
+        self.cluster = SteadyCluster(path, readings, manifest=MANIFESTS[kind], seed=seed)
         self._witness, self._devices, self._number = witness, self.cluster.devices, 0
         self._files, self._dead = 0, []
         witness.devices = {each.key.public: each for each in self._devices}

@@ -12,7 +12,7 @@ from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.wire.groups import GroupShare
 from gossipfl.protocol.wire.messages import decode
 from gossipfl.protocol.wire.releases import ReleaseUpdate
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE, frames
@@ -38,7 +38,7 @@ async def live(path, readings, manifest, *, has_seed) -> None:
     """Two groups train while a viewer watches, a model is released, and the first host restarts."""
     seeds = [CoordinatorSettings(deadline_s=10.0)] if has_seed else []
     settings = {"validation": 0.3, "stop_after": 2, "mdns": not has_seed}
-    cluster = Cluster(path, [*readings, *seeds], manifest=manifest, **settings)
+    cluster = SteadyCluster(path, [*readings, *seeds], manifest=manifest, **settings)
     nodes = cluster.devices[:6]
     for device in nodes if has_seed else ():
         device.config = attrs.evolve(device.config, peer=(cluster.devices[-1].address,))
@@ -122,7 +122,7 @@ async def test_a_device_votes_with_one_bit_and_only_so_often_even_if_it_restarts
 ):
     monkeypatch.setattr("gossipfl.jobs.rollouts.model_track.REPORTS_MAX", 1)
     readings = [clouds(rng, 400) for _ in range(3)]
-    cluster = Cluster(tmp_path, readings, manifest=SECURE, validation=0.3)
+    cluster = SteadyCluster(tmp_path, readings, manifest=SECURE, validation=0.3)
     first = cluster.devices[0]
 
     async with cluster.open():
@@ -152,7 +152,7 @@ async def test_statistics_under_the_name_of_a_member_do_not_become_its_share(
     autojump_clock, tmp_path, rng
 ):
     """Otherwise a node could plant those of all members but one, and subtract them from the sum."""
-    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(4)], manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 40) for _ in range(4)], manifest=SECURE)
     *members, outsider = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -168,7 +168,7 @@ async def test_statistics_under_the_name_of_a_member_do_not_become_its_share(
 async def test_a_device_names_the_inputs_that_are_too_large_for_sums(autojump_clock, tmp_path, rng):
     readings = [clouds(rng, 40) for _ in range(3)]
     readings[1].features[:, 1] *= 1e17
-    cluster = Cluster(tmp_path, readings, manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, readings, manifest=SECURE)
     async with cluster.open():
         await cluster.start()
         await form_groups(cluster, cluster.devices)
@@ -182,7 +182,7 @@ async def test_a_device_names_the_inputs_that_are_too_large_for_sums(autojump_cl
 
 async def test_a_new_session_restores_the_learning_rate_of_all_seats(autojump_clock, tmp_path, rng):
     """Otherwise a host could let the steps of all seats but one diverge, which silences them."""
-    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(3)], manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 40) for _ in range(3)], manifest=SECURE)
     host, seat, _ = cluster.devices
     async with cluster.open():
         await cluster.start()

@@ -9,7 +9,7 @@ from gossipfl.cluster.trained import TrainedModel
 from gossipfl.errors import Untrusted
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.models.sequential import perceptron
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups, group_of
 from tests.simulation.readings import clouds
 
@@ -28,7 +28,9 @@ MANIFESTS = {
 
 @pytest.mark.parametrize("feature", MANIFESTS)
 async def test_two_groups_learn(autojump_clock, tmp_path, rng, feature):
-    cluster = Cluster(tmp_path, [clouds(rng, 60) for _ in range(6)], manifest=MANIFESTS[feature])
+    cluster = SteadyCluster(
+        tmp_path, [clouds(rng, 60) for _ in range(6)], manifest=MANIFESTS[feature]
+    )
     devices, test = cluster.devices, clouds(rng, 300)
     async with cluster.open():
         await cluster.start()
@@ -42,7 +44,7 @@ async def test_a_group_continues_from_a_released_model_and_refuses_settings(
     autojump_clock, tmp_path, rng
 ):
     manifest = attrs.evolve(SECURE, standardise="none")
-    cluster = Cluster(
+    cluster = SteadyCluster(
         tmp_path, [clouds(rng, 60) for _ in range(3)], manifest=manifest, validation=0.3
     )
     first, plan = cluster.devices[0], Plan(stages=(1.0,), judge_s=5)

@@ -11,7 +11,7 @@ from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.learning.trainer.execution import predict
 from gossipfl.protocol.groups.seat import NO_COUNT
 from gossipfl.runtime.status_socket import decode_vector
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups, group_of, more_sums, waits_for
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.test_group_promise import Witness
@@ -27,7 +27,7 @@ async def test_groups_learn_together_and_a_device_without_one_gets_the_model(
     autojump_clock, tmp_path, rng
 ):
     test, readings = clouds(rng, 500), skewed(rng, 7)
-    cluster = Cluster(tmp_path, readings, manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, readings, manifest=SECURE)
     devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -39,7 +39,7 @@ async def test_groups_learn_together_and_a_device_without_one_gets_the_model(
 
 
 async def test_a_group_waits_for_its_lost_host_under_another_one(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 8), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 8), manifest=SECURE)
     first, *rest = cluster.devices[:4]
     async with cluster.open():
         await cluster.start()
@@ -58,7 +58,7 @@ async def test_a_group_waits_for_its_lost_host_under_another_one(autojump_clock,
 async def test_all_members_end_after_their_rounds_which_begin_with_the_group(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 7), manifest=SECURE, rounds=15)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 7), manifest=SECURE, rounds=15)
     *early, late = devices = cluster.devices
     groups = devices[1:4], devices[4:]
     async with cluster.open():
@@ -78,7 +78,7 @@ async def test_a_late_group_learns_from_the_cluster_and_does_not_harm_it(
     autojump_clock, tmp_path, rng
 ):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(6)], manifest=WIDE)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 40) for _ in range(6)], manifest=WIDE)
     first, late = cluster.devices[:3], cluster.devices[3:]
     async with cluster.open():
         await cluster.start(*first)
@@ -97,7 +97,7 @@ async def test_a_late_group_learns_from_the_cluster_and_does_not_harm_it(
 async def test_a_release_of_a_model_is_adopted_and_undone_on_all_members(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 6), manifest=SECURE, validation=0.3)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), manifest=SECURE, validation=0.3)
     devices, far = cluster.devices, np.array([-30, -20, 30, 20, 0, 0], np.float32)
 
     def adopted():
@@ -119,7 +119,7 @@ async def test_a_release_of_a_model_is_adopted_and_undone_on_all_members(
 
 async def test_groups_make_the_private_steps_of_a_course(autojump_clock, tmp_path, rng):
     private = attrs.evolve(PRIVATE, privacy=Privacy(epsilon=3), secure_aggregation=True)
-    cluster = Cluster(tmp_path, [clouds(rng, 300) for _ in range(8)], manifest=private)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 300) for _ in range(8)], manifest=private)
     devices, test = cluster.devices, clouds(rng, 500)
     async with cluster.open():
         await cluster.start()
@@ -137,7 +137,7 @@ async def test_the_group_of_a_device_without_labels_adds_only_noise_to_a_course(
     private = attrs.evolve(PRIVATE, privacy=Privacy(epsilon=3), secure_aggregation=True)
     readings = [clouds(rng, 1000) for _ in range(8)]
     readings[7] = attrs.evolve(readings[7], targets=np.zeros((1000, 0), np.float32))
-    cluster, witness = Cluster(tmp_path, readings, manifest=private), Witness(monkeypatch)
+    cluster, witness = SteadyCluster(tmp_path, readings, manifest=private), Witness(monkeypatch)
     devices, test = cluster.devices, clouds(rng, 500)
     async with cluster.open():
         await cluster.start()
@@ -158,7 +158,7 @@ async def test_a_paused_member_stops_its_group_and_both_get_the_model(
     autojump_clock, tmp_path, rng, seat
 ):
     readings, test = [clouds(rng, 40) for _ in range(6)], clouds(rng, 500)
-    cluster = Cluster(tmp_path, readings, manifest=SECURE, train_when="charging")
+    cluster = SteadyCluster(tmp_path, readings, manifest=SECURE, train_when="charging")
     group, other = cluster.devices[:3], cluster.devices[3:]
     paused = group[seat]
     run_on_battery(paused)
@@ -176,7 +176,7 @@ async def test_a_paused_member_stops_its_group_and_both_get_the_model(
 
 async def test_rows_that_arrive_count_once_all_members_have_new_ones(autojump_clock, tmp_path, rng):
     readings = [clouds(rng, 40), clouds(rng, 40), clouds(rng, 5)]
-    cluster = Cluster(tmp_path, readings, manifest=SECURE, folder_interval_s=1.0)
+    cluster = SteadyCluster(tmp_path, readings, manifest=SECURE, folder_interval_s=1.0)
     devices = cluster.devices
     for device in devices:
         device.folder = tmp_path / f"folder-{device.name}"

@@ -13,7 +13,7 @@ from gossipfl.protocol.wire.groups import GroupBegin, GroupState, GroupSum
 from gossipfl.protocol.wire.messages import KnownMoments, Reply, Request
 from gossipfl.transports.faults import Faults
 from gossipfl.transports.secure import SecureLink
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import (
     SECURE,
     configure,
@@ -53,7 +53,9 @@ def modes(devices):
 
 def around_seed(path, rng, nodes, **settings):
     """(cluster, nodes, seed): the nodes know the address of the seed only."""
-    cluster = Cluster(path, [*skewed(rng, nodes), SEED], manifest=SECURE, mdns=False, **settings)
+    cluster = SteadyCluster(
+        path, [*skewed(rng, nodes), SEED], manifest=SECURE, mdns=False, **settings
+    )
     *members, seed = cluster.devices
     configure(members, peer=(seed.address,))
     for device in cluster.devices:
@@ -62,7 +64,7 @@ def around_seed(path, rng, nodes, **settings):
 
 
 async def test_lost_late_and_repeated_frames_only_delay_sums(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 6), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), manifest=SECURE)
     devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -83,7 +85,7 @@ async def test_groups_form_though_their_first_announcements_are_lost(
     autojump_clock, tmp_path, rng, messages, kind
 ):
     """Without another group's statistics, a member's masks would never cancel."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), manifest=SECURE)
     devices = cluster.devices
     messages.lose = lambda name, message: (
         isinstance(message, kind) and name in ("node-1", "node-3") and trio.current_time() < 5
@@ -98,7 +100,7 @@ async def test_groups_form_though_their_first_announcements_are_lost(
 async def test_a_large_model_crosses_a_slow_link_once(autojump_clock, tmp_path, rng, messages):
     large = attrs.evolve(SECURE, layers=(Dense(550), ReLU(), Dense(550), ReLU()), keep_ratio=0.002)
     slow = Faults(delay_s=0.2, bytes_per_s=10_000)
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=large, faults=slow)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=large, faults=slow)
     async with cluster.open():
         await cluster.start()
         await form_groups(cluster, cluster.devices)
@@ -112,7 +114,7 @@ async def test_a_large_model_crosses_a_slow_link_once(autojump_clock, tmp_path, 
 async def test_a_blocked_link_gets_few_messages_and_ends(
     autojump_clock, tmp_path, rng, monkeypatch, messages
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE, interval_s=0.1)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE, interval_s=0.1)
     host, _, last = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -130,7 +132,7 @@ async def test_a_blocked_link_gets_few_messages_and_ends(
 
 @pytest.mark.parametrize("slowness", ["training", "host's interval", "member's interval"])
 async def test_a_group_that_is_only_slow_is_not_reported(autojump_clock, tmp_path, rng, slowness):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE)
     host, _, last = devices = cluster.devices
     if slowness != "training":
         configure([host if slowness == "host's interval" else last], interval_s=15.0)
@@ -152,7 +154,7 @@ async def test_a_group_that_is_only_slow_is_not_reported(autojump_clock, tmp_pat
 
 
 async def test_a_frozen_host_is_replaced_and_hosts_again(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE)
     host, *rest = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -167,7 +169,7 @@ async def test_a_frozen_host_is_replaced_and_hosts_again(autojump_clock, tmp_pat
 
 async def test_the_seat_that_reaches_all_others_hosts(autojump_clock, tmp_path, rng):
     """First the two ends of the cut both host, and neither gets all shares."""
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SECURE)
     devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -182,7 +184,7 @@ async def test_the_seat_that_reaches_all_others_hosts(autojump_clock, tmp_path, 
 
 
 async def test_two_halves_of_a_group_make_no_sums_and_join_again(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SECURE)
     devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -199,7 +201,7 @@ async def test_two_halves_of_a_group_make_no_sums_and_join_again(autojump_clock,
 
 
 async def test_a_single_group_around_one_named_peer_is_no_fault(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE, mdns=False, hints=False)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE, mdns=False, hints=False)
     *others, hub = cluster.devices
     configure(others, peer=(hub.address,))
     async with cluster.open():
@@ -273,7 +275,7 @@ async def test_hosts_stay_connected_with_full_views_when_a_group_is_lost(
     autojump_clock, tmp_path, rng
 ):
     settings = {"view": 2, "view_max": 3, "interval_s": 3.0}
-    cluster = Cluster(tmp_path, skewed(rng, 24), manifest=SECURE, **settings)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 24), manifest=SECURE, **settings)
     lost, *groups = (cluster.devices[at : at + 3] for at in range(0, 24, 3))
     hosts = [group[0] for group in groups]
 

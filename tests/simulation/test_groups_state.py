@@ -18,7 +18,7 @@ from gossipfl.protocol.wire.groups import (
     GroupSum,
 )
 from scripts.bench.security.masks import count_reuses
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups, group_of, hosts_of, more_sums, waits_for
 from tests.simulation.readings import skewed
 from tests.simulation.test_groups_links import messages  # noqa: F401
@@ -28,7 +28,7 @@ from tests.simulation.test_groups_links import messages  # noqa: F401
 async def test_a_host_that_lost_its_state_does_not_reset_its_group(
     autojump_clock, tmp_path, rng, fate
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE)
     host, *_ = devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -55,7 +55,7 @@ async def test_no_share_leaves_while_the_disk_refuses_the_census(
     rng,
     messages,  # noqa: F811
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE)
     *_, last = devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -71,7 +71,7 @@ async def test_no_share_leaves_while_the_disk_refuses_the_census(
 async def test_a_group_continues_without_a_revoked_member_only_with_consent(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SECURE)
     *rest, revoked = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -93,7 +93,7 @@ async def test_a_group_continues_without_a_revoked_member_only_with_consent(
 async def test_another_order_of_seats_needs_no_consent_and_no_new_statistics(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE)
     devices = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -131,7 +131,9 @@ NONSENSE = {
 @pytest.mark.parametrize("name", NONSENSE)
 async def test_a_member_that_sends_nonsense_stops_no_node(autojump_clock, tmp_path, rng, name):
     seat, kind, fields, ends = NONSENSE[name]
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=attrs.evolve(SECURE, standardise="none"))
+    cluster = SteadyCluster(
+        tmp_path, skewed(rng, 3), manifest=attrs.evolve(SECURE, standardise="none")
+    )
     devices = cluster.devices
     async with cluster.open():
         await cluster.start()

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from gossipfl.data.dataset import Dataset
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
 
@@ -22,7 +22,9 @@ def put(device: Device, name: str, rows: Dataset) -> None:
 
 @pytest.fixture
 def cluster(tmp_path: Path, rng: np.random.Generator) -> Cluster:
-    cluster = Cluster(tmp_path / "devices", skewed(rng, 3), manifest=STANDARDISED, rows_max=120)
+    cluster = SteadyCluster(
+        tmp_path / "devices", skewed(rng, 3), manifest=STANDARDISED, rows_max=120
+    )
     for device in cluster.devices:
         device.folder = tmp_path / f"folder-{device.name}"
         device.folder.mkdir()
@@ -87,7 +89,7 @@ async def test_an_appended_log_is_read_with_few_events(autojump_clock, cluster, 
 
 
 async def test_few_new_readings_leave_the_validation_rows_unchanged(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 300)], manifest=MANIFEST, validation=0.2)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 300)], manifest=MANIFEST, validation=0.2)
     (device,) = cluster.devices
     device.folder = tmp_path / "folder"
     device.folder.mkdir()
@@ -110,7 +112,7 @@ async def test_a_device_that_follows_new_habits_is_judged_by_new_rows(
 ):
     rows = clouds(rng, 1000)
     rows.targets[600:] = 1 - rows.targets[600:]  # the same readings have another answer now
-    cluster = Cluster(tmp_path, [rows], validation=0.1, newest_rows=400)
+    cluster = SteadyCluster(tmp_path, [rows], validation=0.1, newest_rows=400)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(200)

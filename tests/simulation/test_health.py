@@ -7,7 +7,7 @@ import trio
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.runtime.state.opening import open_store
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.test_values import NOISE_W, agreed, error_w, load
 
@@ -27,7 +27,7 @@ async def test_a_node_with_a_damaged_model_recovers_and_damages_no_other(
     autojump_clock, tmp_path, rng, factor
 ):
     homes = [load(rng, i % SOUND) for i in range(SOUND + 1)]
-    cluster = Cluster(tmp_path, homes, manifest=agreed(scaled=True), validation=0.1)
+    cluster = SteadyCluster(tmp_path, homes, manifest=agreed(scaled=True), validation=0.1)
     *sound, ruined = cluster.devices
     test = load(rng, 1, 500)
     async with cluster.open():
@@ -48,7 +48,7 @@ async def test_a_node_with_a_damaged_model_recovers_and_damages_no_other(
 async def test_a_sound_model_survives_a_restart(autojump_clock, tmp_path, rng):
     """Before the node hears from others, it judges the stored model on rows that are scaled."""
     manifest = attrs.evolve(agreed(scaled=True), standardise="feature")
-    cluster = Cluster(tmp_path, [far_from_zero(rng)], manifest=manifest)
+    cluster = SteadyCluster(tmp_path, [far_from_zero(rng)], manifest=manifest)
     (device,) = cluster.devices
     async with cluster.open():
         await cluster.start()

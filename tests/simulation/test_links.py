@@ -11,7 +11,7 @@ import trio
 
 from gossipfl.gossip.links import connector
 from gossipfl.transports.faults import Faults
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import skewed
 
 STATIC: Final = {"mdns": False, "hints": False}
@@ -25,7 +25,7 @@ def set_peers(device, *others) -> None:
 
 @pytest.mark.smoke
 async def test_a_node_keeps_at_most_view_max_links(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 9), view=2, view_max=3, interval_s=10.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 9), view=2, view_max=3, interval_s=10.0)
     async with cluster.open():
         await cluster.start()
         for _ in range(60):
@@ -42,7 +42,7 @@ async def test_a_node_keeps_at_most_view_max_links(autojump_clock, tmp_path, rng
 
 async def test_a_peer_without_free_links_is_dialled_rarely(autojump_clock, tmp_path, rng):
     """It declines with a reason, and the pause before the next dial grows."""
-    cluster = Cluster(tmp_path, skewed(rng, 3), view=1, view_max=1, interval_s=10.0, **STATIC)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), view=1, view_max=1, interval_s=10.0, **STATIC)
     hub, partner, late = cluster.devices
     set_peers(partner, hub)
     set_peers(late, hub)
@@ -61,7 +61,7 @@ async def test_a_peer_without_free_links_is_dialled_rarely(autojump_clock, tmp_p
 
 async def test_two_nodes_that_dial_each_other_at_once_keep_one_link(autojump_clock, tmp_path, rng):
     for case in range(12):
-        cluster = Cluster(
+        cluster = SteadyCluster(
             tmp_path / str(case),
             skewed(rng, 2),
             seed=case,
@@ -82,7 +82,7 @@ async def test_two_nodes_that_dial_each_other_at_once_keep_one_link(autojump_clo
 
 
 async def test_a_node_that_dials_itself_forgets_that_address(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 1), **STATIC)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 1), **STATIC)
     (device,) = cluster.devices
     set_peers(device, device)
     async with cluster.open():
@@ -95,7 +95,7 @@ async def test_a_node_that_dials_itself_forgets_that_address(autojump_clock, tmp
 
 async def test_hints_turn_a_star_into_a_full_mesh(autojump_clock, tmp_path, rng):
     """Every node knows the address of the hub only; its neighbours send further addresses."""
-    cluster = Cluster(tmp_path, skewed(rng, 5), mdns=False)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5), mdns=False)
     hub, *others = cluster.devices
     for device in others:
         set_peers(device, hub)
@@ -106,7 +106,7 @@ async def test_hints_turn_a_star_into_a_full_mesh(autojump_clock, tmp_path, rng)
 
 
 async def test_a_partitioned_mesh_reconnects(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 5), interval_s=5.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5), interval_s=5.0)
     addresses = [device.address for device in cluster.devices]
     async with cluster.open():
         await cluster.start()
@@ -126,7 +126,7 @@ async def test_halves_with_enough_links_reconnect(autojump_clock, tmp_path, rng)
     halves.
     """
     slow = {"interval_s": 100.0, "probe_interval_s": 10.0}
-    cluster = Cluster(tmp_path, skewed(rng, 8), view=3, view_max=5, **slow)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 8), view=3, view_max=5, **slow)
     addresses = [device.address for device in cluster.devices]
     async with cluster.open():
         await cluster.start()
@@ -153,7 +153,7 @@ async def test_a_peer_that_was_declared_dead_is_dialled_again(
     return.
     """
     monkeypatch.setattr(connector, "EXPLORE_S", 1e9)
-    cluster = Cluster(tmp_path, skewed(rng, 8), view=3, view_max=5, interval_s=5.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 8), view=3, view_max=5, interval_s=5.0)
     addresses = [device.address for device in cluster.devices]
     async with cluster.open():
         await cluster.start()
@@ -170,7 +170,7 @@ async def test_a_peer_that_was_declared_dead_is_dialled_again(
 
 async def test_a_node_that_loses_power_is_detected(autojump_clock, tmp_path, rng):
     """It sends no goodbye and closes no connection; only missing answers show that it is gone."""
-    cluster = Cluster(tmp_path, skewed(rng, 3), probe_interval_s=2.0, probe_timeout_s=0.5)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), probe_interval_s=2.0, probe_timeout_s=0.5)
     gone, *others = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -189,7 +189,7 @@ async def test_a_node_that_loses_power_is_detected(autojump_clock, tmp_path, rng
 
 
 async def test_pings_keep_idle_links_open(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), interval_s=1e6)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), interval_s=1e6)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(3600)
@@ -206,7 +206,7 @@ async def test_a_node_without_new_addresses_does_not_poll(
     looks = []
     due = AddressBook.due
     monkeypatch.setattr(AddressBook, "due", lambda *args: looks.append(1) or due(*args))
-    cluster = Cluster(tmp_path, skewed(rng, 3), interval_s=1e6)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), interval_s=1e6)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(10)
@@ -216,7 +216,7 @@ async def test_a_node_without_new_addresses_does_not_poll(
 
 
 async def test_a_probe_leaves_the_link_to_its_target_alone(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2))
     one, other = cluster.devices
     async with cluster.open():
         await cluster.start()

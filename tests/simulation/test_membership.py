@@ -10,7 +10,7 @@ from gossipfl.errors import StateError
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.protocol.membership.twins import REMEMBERED_S
 from gossipfl.protocol.security.certificates import CLOCK_SKEW_S
-from tests.simulation.cluster import MANIFEST, VALID_DAYS, Cluster, settle, until
+from tests.simulation.cluster import MANIFEST, VALID_DAYS, Cluster, SteadyCluster, settle, until
 from tests.simulation.device import Device
 from tests.simulation.insider import Insider, read_to_end
 from tests.simulation.readings import clouds, skewed
@@ -20,7 +20,7 @@ DAY_S: Final = 86_400.0
 
 async def test_every_node_excludes_a_revoked_device(autojump_clock, tmp_path, rng):
     """The operator gives the list to one node; it reaches all, also those that start later."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), view=2, view_max=4)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), view=2, view_max=4)
     first, *_, late, bad = cluster.devices
     early = [device for device in cluster.devices if device is not late]
     async with cluster.open():
@@ -47,7 +47,7 @@ async def test_every_node_excludes_a_revoked_device(autojump_clock, tmp_path, rn
 
 
 async def test_a_revoked_device_that_still_runs_does_not_count(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 60) for _ in range(3)])
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 60) for _ in range(3)])
     one, other, bad = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -61,7 +61,7 @@ async def test_a_revoked_device_that_still_runs_does_not_count(autojump_clock, t
 
 
 async def test_a_revoked_node_stays_out_after_restarts(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     one, other, bad = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -79,7 +79,7 @@ async def test_a_revocation_takes_effect_even_if_it_cannot_be_saved(autojump_clo
     async def refuse(signed: bytes) -> None:
         raise StateError("cannot write revocations: disk full")
 
-    cluster = Cluster(tmp_path, skewed(rng, 3))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     one, other, bad = cluster.devices
     for device in (one, other):
         device.keep_revocations = refuse
@@ -95,7 +95,7 @@ async def test_a_revocation_takes_effect_even_if_it_cannot_be_saved(autojump_clo
 
 async def test_a_device_revoked_during_its_handshake_is_refused(autojump_clock, tmp_path, rng):
     """Its certificate was valid when it was sent; the revocation list arrived before the hello."""
-    cluster = Cluster(tmp_path, skewed(rng, 1))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 1))
     (device,) = cluster.devices
     insider = Insider(cluster)
     async with cluster.open():
@@ -110,7 +110,7 @@ async def test_a_device_revoked_during_its_handshake_is_refused(autojump_clock, 
 
 
 async def test_a_certificate_that_expires_ends_its_links(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2))
     last_minute_s = 60 - CLOCK_SKEW_S - VALID_DAYS * DAY_S
     expiring = cluster.admit("expiring", skewed(rng, 3)[2], clock_s=last_minute_s)
     cluster.devices.append(expiring)
@@ -126,7 +126,7 @@ async def test_a_certificate_that_expires_ends_its_links(autojump_clock, tmp_pat
 
 async def test_expired_certificates_are_refused(autojump_clock, tmp_path, rng):
     """The clock of the expired node is slow, so that it holds its certificate to be valid."""
-    cluster = Cluster(tmp_path, skewed(rng, 3))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     expired, *others = cluster.devices
     for device in others:
         device.clock_off_s = (VALID_DAYS + 1) * DAY_S
@@ -157,8 +157,8 @@ def assert_shut_out(outsider: Device, members: list[Device], reason: str) -> Non
 
 async def test_nodes_of_another_cluster_are_refused(autojump_clock, tmp_path, rng):
     """The cluster has its own authority and key. Each side is configured to dial the other one."""
-    ours = Cluster(tmp_path / "ours", skewed(rng, 2))
-    theirs = Cluster(tmp_path / "theirs", skewed(rng, 1), near=ours, name="other")
+    ours = SteadyCluster(tmp_path / "ours", skewed(rng, 2))
+    theirs = SteadyCluster(tmp_path / "theirs", skewed(rng, 1), near=ours, name="other")
     (stranger,) = theirs.devices
     member = ours.devices[0]
     member.config = attrs.evolve(member.config, peer=(stranger.address,))
@@ -174,7 +174,7 @@ async def test_both_ends_report_a_different_manifest(autojump_clock, tmp_path, r
     """Authority and cluster key are the same, the model differs: both logs name the manifests'
     ids.
     """
-    cluster = Cluster(tmp_path, skewed(rng, 3))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     other, *members = cluster.devices
     manifest = attrs.evolve(MANIFEST, layers=perceptron((4,)))
     other.manifest = manifest
@@ -188,7 +188,7 @@ async def test_both_ends_report_a_different_manifest(autojump_clock, tmp_path, r
 
 async def test_a_copied_state_directory_is_reported(autojump_clock, tmp_path, rng):
     """Two devices with the same key would desynchronise each other's links."""
-    cluster = Cluster(tmp_path, [clouds(rng, 40), clouds(rng, 40)])
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 40), clouds(rng, 40)])
     one, copy = cluster.devices
     copy.key, copy.admission = one.key, one.admission
     async with cluster.open():
@@ -202,7 +202,7 @@ async def test_a_copied_state_directory_is_reported(autojump_clock, tmp_path, rn
 
 async def test_an_older_revocation_list_undoes_nothing(autojump_clock, tmp_path, rng):
     """The operator restored a backup, so neither list contains the other; late nodes need both."""
-    cluster = Cluster(tmp_path, skewed(rng, 5))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5))
     one, other, late, *bad = cluster.devices
     first = cluster.revocations
     lists = []
@@ -235,7 +235,9 @@ def twin_problems(device: Device) -> list[str]:
 async def test_twins_and_a_neighbour_report_their_key_within_a_minute(
     autojump_clock, tmp_path, rng, count, settings, delay_s
 ):
-    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(count)], interval_s=60, **settings)
+    cluster = SteadyCluster(
+        tmp_path, [clouds(rng, 40) for _ in range(count)], interval_s=60, **settings
+    )
     *others, one, copy = cluster.devices
     copy.key, copy.admission = one.key, one.admission
     async with cluster.open():
@@ -255,7 +257,7 @@ async def test_twins_and_a_neighbour_report_their_key_within_a_minute(
 
 
 async def test_a_node_that_restarts_often_has_no_twin(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(3)], interval_s=60)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 40) for _ in range(3)], interval_s=60)
     restless = cluster.devices[0]
     async with cluster.open():
         await cluster.start()

@@ -10,7 +10,7 @@ import trio
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.transports.faults import Faults
-from tests.simulation.cluster import MANIFEST, Cluster, settle
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, settle
 from tests.simulation.readings import clouds, skewed
 
 NODES = 5
@@ -20,7 +20,7 @@ STANDARDISED = attrs.evolve(MANIFEST, standardise="feature")
 async def accuracies_alone(path: Path, cluster: Cluster, test, seconds: float) -> list[float]:
     """The accuracy of each node after the same time, trained on its own readings only."""
     readings = [device.readings for device in cluster.devices]
-    alone = Cluster(path / "alone", readings, mdns=False)
+    alone = SteadyCluster(path / "alone", readings, mdns=False)
     async with alone.open():
         await alone.start()
         await trio.sleep(seconds)
@@ -30,7 +30,7 @@ async def accuracies_alone(path: Path, cluster: Cluster, test, seconds: float) -
 @pytest.mark.smoke
 async def test_a_mesh_is_more_accurate_than_any_lone_node(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, NODES))
+    cluster = SteadyCluster(tmp_path, skewed(rng, NODES))
     async with cluster.open():
         await cluster.start()
         await trio.sleep(80)
@@ -42,7 +42,7 @@ async def test_a_mesh_is_more_accurate_than_any_lone_node(autojump_clock, tmp_pa
 
 
 async def test_both_ends_of_every_link_hold_the_same_anchor(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, NODES))
+    cluster = SteadyCluster(tmp_path, skewed(rng, NODES))
     async with cluster.open():
         await cluster.start()
         await trio.sleep(40)
@@ -60,7 +60,7 @@ async def test_both_ends_of_every_link_hold_the_same_anchor(autojump_clock, tmp_
 
 
 async def test_a_clean_stop_saves_the_whole_model(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     async with cluster.open():
         await cluster.start()
         await trio.sleep(17)
@@ -80,7 +80,7 @@ async def test_a_late_node_catches_up_and_all_use_the_same_statistics(
     autojump_clock, tmp_path, rng
 ):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, NODES), manifest=STANDARDISED)
+    cluster = SteadyCluster(tmp_path, skewed(rng, NODES), manifest=STANDARDISED)
     *early, late = cluster.devices
     async with cluster.open():
         await cluster.start(*early)
@@ -104,7 +104,7 @@ async def test_training_uses_the_statistics_of_the_cluster(autojump_clock, tmp_p
     ]
     test = clouds(rng, 500)
     test = attrs.evolve(test, features=test.features * np.float32(50) + np.float32(2000))
-    cluster = Cluster(tmp_path, readings, manifest=STANDARDISED)
+    cluster = SteadyCluster(tmp_path, readings, manifest=STANDARDISED)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(80)
@@ -117,7 +117,7 @@ async def test_statistics_of_many_columns_are_sent_in_parts(autojump_clock, tmp_
     schema = Schema(columns=columns, target="side", classes=("left", "right"))
     manifest = attrs.evolve(STANDARDISED, schema=schema, keep_ratio=0.001)
     readings = [wide(rng, columns) for _ in range(NODES)]
-    cluster = Cluster(tmp_path, readings, manifest=manifest, interval_s=10.0)
+    cluster = SteadyCluster(tmp_path, readings, manifest=manifest, interval_s=10.0)
     *early, late = cluster.devices
     async with cluster.open():
         await cluster.start(*early)
@@ -139,7 +139,7 @@ def wide(rng: np.random.Generator, columns: int) -> Dataset:
 
 
 async def test_a_lone_node_starts_training_after_a_short_wait(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 40)], manifest=STANDARDISED)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 40)], manifest=STANDARDISED)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(20)
@@ -149,7 +149,7 @@ async def test_a_lone_node_starts_training_after_a_short_wait(autojump_clock, tm
 
 
 async def test_a_node_stops_after_the_configured_rounds(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), rounds=7)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), rounds=7)
     async with cluster.open():
         await cluster.start()
         for device in cluster.devices:
@@ -159,7 +159,7 @@ async def test_a_node_stops_after_the_configured_rounds(autojump_clock, tmp_path
 
 async def test_the_duration_of_an_exchange_is_reported(autojump_clock, tmp_path, rng):
     """Each direction takes 0.2 s. A repeated request counts from the time of its first frame."""
-    cluster = Cluster(tmp_path, skewed(rng, 3), faults=Faults(delay_s=0.2), resend_s=3.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), faults=Faults(delay_s=0.2), resend_s=3.0)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(60)

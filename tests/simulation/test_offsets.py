@@ -11,7 +11,7 @@ from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.node.model_loading import answered_model
 from gossipfl.runtime.state.reading import read_kept
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster
 from tests.simulation.readings import clouds
 
 TABLE = attrs.evolve(
@@ -24,7 +24,7 @@ BETWEEN = np.zeros((1, 2), np.float32)  # both classes have such readings
 
 def cluster_of(tmp_path, rng, **options) -> Cluster:
     rows = [clouds(rng, 400, share) for share in (0.1, 0.9)]
-    return Cluster(tmp_path, rows, **{"manifest": TABLE} | options)
+    return SteadyCluster(tmp_path, rows, **{"manifest": TABLE} | options)
 
 
 def second_class(device, **options) -> float:

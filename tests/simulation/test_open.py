@@ -7,7 +7,7 @@ import numpy as np
 import trio
 
 from gossipfl.protocol.gossip.robust_mixing import RobustMixing
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
 
@@ -29,7 +29,7 @@ async def all_written(device: Device) -> None:
 
 async def test_an_open_mesh_learns(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, 6), manifest=OPEN, view=5)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), manifest=OPEN, view=5)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(100)
@@ -49,7 +49,7 @@ async def test_an_open_mesh_learns(autojump_clock, tmp_path, rng):
 
 async def test_sketches_of_neighbours_survive_a_kill(autojump_clock, tmp_path, rng):
     """The sketches are restored from the journal's rows since the last checkpoint."""
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=OPEN, checkpoint_interval_s=20.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=OPEN, checkpoint_interval_s=20.0)
     device = cluster.devices[0]
     async with cluster.open():
         await cluster.start()

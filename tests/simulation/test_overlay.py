@@ -12,7 +12,7 @@ from gossipfl.protocol.membership.own_record import OwnRecord
 from gossipfl.protocol.membership.records import Obituary, sign_obituary
 from gossipfl.protocol.wire.messages import Members, PingRequest, PingResult, decode, encode
 from gossipfl.transports.faults import Faults
-from tests.simulation.cluster import Cluster, settle, until
+from tests.simulation.cluster import Cluster, SteadyCluster, settle, until
 from tests.simulation.device import Device
 from tests.simulation.insider import Insider, read_to_end, send_all
 from tests.simulation.readings import skewed
@@ -40,7 +40,7 @@ def living_members(device: Device) -> int:
 
 @pytest.mark.smoke
 async def test_a_node_that_knows_one_member_learns_of_all(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 10), view=3, view_max=5, **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 10), view=3, view_max=5, **QUICK)
     set_previous_as_peer(cluster)
     async with cluster.open():
         await cluster.start()
@@ -54,7 +54,7 @@ async def test_all_learn_of_a_dead_member_and_replace_its_links(autojump_clock, 
     """The member loses power: it sends no goodbye and closes no connection, and there is no
     multicast.
     """
-    cluster = Cluster(tmp_path, skewed(rng, 8), view=3, view_max=5, **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 8), view=3, view_max=5, **QUICK)
     gone, *others = cluster.devices
     set_previous_as_peer(cluster)
     set_peers(gone, others[-1])
@@ -78,7 +78,7 @@ async def test_all_learn_of_a_dead_member_and_replace_its_links(autojump_clock, 
 
 async def test_a_restarted_node_dials_the_members_that_it_knew(autojump_clock, tmp_path, rng):
     """It has no multicast and no configured peer, and the other members have enough links."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), view=2, view_max=4, **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), view=2, view_max=4, **QUICK)
     first, *others = cluster.devices
     set_previous_as_peer(cluster)
     async with cluster.open():
@@ -97,7 +97,7 @@ async def test_one_broken_path_declares_no_member_dead(autojump_clock, tmp_path,
     """One direction between two nodes loses all frames. Others reach both, so only their link
     ends.
     """
-    cluster = Cluster(tmp_path, skewed(rng, 5), **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5), **QUICK)
     one, other, *_ = cluster.devices
     set_previous_as_peer(cluster)
     async with cluster.open():
@@ -112,7 +112,7 @@ async def test_one_broken_path_declares_no_member_dead(autojump_clock, tmp_path,
 
 async def test_all_learn_the_new_address_of_a_restarted_member(autojump_clock, tmp_path, rng):
     """Only the restarted member itself announces the new address."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), view=2, view_max=4, **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), view=2, view_max=4, **QUICK)
     mover, *others = cluster.devices
     set_previous_as_peer(cluster)
     set_peers(mover, others[2])
@@ -137,7 +137,7 @@ def known_at(device: Device, other: Device) -> tuple[str, ...]:
 
 
 async def test_all_learn_an_address_that_changes_at_run_time(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 4), **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), **QUICK)
     mover, *others = cluster.devices
     set_previous_as_peer(cluster)
     async with cluster.open():
@@ -151,7 +151,7 @@ async def test_all_learn_an_address_that_changes_at_run_time(autojump_clock, tmp
 
 async def test_a_false_obituary_is_refuted(autojump_clock, tmp_path, rng):
     """A member sends obituaries of all others, which answer with newer records."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), view=2, view_max=4, **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), view=2, view_max=4, **QUICK)
     set_previous_as_peer(cluster)
     liar = Insider(cluster)
     async with cluster.open():
@@ -195,8 +195,10 @@ def false_obituary(insider: Insider, subject: Device) -> bytes:
 
 
 async def test_repeated_foreign_records_end_the_link(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path / "ours", skewed(rng, 1), **QUICK)
-    elsewhere = Cluster(tmp_path / "theirs", skewed(rng, 1), near=cluster, name="other", **QUICK)
+    cluster = SteadyCluster(tmp_path / "ours", skewed(rng, 1), **QUICK)
+    elsewhere = SteadyCluster(
+        tmp_path / "theirs", skewed(rng, 1), near=cluster, name="other", **QUICK
+    )
     (device,) = cluster.devices
     forged = Members(records=((record_of(Insider(elsewhere, "stranger")), 0),))
     async with cluster.open():
@@ -211,7 +213,7 @@ async def test_repeated_foreign_records_end_the_link(autojump_clock, tmp_path, r
 
 async def test_a_flood_of_ping_requests_causes_few_dials(autojump_clock, tmp_path, rng):
     """A ping request makes a node dial a member only, never a free address, and few at a time."""
-    cluster = Cluster(tmp_path, skewed(rng, 2), **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **QUICK)
     device, other = cluster.devices
     set_peers(other, device)
     insider = Insider(cluster)
@@ -240,7 +242,7 @@ async def receive_all(link) -> list[Any]:
 async def test_an_isolated_node_is_accepted_by_members_without_free_links(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 7), view=2, view_max=3, **QUICK)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 7), view=2, view_max=3, **QUICK)
     *settled, late = cluster.devices
     set_previous_as_peer(cluster)
     async with cluster.open():
@@ -254,7 +256,7 @@ async def test_an_isolated_node_is_accepted_by_members_without_free_links(
 
 async def test_idle_members_send_less_than_20_bytes_a_second(autojump_clock, tmp_path, rng):
     """Only pings, their answers and shuffles are sent, at the default settings."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), interval_s=1e6, mdns=False)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), interval_s=1e6, mdns=False)
     set_previous_as_peer(cluster)
     async with cluster.open():
         await cluster.start()
@@ -267,7 +269,7 @@ async def test_idle_members_send_less_than_20_bytes_a_second(autojump_clock, tmp
 
 
 async def test_nodes_that_start_together_name_each_other_once(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 10), interval_s=10.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 10), interval_s=10.0)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(QUIET_S - 1)

@@ -22,7 +22,7 @@ from gossipfl.operator.fitting import fitted
 from gossipfl.runtime.status_socket import read_answer
 from gossipfl.standalone.export import export_model
 from gossipfl.standalone.model_files import decode_trained, read_model_file
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE
 from tests.simulation.test_releases import users
@@ -50,7 +50,7 @@ def station(rng, rows, slope=0.0) -> Dataset:
 
 
 def cluster_of(tmp_path, rows, **options) -> Cluster:
-    return Cluster(tmp_path, rows, **{"manifest": HEATING, "validation": 0.1} | options)
+    return SteadyCluster(tmp_path, rows, **{"manifest": HEATING, "validation": 0.1} | options)
 
 
 def model_of(device, **options):

@@ -7,13 +7,13 @@ import trio
 
 from gossipfl.fleet.view import Condition
 from gossipfl.monitoring.own_fleet import OwnFleet
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import clouds
 
 
 @pytest.mark.smoke
 async def test_a_node_shows_its_state_links_trend_and_journal(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 80) for _ in range(3)], validation=0.5)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 80) for _ in range(3)], validation=0.5)
     first = cluster.devices[0]
     log = tmp_path / "events.jsonl"
     async with cluster.open(), trio.open_nursery() as nursery:
@@ -36,7 +36,7 @@ async def test_a_node_shows_its_state_links_trend_and_journal(autojump_clock, tm
 
 
 async def test_a_node_that_lost_its_neighbours_says_so(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [clouds(rng, 80) for _ in range(3)])
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 80) for _ in range(3)])
     first, *others = cluster.devices
     async with cluster.open(), trio.open_nursery() as nursery:
         await cluster.start()

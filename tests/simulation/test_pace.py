@@ -14,7 +14,7 @@ from gossipfl.learning import plateau
 from gossipfl.learning.learner import NOT_JUDGED, Fit
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.transports.faults import Faults
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.multicast import MulticastDiscovery
 from tests.simulation.readings import clouds, skewed
@@ -36,7 +36,7 @@ def fewer_rounds(monkeypatch):
 
 
 def cluster_of(path, rng, nodes: int, **settings) -> Cluster:
-    return Cluster(path, [clouds(rng, 300) for _ in range(nodes)], **DEFAULTS | settings)
+    return SteadyCluster(path, [clouds(rng, 300) for _ in range(nodes)], **DEFAULTS | settings)
 
 
 def interval_s(device: Device) -> float:
@@ -69,7 +69,7 @@ async def bytes_a_day(cluster: Cluster, hours: float) -> float:
 
 
 def alone_with_folder(tmp_path, rng) -> tuple[Cluster, Device]:
-    cluster = Cluster(tmp_path, [clouds(rng, 1000)], **DEFAULTS)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 1000)], **DEFAULTS)
     [device] = cluster.devices
     device.folder = tmp_path / "data"
     device.folder.mkdir()
@@ -83,7 +83,7 @@ def add(device: Device, rows: Dataset) -> None:
 @pytest.mark.long
 async def test_nodes_learn_in_seconds_and_then_send_little(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, [*skewed(rng, 4), unlabelled(test)], **DEFAULTS)
+    cluster = SteadyCluster(tmp_path, [*skewed(rng, 4), unlabelled(test)], **DEFAULTS)
     async with cluster.open():
         await cluster.start()
         assert await rounds_in(5, cluster.devices[0]) > 20
@@ -252,7 +252,7 @@ class Unmeasured:
 
 
 async def test_an_app_without_a_loss_is_quick_while_its_model_moves(autojump_clock, tmp_path):
-    cluster = Cluster(tmp_path, [Unmeasured()], **DEFAULTS)
+    cluster = SteadyCluster(tmp_path, [Unmeasured()], **DEFAULTS)
     async with cluster.open():
         await cluster.start()
         assert await rounds_in(20, cluster.devices[0]) > 110
@@ -276,7 +276,7 @@ async def test_a_node_has_its_own_model_before_it_is_quiet(
 
 async def test_the_clients_of_a_seed_keep_one_pace(autojump_clock, tmp_path, rng):
     readings = [*skewed(rng, 2), CoordinatorSettings()]
-    cluster = Cluster(tmp_path, readings, prefer_seed=True, **DEFAULTS)
+    cluster = SteadyCluster(tmp_path, readings, prefer_seed=True, **DEFAULTS)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(600)

@@ -6,7 +6,7 @@ import trio
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.common.conditions.values import DeviceValues
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.test_private import PRIVATE
 from tests.simulation.test_seed import star_cluster
@@ -25,7 +25,7 @@ async def test_a_node_on_battery_keeps_the_model_recent_without_training(
     autojump_clock, tmp_path, rng
 ):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, 4), train_when="charging")
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), train_when="charging")
     first, *others = cluster.devices
     run_on_battery(first)
     async with cluster.open():
@@ -53,7 +53,7 @@ async def test_a_node_on_battery_keeps_the_model_recent_without_training(
 async def test_a_missing_sensor_is_reported_once_and_prevents_nothing(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 2), train_when="temperature < 70, charging")
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), train_when="temperature < 70, charging")
     async with cluster.open():
         await cluster.start()
         await trio.sleep(60)
@@ -65,7 +65,7 @@ async def test_a_missing_sensor_is_reported_once_and_prevents_nothing(
 
 async def test_private_steps_wait_for_the_conditions(autojump_clock, tmp_path, rng):
     rows = [clouds(rng, 100) for _ in range(2)]
-    cluster = Cluster(tmp_path, rows, manifest=PRIVATE, train_when="charging")
+    cluster = SteadyCluster(tmp_path, rows, manifest=PRIVATE, train_when="charging")
     first, second = cluster.devices
     run_on_battery(first)
     async with cluster.open():
@@ -98,7 +98,7 @@ async def test_clients_on_battery_do_not_slow_the_others(autojump_clock, tmp_pat
     rows = [*(clouds(rng, 60) for _ in range(5)), CoordinatorSettings(deadline_s=10.0)]
     manifest = attrs.evolve(MANIFEST, training=slow)
     plain = {"mdns": False, "hints": False, "train_when": "charging"}
-    cluster = Cluster(tmp_path, rows, manifest=manifest, **plain)
+    cluster = SteadyCluster(tmp_path, rows, manifest=manifest, **plain)
     *clients, seed = cluster.devices
     for device in clients:
         device.config = attrs.evolve(device.config, peer=(seed.address,))
@@ -110,7 +110,7 @@ async def test_clients_on_battery_do_not_slow_the_others(autojump_clock, tmp_pat
 
 
 async def test_new_settings_are_tried_when_training_is_allowed(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), validation=0.3, train_when="charging")
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), validation=0.3, train_when="charging")
     for device in cluster.devices:
         run_on_battery(device)
     async with cluster.open():
@@ -130,7 +130,7 @@ async def test_new_settings_are_tried_when_training_is_allowed(autojump_clock, t
 
 async def test_the_hours_are_those_of_the_device(autojump_clock, tmp_path, rng):
     """The nodes start five minutes before the time at which they may train."""
-    cluster = Cluster(tmp_path, skewed(rng, 2), train_when="22:00-22:05", interval_s=10.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), train_when="22:00-22:05", interval_s=10.0)
     start_s = trio.current_time()
     for device in cluster.devices:
         device.values = lambda unix_s: DeviceValues(

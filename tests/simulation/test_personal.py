@@ -12,7 +12,7 @@ from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.node.model_loading import completed
 from gossipfl.protocol.wire.messages import KnownMoments, MomentsUpdate, encode
 from gossipfl.runtime.state.reading import read_model
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.insider import Insider, read_to_end
 from tests.simulation.readings import clouds
 
@@ -31,7 +31,7 @@ def opposite_labels(rng: np.random.Generator, nodes: int) -> list:
 
 
 async def test_private_heads_are_never_sent(autojump_clock, tmp_path: Path, rng):
-    cluster = Cluster(tmp_path, opposite_labels(rng, 4), manifest=PERSONAL)
+    cluster = SteadyCluster(tmp_path, opposite_labels(rng, 4), manifest=PERSONAL)
     test = clouds(rng, 400)
     opposite = attrs.evolve(test, targets=test.targets ^ 1)
     async with cluster.open():
@@ -49,7 +49,7 @@ async def test_private_heads_are_never_sent(autojump_clock, tmp_path: Path, rng)
 
 
 async def test_a_private_head_survives_a_restart(autojump_clock, tmp_path: Path, rng):
-    cluster = Cluster(tmp_path, opposite_labels(rng, 2), manifest=PERSONAL)
+    cluster = SteadyCluster(tmp_path, opposite_labels(rng, 2), manifest=PERSONAL)
     device = cluster.devices[0]
     async with cluster.open():
         await cluster.start()
@@ -65,7 +65,7 @@ async def test_a_private_head_survives_a_restart(autojump_clock, tmp_path: Path,
 
 async def test_local_statistics_are_never_sent(autojump_clock, tmp_path: Path, rng):
     manifest = attrs.evolve(MANIFEST, standardise="local:feature")
-    cluster = Cluster(tmp_path, [clouds(rng, 60), clouds(rng, 60)], manifest=manifest)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 60), clouds(rng, 60)], manifest=manifest)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(20)

@@ -13,7 +13,7 @@ from gossipfl.gossip.mixing.checkpoints import SAVE_S, next_save_s
 from gossipfl.jobs.predictions import KEPT as PREDICTIONS
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from tests.simulation.checks import assert_links_agree
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.test_private import PRIVATE
@@ -26,7 +26,7 @@ def disk_state(device: Device) -> tuple[tuple[str, int], ...]:
 
 
 async def test_a_node_writes_seldom_to_its_disk(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), interval_s=20.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), interval_s=20.0)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(6 * SAVE_S)
@@ -40,7 +40,7 @@ async def test_a_node_writes_seldom_to_its_disk(autojump_clock, tmp_path, rng):
 
 async def test_a_node_continues_after_a_power_cut(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, 3), interval_s=5.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), interval_s=5.0)
     victim = cluster.devices[0]
     async with cluster.open():
         await cluster.start()
@@ -64,7 +64,7 @@ async def test_a_device_that_is_never_up_for_long_keeps_most_of_each_run(
     autojump_clock, tmp_path, rng, is_seed
 ):
     first = CoordinatorSettings(deadline_s=10.0) if is_seed else clouds(rng, 40)
-    cluster = Cluster(tmp_path, [first, clouds(rng, 40)], hints=False, mdns=False)
+    cluster = SteadyCluster(tmp_path, [first, clouds(rng, 40)], hints=False, mdns=False)
     victim, other = cluster.devices
     other.config = attrs.evolve(other.config, peer=(victim.address,))
     async with cluster.open():
@@ -82,7 +82,9 @@ async def test_a_device_that_is_never_up_for_long_keeps_most_of_each_run(
 
 async def test_a_power_cut_loses_no_private_step(autojump_clock, tmp_path, rng):
     """With a long checkpoint interval, only the steps themselves cause saves."""
-    cluster = Cluster(tmp_path, [clouds(rng, 100)], manifest=PRIVATE, checkpoint_interval_s=900.0)
+    cluster = SteadyCluster(
+        tmp_path, [clouds(rng, 100)], manifest=PRIVATE, checkpoint_interval_s=900.0
+    )
     (device,) = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -97,7 +99,7 @@ async def test_a_power_cut_loses_no_private_step(autojump_clock, tmp_path, rng):
 async def test_a_power_cut_after_a_minute_keeps_members_and_predictions(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path / "nodes", skewed(rng, 2))
+    cluster = SteadyCluster(tmp_path / "nodes", skewed(rng, 2))
     device, log = cluster.devices[0], tmp_path / "log.csv"
     log.write_text("x,y\n1,2\n")
     device.config = attrs.evolve(device.config, data=log)

@@ -16,7 +16,7 @@ from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.runtime.state.reading import read_kept
 from gossipfl.tasks.live.predictions import Prediction
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.device import START_S, Device
 from tests.simulation.readings import skewed
 from tests.simulation.test_viewer import BYTES_PER_MINUTE_MAX, USUAL, shown, viewer_bytes
@@ -58,7 +58,7 @@ async def watched(cluster: Cluster, folder: Path) -> AsyncIterator[Viewer]:
 
 
 async def test_a_change_is_shown_soon_unless_the_owner_refuses(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
     first, second, refuses = cluster.devices
     refuses.config = evolve(refuses.config, hide_predictions=True)
     async with watched(cluster, tmp_path) as viewer:
@@ -79,7 +79,7 @@ async def test_a_change_is_shown_soon_unless_the_owner_refuses(autojump_clock, t
 
 
 async def test_by_default_nothing_is_read_or_sent(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     async with watched(cluster, tmp_path) as viewer:
         await trio.sleep(120)
         for device in cluster.devices:
@@ -90,7 +90,7 @@ async def test_by_default_nothing_is_read_or_sent(autojump_clock, tmp_path, rng)
 
 
 async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=SHOWN, **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SHOWN, **USUAL)
     async with watched(cluster, tmp_path) as viewer:
         before, minutes = viewer_bytes(cluster), 20
         for _ in range(3 * minutes):
@@ -103,7 +103,7 @@ async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng):
 
 
 async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device = cluster.devices[0]
     log = tmp_path / "log.csv"
     log.write_text("x,y\n-2,-1.2\n")  # without times
@@ -130,7 +130,7 @@ async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_p
 async def test_a_stopped_node_keeps_the_correction_of_its_probabilities(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device = cluster.devices[0]
     device.config = evolve(device.config, validation=0.3)
     async with cluster.open():
@@ -144,7 +144,7 @@ async def test_a_stopped_node_keeps_the_correction_of_its_probabilities(
 
 
 async def test_the_status_does_not_wait_for_a_slow_disk(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device = cluster.devices[0]
     device.config = evolve(device.config, data=tmp_path / "log.csv", time_zone="UTC")
     async with cluster.open():
@@ -161,7 +161,9 @@ async def test_the_status_does_not_wait_for_a_slow_disk(autojump_clock, tmp_path
 
 
 async def test_seeds_and_nodes_without_files_predict_nothing(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [*skewed(rng, 2), CoordinatorSettings()], manifest=SHOWN, **USUAL)
+    cluster = SteadyCluster(
+        tmp_path, [*skewed(rng, 2), CoordinatorSettings()], manifest=SHOWN, **USUAL
+    )
     async with cluster.open():
         await cluster.start()
         await until(lambda: cluster.devices[0].status()["rounds"] > 5, within_s=60)

@@ -20,7 +20,7 @@ from gossipfl.protocol.wire.messages import Members, decode
 from gossipfl.protocol.wire.relay import RelayFrame
 from gossipfl.protocol.wire.releases import KnownRelease, ReleaseUpdate
 from gossipfl.runtime.status_socket import read_answer
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.readings import clouds
 
 NODES = 4
@@ -40,7 +40,7 @@ async def test_a_private_mesh_learns_and_stops_when_its_budget_is_spent(
     autojump_clock, tmp_path, rng
 ):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, [clouds(rng, 300) for _ in range(3)], manifest=PRIVATE)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 300) for _ in range(3)], manifest=PRIVATE)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(1.2 * WHOLE_S)
@@ -64,7 +64,7 @@ async def test_a_device_knows_if_the_shared_model_is_worse_than_a_fixed_answer(
 ):
     odd = clouds(rng, 100)
     readings = [clouds(rng, 1000), attrs.evolve(odd, targets=1 - odd.targets)]
-    cluster = Cluster(tmp_path, readings, manifest=PRIVATE, validation=0.3, own_offsets=False)
+    cluster = SteadyCluster(tmp_path, readings, manifest=PRIVATE, validation=0.3, own_offsets=False)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(1.5 * USEFUL_ROUNDS)
@@ -114,7 +114,7 @@ async def live(path, readings, manifest, seconds, *, is_central=False) -> None:
     """
     settings = {"validation": 0.3, "stop_after": 2, "mdns": not is_central, "hints": not is_central}
     seeds = [CoordinatorSettings(deadline_s=10.0)] if is_central else []
-    cluster = Cluster(path, [*readings, *seeds], manifest=manifest, **settings)
+    cluster = SteadyCluster(path, [*readings, *seeds], manifest=manifest, **settings)
     nodes, plan = cluster.devices[:NODES], Plan(stages=(0.5, 1.0), judge_s=5, tolerance=50)
     for device in nodes if is_central else ():
         device.config = attrs.evolve(device.config, peer=(cluster.devices[-1].address,))

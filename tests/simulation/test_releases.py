@@ -15,7 +15,7 @@ from gossipfl.learning.learner import Evaluation, Fit
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.wire.messages import encode
 from gossipfl.protocol.wire.releases import ReleaseUpdate
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.insider import Insider, read_to_end
 from tests.simulation.readings import clouds
@@ -29,7 +29,7 @@ BAD: Final = -GOOD
 
 def mesh(path, rng, **settings) -> Cluster:
     readings = [clouds(rng, 80) for _ in range(NODES)]
-    return Cluster(path, readings, **({"validation": 0.5} | settings))
+    return SteadyCluster(path, readings, **({"validation": 0.5} | settings))
 
 
 def released(device: Device) -> dict:
@@ -134,7 +134,7 @@ class IdleLearner:
 
 
 async def test_a_trial_changes_no_gossiped_model(autojump_clock, tmp_path):
-    cluster = Cluster(tmp_path, [IdleLearner(10) for _ in range(NODES)])
+    cluster = SteadyCluster(tmp_path, [IdleLearner(10) for _ in range(NODES)])
     initial = cluster.manifest.initial()
     async with cluster.open():
         await cluster.start()
@@ -153,7 +153,7 @@ async def test_the_weighted_mean_equals_the_release_despite_late_adoption(
     autojump_clock, tmp_path, rng
 ):
     """The nodes have different weights and gossip all the time."""
-    cluster = Cluster(tmp_path, [IdleLearner(10 * (i + 1)) for i in range(NODES)])
+    cluster = SteadyCluster(tmp_path, [IdleLearner(10 * (i + 1)) for i in range(NODES)])
     async with cluster.open():
         await cluster.start()
         quick = attrs.evolve(PLAN, judge_s=1)
@@ -170,7 +170,7 @@ async def test_the_weighted_mean_equals_the_release_despite_late_adoption(
 
 async def test_a_release_can_be_withdrawn_after_all_have_adopted_it(autojump_clock, tmp_path, rng):
     """No node trains meanwhile, so the models return to the initial one exactly."""
-    cluster = Cluster(tmp_path, [IdleLearner(10 * (i + 1)) for i in range(NODES)])
+    cluster = SteadyCluster(tmp_path, [IdleLearner(10 * (i + 1)) for i in range(NODES)])
     weights = [device.readings.samples for device in cluster.devices]
 
     def mean() -> NDArray[np.float64]:
@@ -225,7 +225,7 @@ async def test_nodes_without_validation_rows_wait_for_reports_of_others(
 async def test_a_hostile_member_can_neither_forge_nor_replay(autojump_clock, tmp_path, rng):
     cluster = mesh(tmp_path, rng)
     (device, *_) = cluster.devices
-    foreign = Cluster(tmp_path / "foreign", [clouds(rng, 4)], near=cluster, name="other")
+    foreign = SteadyCluster(tmp_path / "foreign", [clouds(rng, 4)], near=cluster, name="other")
     async with cluster.open():
         await cluster.start()
         await device.running.take_release(cluster.release(2, GOOD, PLAN))
@@ -251,7 +251,7 @@ async def test_a_release_reaches_centrally_coordinated_nodes_and_their_seed(
     autojump_clock, tmp_path, rng
 ):
     readings = [clouds(rng, 80) for _ in range(3)]
-    cluster = Cluster(tmp_path, [*readings, CoordinatorSettings(deadline_s=5.0)], mdns=False)
+    cluster = SteadyCluster(tmp_path, [*readings, CoordinatorSettings(deadline_s=5.0)], mdns=False)
     *nodes, seed = cluster.devices
     for device in nodes:
         device.config = attrs.evolve(

@@ -3,7 +3,7 @@
 import numpy as np
 import trio
 
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
 
@@ -23,7 +23,7 @@ async def test_resting_nodes_do_ever_less_and_nobody_takes_them_for_dead(
     autojump_clock, tmp_path, rng
 ):
     # Both classes, because the loss on validation rows of one class can fall without end.
-    cluster = Cluster(tmp_path, [clouds(rng, 200) for _ in range(4)], **SETTINGS)
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 200) for _ in range(4)], **SETTINGS)
     async with cluster.open():
         await cluster.start()
         await until(
@@ -44,7 +44,7 @@ async def test_resting_nodes_do_ever_less_and_nobody_takes_them_for_dead(
 
 async def test_a_new_neighbour_wakes_resting_nodes(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(tmp_path, skewed(rng, 4), **SETTINGS)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), **SETTINGS)
     *known, fresh = cluster.devices
     async with cluster.open():
         await cluster.start(*known)
@@ -60,7 +60,7 @@ async def test_the_first_new_row_wakes_a_resting_node(autojump_clock, tmp_path, 
     folder = tmp_path / "data"
     folder.mkdir()
     readings = skewed(rng, 3)
-    cluster = Cluster(tmp_path, readings, folder_interval_s=10.0, **SETTINGS)
+    cluster = SteadyCluster(tmp_path, readings, folder_interval_s=10.0, **SETTINGS)
     first = cluster.devices[0]
     first.folder = folder
     async with cluster.open():

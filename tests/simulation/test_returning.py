@@ -11,7 +11,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster
 
 CLASSES, INPUTS = 6, 40
 MODEL = attrs.evolve(
@@ -37,7 +37,7 @@ def make_cluster(path: Path) -> Cluster:
     """Three nodes. Each of them has mostly two of the classes."""
     own = [np.where(np.arange(CLASSES) // 2 == node, 0.4, 0.05) for node in range(3)]
     rows = [readings(400, node, shares) for node, shares in enumerate(own)]
-    return Cluster(path, rows, manifest=MODEL, validation=0.2)
+    return SteadyCluster(path, rows, manifest=MODEL, validation=0.2)
 
 
 @pytest.mark.long

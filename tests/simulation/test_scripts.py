@@ -13,7 +13,7 @@ from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.transports.fault_scripts.script import FaultScript, parse_script
 from gossipfl.transports.faults import Faults
 from tests.simulation.checks import assert_links_agree, seeded
-from tests.simulation.cluster import SEED, Cluster, settle, until
+from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.scripted import draw_script, play
 
@@ -52,7 +52,7 @@ def run(path: Path, seed: int, events: list[dict[str, Any]]) -> str:
             await play(script(*events), cluster)
             await trio.sleep(5)
 
-    cluster = Cluster(path, skewed(np.random.default_rng(1), NODES), seed=seed, **FAST)
+    cluster = SteadyCluster(path, skewed(np.random.default_rng(1), NODES), seed=seed, **FAST)
     trio._core._run._r.seed(5)
     trio.run(main, clock=trio.testing.MockClock(autojump_threshold=0))
     assert len(cluster.trace) > 100
@@ -72,7 +72,7 @@ def test_another_seed_or_script_gives_another_run(tmp_path: Path) -> None:
 
 async def test_two_halves_reconnect_without_resynchronisation(autojump_clock, tmp_path, rng):
     """The cut lasts until every link between the halves has been dropped."""
-    cluster = Cluster(tmp_path, skewed(rng, NODES), **FAST)
+    cluster = SteadyCluster(tmp_path, skewed(rng, NODES), **FAST)
     async with cluster.open():
         await cluster.start()
         await until(lambda: len(cluster.groups()) == 1, within_s=30)
@@ -86,7 +86,7 @@ async def test_two_halves_reconnect_without_resynchronisation(autojump_clock, tm
 
 async def test_a_paused_node_does_nothing_and_loses_nothing(autojump_clock, tmp_path, rng):
     patient = {"probe_interval_s": 1e5, "shuffle_interval_s": 1e5}
-    cluster = Cluster(tmp_path, skewed(rng, 3), **FAST | patient)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), **FAST | patient)
     device = cluster.devices[0]
     standstill = script(
         {"at_s": 0, "do": "pause", "nodes": [0]}, {"at_s": 20, "do": "resume", "nodes": [0]}
@@ -142,7 +142,9 @@ async def run_random_script(path: Path, case: int) -> None:
     drawn = draw_script(rng, NODES, events=12, end_s=40.0)
     for event in drawn.events:
         print(f"{event.at_s:6.2f} s: {event}")  # shown on failure
-    cluster = Cluster(path, skewed(rng, NODES), seed=case, faults=Faults(delay_s=0.02), **FAST)
+    cluster = SteadyCluster(
+        path, skewed(rng, NODES), seed=case, faults=Faults(delay_s=0.02), **FAST
+    )
     async with cluster.open():
         await cluster.start()
         test = clouds(rng, 500)

@@ -11,7 +11,7 @@ from gossipfl.protocol.coordinator.links import Purpose
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.gossip.link import FRESH
 from gossipfl.protocol.wire.messages import Request, encode
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.insider import Insider
 from tests.simulation.readings import clouds, skewed
 
@@ -24,7 +24,7 @@ def star_cluster(
 ) -> tuple[Cluster, list, list]:
     """(cluster, nodes, seeds): the nodes know the address of the seed only."""
     plain = {"mdns": False, "hints": False, "view": 4} | config
-    cluster = Cluster(path, [*skewed(rng, nodes), settings], **plain)
+    cluster = SteadyCluster(path, [*skewed(rng, nodes), settings], **plain)
     *members, seed = cluster.devices
     for device in members:
         device.config = evolve(device.config, peer=(seed.address,))
@@ -221,7 +221,7 @@ async def test_a_node_without_a_seed_trains_alone(autojump_clock, tmp_path, rng)
 
 async def test_two_seeds_share_the_nodes_and_one_of_them_is_enough(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
-    cluster = Cluster(
+    cluster = SteadyCluster(
         tmp_path, [*skewed(rng, 6), SETTINGS, SETTINGS], mdns=False, hints=False, view=4
     )
     *nodes, first, second = cluster.devices

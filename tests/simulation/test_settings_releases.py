@@ -9,7 +9,7 @@ from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.wire.releases import SETTINGS
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds
 from tests.simulation.test_releases import GOOD, accuracy, learn, mesh, phases
@@ -135,7 +135,7 @@ async def test_a_model_and_settings_can_be_released_at_the_same_time(autojump_cl
 
 async def test_a_seed_forwards_released_settings(autojump_clock, tmp_path, rng):
     readings = [clouds(rng, 80) for _ in range(3)]
-    cluster = Cluster(tmp_path, [*readings, CoordinatorSettings(deadline_s=5.0)], mdns=False)
+    cluster = SteadyCluster(tmp_path, [*readings, CoordinatorSettings(deadline_s=5.0)], mdns=False)
     *nodes, seed = cluster.devices
     for device in nodes:
         device.config = attrs.evolve(

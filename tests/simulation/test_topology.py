@@ -10,7 +10,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.gossip.links.topology_view import TopologyView, parse_own_topology
 from gossipfl.topologies.links import both_ways
 from gossipfl.topologies.named import parse_topology
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import skewed
 
@@ -35,7 +35,7 @@ def linked(devices: list[Device]) -> dict[str, list[str]]:
 async def test_nodes_keep_exactly_the_links_of_the_topology(
     autojump_clock, tmp_path, rng, name: str
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 9), topology=name, view=2, view_max=2)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 9), topology=name, view=2, view_max=2)
     async with cluster.open():
         await cluster.start()
         wanted = expected(name, cluster.devices)
@@ -50,7 +50,7 @@ async def test_remaining_nodes_close_the_ring(autojump_clock, tmp_path, rng):
     restart.
     """
     quick = {"probe_interval_s": 2.0, "probe_timeout_s": 0.5}
-    cluster = Cluster(tmp_path, skewed(rng, 8), topology="ring", **quick)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 8), topology="ring", **quick)
     leaving, crashing, *staying = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -73,7 +73,7 @@ async def test_a_schedule_names_the_peers_of_each_round(autojump_clock, tmp_path
     """Base-2 of six nodes: a node is linked with all its peers of one period, and with no other
     node.
     """
-    cluster = Cluster(tmp_path, skewed(rng, 6), topology="base:2", interval_s=2.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), topology="base:2", interval_s=2.0)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(60)
@@ -89,7 +89,7 @@ async def test_a_schedule_names_the_peers_of_each_round(autojump_clock, tmp_path
 
 async def test_a_random_graph_uses_the_seed_of_the_manifest(autojump_clock, tmp_path, rng):
     manifest = attrs.evolve(MANIFEST, seed=7)
-    cluster = Cluster(tmp_path, skewed(rng, 12), manifest=manifest, topology="random:4")
+    cluster = SteadyCluster(tmp_path, skewed(rng, 12), manifest=manifest, topology="random:4")
     async with cluster.open():
         await cluster.start()
         wanted = expected("random:4", cluster.devices, seed=7)
@@ -98,7 +98,7 @@ async def test_a_random_graph_uses_the_seed_of_the_manifest(autojump_clock, tmp_
 
 async def test_one_known_address_is_enough_to_connect_all(autojump_clock, tmp_path, rng):
     """Without multicast, members send each other the ids and addresses of further members."""
-    cluster = Cluster(tmp_path, skewed(rng, 6), topology="ring", mdns=False)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), topology="ring", mdns=False)
     first, *others = cluster.devices
     for device in others:
         device.config = attrs.evolve(device.config, peer=(first.address,))
@@ -134,7 +134,7 @@ def test_without_a_topology_every_peer_is_accepted():
 
 async def test_an_edge_list_names_devices(autojump_clock, tmp_path, rng):
     """If a device of the list stops, its neighbours link with each other."""
-    cluster = Cluster(tmp_path, skewed(rng, 6))
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6))
     names = [device.name for device in cluster.devices]
     path = tmp_path / "line.csv"
     path.write_text("\n".join(f"{one},{other}" for one, other in pairwise(names)))

@@ -17,7 +17,7 @@ from gossipfl.protocol.membership.records import id_of
 from gossipfl.sources.folder import Folder
 from gossipfl.sources.training_rows import TrainingRows
 from tests.fleet.statuses import status_of
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.test_courses import SHARED, SHORT, duration_s
 from tests.simulation.test_growth import put
@@ -41,8 +41,8 @@ async def test_half_of_the_nodes_without_labels_cost_the_others_no_accuracy(
     autojump_clock, tmp_path, rng
 ):
     test, own, more = clouds(rng, 2_000), skewed(rng, 4), map(unlabelled, skewed(rng, 4))
-    alone = await lessons(Cluster(tmp_path / "alone", own), test)
-    both = await lessons(Cluster(tmp_path / "both", [*own, *more]), test)
+    alone = await lessons(SteadyCluster(tmp_path / "alone", own), test)
+    both = await lessons(SteadyCluster(tmp_path / "both", [*own, *more]), test)
     assert fmean(both[:4]) > fmean(alone) - 0.01
     assert min(both[4:]) > fmean(both[:4]) - 0.02
 
@@ -54,7 +54,7 @@ async def test_nodes_learn_from_each_other_through_one_without_labels(
     one, other = skewed(rng, 2, 80)
     path = tmp_path / "line.csv"
     path.write_text("node-0,node-1\nnode-1,node-2\n")
-    cluster = Cluster(tmp_path, [one, unlabelled(one), other], topology=f"edges:{path}")
+    cluster = SteadyCluster(tmp_path, [one, unlabelled(one), other], topology=f"edges:{path}")
     scores = await lessons(cluster, test)
     assert min(scores) > 0.9
 
@@ -63,7 +63,7 @@ async def test_the_model_stays_as_it_is_while_all_labelled_nodes_are_away(
     autojump_clock, tmp_path, rng
 ):
     rows, test = skewed(rng, 6), clouds(rng, 2_000)
-    cluster = Cluster(tmp_path, [*rows[:3], *map(unlabelled, rows[3:])])
+    cluster = SteadyCluster(tmp_path, [*rows[:3], *map(unlabelled, rows[3:])])
     labelled, others = cluster.devices[:3], cluster.devices[3:]
     async with cluster.open():
         await cluster.start()
@@ -80,7 +80,9 @@ async def test_a_new_node_without_labels_gets_the_model_and_changes_none(
     autojump_clock, tmp_path, rng
 ):
     test = clouds(rng, 2_000)
-    cluster = Cluster(tmp_path, [*skewed(rng, 3), *[unlabelled(clouds(rng, 50)) for _ in range(3)]])
+    cluster = SteadyCluster(
+        tmp_path, [*skewed(rng, 3), *[unlabelled(clouds(rng, 50)) for _ in range(3)]]
+    )
     labelled, others = cluster.devices[:3], cluster.devices[3:]
     async with cluster.open():
         await cluster.start(*labelled)
@@ -97,7 +99,7 @@ async def test_a_seed_averages_only_clients_with_labels(autojump_clock, tmp_path
     """Three clients have 400 labelled rows each, and four have none."""
     test = clouds(rng, 2_000)
     rows = [*skewed(rng, 3, 400), *map(unlabelled, skewed(rng, 4))]
-    cluster = Cluster(tmp_path, [*rows, SETTINGS], mdns=False, hints=False, view=4)
+    cluster = SteadyCluster(tmp_path, [*rows, SETTINGS], mdns=False, hints=False, view=4)
     *nodes, seed = cluster.devices
     for device in nodes:
         device.config = attrs.evolve(device.config, peer=(seed.address,))
@@ -110,7 +112,9 @@ async def test_a_seed_averages_only_clients_with_labels(autojump_clock, tmp_path
 
 
 async def test_labels_that_arrive_later_are_used_without_a_restart(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, [unlabelled(clouds(rng, 50)), *skewed(rng, 2)], folder_interval_s=5)
+    cluster = SteadyCluster(
+        tmp_path, [unlabelled(clouds(rng, 50)), *skewed(rng, 2)], folder_interval_s=5
+    )
     device = cluster.devices[0]
     device.folder = tmp_path / "data"
     device.folder.mkdir()
@@ -128,7 +132,7 @@ async def test_labels_that_arrive_later_are_used_without_a_restart(autojump_cloc
 
 async def test_a_release_is_tested_only_by_nodes_with_labels(autojump_clock, tmp_path, rng):
     rows = [clouds(rng, 80) for _ in range(6)]
-    cluster = Cluster(tmp_path, [*rows[:2], *map(unlabelled, rows[2:])], validation=0.5)
+    cluster = SteadyCluster(tmp_path, [*rows[:2], *map(unlabelled, rows[2:])], validation=0.5)
     labelled, others = cluster.devices[:2], cluster.devices[2:]
     async with cluster.open():
         await cluster.start()
@@ -147,7 +151,7 @@ async def test_a_private_node_without_labels_adds_its_noise_also_after_a_restart
     autojump_clock, tmp_path, rng
 ):
     test, rows = clouds(rng, 500), [clouds(rng, 200) for _ in range(8)]
-    cluster = Cluster(tmp_path, [*rows, unlabelled(clouds(rng, 200))], manifest=SHARED)
+    cluster = SteadyCluster(tmp_path, [*rows, unlabelled(clouds(rng, 200))], manifest=SHARED)
     device = cluster.devices[-1]
     async with cluster.open():
         await cluster.start()
@@ -162,7 +166,7 @@ async def test_a_private_node_without_labels_adds_its_noise_also_after_a_restart
 
 async def test_a_cluster_without_any_labels_reports_it(autojump_clock, tmp_path, rng):
     rows = skewed(rng, 3)
-    cluster = Cluster(tmp_path, [*map(unlabelled, rows[:2]), rows[2]])
+    cluster = SteadyCluster(tmp_path, [*map(unlabelled, rows[:2]), rows[2]])
     *others, labelled = cluster.devices
 
     def reports():
@@ -176,7 +180,7 @@ async def test_a_cluster_without_any_labels_reports_it(autojump_clock, tmp_path,
 
 
 async def test_a_node_without_rows_waits_and_counts_no_rounds(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), folder_interval_s=5)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), folder_interval_s=5)
     device = cluster.devices[0]
     device.folder = tmp_path / "data"
     device.folder.mkdir()
@@ -202,7 +206,7 @@ async def test_a_node_is_untaught_only_if_its_one_neighbour_lacks_labels_too(
     autojump_clock, tmp_path, rng, has_teacher
 ):
     one, other = skewed(rng, 2, 80)
-    cluster = Cluster(tmp_path, [one if has_teacher else unlabelled(one), unlabelled(other)])
+    cluster = SteadyCluster(tmp_path, [one if has_teacher else unlabelled(one), unlabelled(other)])
     async with cluster.open():
         await cluster.start()
         await until(lambda: cluster.devices[1].status()["rounds"] > 55, within_s=3600)

@@ -12,7 +12,7 @@ from gossipfl.fleet.view import Condition, DeviceView
 from gossipfl.gossip.links import session
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.membership.records import id_of
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import skewed
 from tests.simulation.test_private import PRIVATE
@@ -50,7 +50,7 @@ def viewer_bytes(cluster: Cluster) -> int:
 
 @pytest.mark.smoke
 async def test_all_devices_are_shown_and_a_dead_one_is_silent_soon(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 6), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), **USUAL)
     names = {device.name for device in cluster.devices}
     async with cluster.open():
         await cluster.start()
@@ -77,7 +77,7 @@ async def test_all_devices_are_shown_and_a_dead_one_is_silent_soon(autojump_cloc
 async def test_vitals_cost_few_bytes_while_watched_and_none_otherwise(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 6), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 6), **USUAL)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(120)
@@ -111,7 +111,7 @@ async def test_devices_behind_a_seed_are_shown(autojump_clock, tmp_path, rng):
 
 
 async def test_private_devices_report_nothing_about_their_rows(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=PRIVATE, **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=PRIVATE, **USUAL)
     async with cluster.open():
         await cluster.start()
         async with cluster.watch(cluster.devices[0]) as viewer:
@@ -123,7 +123,7 @@ async def test_private_devices_report_nothing_about_their_rows(autojump_clock, t
 
 
 async def test_a_revoked_device_is_excluded_by_the_viewer(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 4), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), **USUAL)
     gone = cluster.devices[2]
     async with cluster.open():
         await cluster.start()
@@ -136,7 +136,7 @@ async def test_a_revoked_device_is_excluded_by_the_viewer(autojump_clock, tmp_pa
 
 @pytest.mark.parametrize("count", [1, 2])
 async def test_the_last_devices_of_a_cluster_are_watched_too(autojump_clock, tmp_path, rng, count):
-    cluster = Cluster(tmp_path, skewed(rng, count), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, count), **USUAL)
     async with cluster.open():
         await cluster.start()
         async with cluster.watch(cluster.devices[0]) as viewer:
@@ -149,7 +149,7 @@ async def test_the_last_devices_of_a_cluster_are_watched_too(autojump_clock, tmp
 
 
 async def test_devices_that_join_later_are_shown(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 4), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), **USUAL)
     *first, late = cluster.devices
     async with cluster.open():
         await cluster.start(*first)
@@ -168,7 +168,7 @@ async def test_nodes_of_version_0_1_0_keep_working_and_show_less(
 ):
     # They know neither viewers nor vitals, and take a viewer for a neighbour.
     monkeypatch.setattr(session, "is_viewer", lambda _: False)
-    cluster = Cluster(tmp_path, skewed(rng, 5), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5), **USUAL)
     names = {device.name for device in cluster.devices}
     async with cluster.open():
         await cluster.start()
@@ -193,7 +193,7 @@ async def test_all_devices_get_what_the_operator_signs(
 ):
     if is_old:  # as above
         monkeypatch.setattr(session, "is_viewer", lambda _: False)
-    cluster = Cluster(tmp_path, skewed(rng, 5), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 5), **USUAL)
     gone, *others = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -208,7 +208,7 @@ async def test_all_devices_get_what_the_operator_signs(
 
 
 async def test_a_device_that_is_away_gets_its_new_certificate_later(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 4), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), **USUAL)
     here, away, *_ = cluster.devices
     async with cluster.open():
         await cluster.start()

@@ -10,7 +10,7 @@ from gossipfl.fleet.metrics import write_metrics
 from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.fleet.view import Condition, FleetView
 from gossipfl.node.checks.learning_check import judge_status
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups, group_of, more_sums
 from tests.simulation.readings import skewed
 from tests.simulation.test_viewer import in_state, shown
@@ -30,7 +30,7 @@ def open_problems(device) -> list[str]:
 async def test_a_group_that_waits_is_a_problem_everywhere_until_it_trains(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SECURE)
     host, lost, member, outsider = cluster.devices
     async with cluster.open():
         await cluster.start()
@@ -68,7 +68,7 @@ async def test_a_group_that_waits_is_a_problem_everywhere_until_it_trains(
 async def test_the_only_group_names_its_lost_member_at_once_and_no_other(
     autojump_clock, tmp_path, rng, at
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 4), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SECURE)
     lost = cluster.devices[at]
     rest = [each for each in cluster.devices if each is not lost]
     blamed = set()
@@ -109,7 +109,7 @@ async def test_the_only_group_names_its_lost_member_at_once_and_no_other(
 async def test_a_host_whose_members_are_all_gone_misses_no_other_group(
     autojump_clock, tmp_path, rng
 ):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SECURE)
+    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SECURE)
     host, *rest = cluster.devices
     async with cluster.open():
         await cluster.start()

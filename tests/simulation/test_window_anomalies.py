@@ -14,12 +14,12 @@ from gossipfl.runtime.observer import Observer
 from gossipfl.sources.windows.files import Stamp
 from gossipfl.tasks.live.predictions import Prediction
 from tests.data.recordings.files import write_wav
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import START_S, Device
 from tests.tasks.window_anomalies.machine import FAULTS, RATE_HZ, sound, trained
 
 
-class Dated(Cluster):
+class Dated(SteadyCluster):
     """The clock of all devices and viewers is the Unix time."""
 
     def admit(self, *arguments, **settings) -> Device:

@@ -31,7 +31,7 @@ from gossipfl.tasks.output import Output
 from gossipfl.tasks.predictions import Stream
 from gossipfl.tasks.registry import TASKS, chosen_task, task_class, task_name, task_of
 from gossipfl.tasks.task import Task
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import START_S
 
 FOLDER = Path(gossipfl.__file__).parent / "tasks"
@@ -132,7 +132,7 @@ def check_empty_rows(run, model: str, path: Path, empty: set[str]) -> None:
 
 def read_files(folder: Path, manifest, files: tuple[str, ...]) -> Cluster:
     """A cluster with a device for each file."""
-    cluster = Cluster(
+    cluster = SteadyCluster(
         folder, [None] * len(files), manifest=manifest, validation=0.1, interval_s=5.0
     )
     for device, file in zip(cluster.devices, files, strict=True):

@@ -27,7 +27,7 @@ from gossipfl.learning.models.sequential import perceptron
 from gossipfl.runtime.status_socket import decode_vector
 from scripts.bench.common.figures import Figures, progress, small
 from scripts.bench.device_costs.daily import CLASSES, INPUTS, manifest_of
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster
 from tests.simulation.device import Device, NodeInput
 
 DAY_S = 86_400.0
@@ -109,7 +109,7 @@ def live(course: Course) -> Diary:
 def make_cluster(directory: Path, first: list[NodeInput], seed: int) -> Cluster:
     """Devices with a folder each, for further readings."""
     settings: Mapping[str, Any] = {"validation": 0.1, "folder_interval_s": 2.0}
-    cluster = Cluster(directory, first, manifest=PUMPS, seed=seed, **settings)
+    cluster = SteadyCluster(directory, first, manifest=PUMPS, seed=seed, **settings)
     for device in cluster.devices:
         device.folder = directory / f"{device.name}-data"
         device.folder.mkdir()

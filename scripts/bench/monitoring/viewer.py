@@ -34,7 +34,7 @@ from scripts.bench.common.counters import cpu_s, peak_mb
 from scripts.bench.common.figures import Figures, Unavailable, progress, small
 from tests.monitoring.page.browser import PROGRAM, Tab, open_browser
 from tests.monitoring.page.standin import StandIn, make_fleet
-from tests.simulation.cluster import Cluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.readings import skewed
 
 DEVICES: Final = small(100, 3)
@@ -215,7 +215,7 @@ def measure_vitals(figures: Figures, quick: bool) -> None:
 
 async def _live(folder: Path, minutes: int, failures: int) -> tuple[float, float, list[float]]:
     rng = np.random.default_rng(7)
-    cluster = Cluster(folder, skewed(rng, SIMULATED), interval_s=5.0, hints=True)
+    cluster = SteadyCluster(folder, skewed(rng, SIMULATED), interval_s=5.0, hints=True)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(60 * minutes / 10)

@@ -25,7 +25,7 @@ from gossipfl.protocol.groups.masks import Masks
 from gossipfl.runtime.environment import Environment
 from gossipfl.transports.faults import Faults
 from scripts.bench.common.figures import Figures, progress, small
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.grouped import SECURE, more_sums
 from tests.simulation.readings import clouds, skewed
@@ -96,7 +96,7 @@ async def _torment(folder: Path, faults: int, *, must_recover: bool) -> None:
     """Each fault hits some members of a group, or all. A restored device comes with other rows."""
     rng = np.random.default_rng(5)
     slow = Faults(delay_s=0.05, jitter_s=0.1)  # so that faults also hit open calls
-    cluster = Cluster(folder, [*skewed(rng, SIZE)], manifest=SECURE, faults=slow)
+    cluster = SteadyCluster(folder, [*skewed(rng, SIZE)], manifest=SECURE, faults=slow)
     devices = cluster.devices
     backups: dict[Device, list[Path]] = defaultdict(list)
     async with cluster.open():

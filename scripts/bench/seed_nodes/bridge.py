@@ -27,7 +27,7 @@ from gossipfl.runtime.kernels import warm_kernels
 from gossipfl.tasks.reading import infer_schema
 from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.figures import Figures, progress, small
-from tests.simulation.cluster import Cluster, settle
+from tests.simulation.cluster import Cluster, SteadyCluster, settle
 from tests.simulation.device import Device
 
 
@@ -227,7 +227,9 @@ async def _live(directory: Path, kind: Kind, seed: int, run_s: float) -> Found:
         for number, part in enumerate(shares.parts)
     ]
     seeds = [CoordinatorSettings()] if kind.startswith("led") else []
-    cluster = Cluster(directory, [*learners, *seeds], seed=seed, manifest=manifest, hints=False)
+    cluster = SteadyCluster(
+        directory, [*learners, *seeds], seed=seed, manifest=manifest, hints=False
+    )
     nodes = cluster.devices[:NODES]
     rest = cluster.devices[NODES:]
     islands = Islands(cluster, nodes, rest, returns=kind == "led-returning")

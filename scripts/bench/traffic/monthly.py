@@ -16,7 +16,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.learning.models.sequential import perceptron
 from scripts.bench.common.figures import Figures, progress, small
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 
 DEVICES: Final = 5
 MONTH_S: Final = 30 * 86_400.0
@@ -50,7 +50,7 @@ async def _sent(preset: str, time_s: float) -> NDArray[np.float64]:
     settings = {"interval_s": NodeConfig(preset=preset).usual_interval_s, **PRESETS[preset]}
     settings.setdefault("resend_s", NodeConfig().resend_s)
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(
+        cluster = SteadyCluster(
             Path(folder), [rows_of(i) for i in range(DEVICES)], manifest=MANIFEST, **settings
         )
         async with cluster.open():
@@ -104,7 +104,7 @@ async def _scores(first: int) -> list[float]:
     *rows, last, test = (rows_of(first + number, SPREAD) for number in range(DEVICES + 1))
     rows.append(attrs.evolve(last, targets=np.empty((len(last), 0), np.float32)))
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(Path(folder), rows, manifest=MANIFEST)
+        cluster = SteadyCluster(Path(folder), rows, manifest=MANIFEST)
         async with cluster.open():
             await cluster.start()
             await trio.sleep(LEARN_S)

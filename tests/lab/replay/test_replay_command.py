@@ -18,7 +18,7 @@ from gossipfl.runtime.observer import Observer
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.spec import ModelSpec
 from tests.simulation import device as simulated
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import SteadyCluster
 from tests.tasks.anomaly_detection.detectors.motor import write
 from tests.tasks.anomaly_detection.plant import DAY, DAY_S, plant
 
@@ -55,7 +55,7 @@ async def test_a_replay_has_the_events_of_a_real_node(tmp_path, autojump_clock):
     manifest = make_manifest("plants", read_options(ModelSpec, {"anomalies": True}), like=log)
     autojump_clock.jump(simulated.START_S)
     settings = {"interval_s": 5.0, "folder_interval_s": 30.0, "validation": 0.1, "silence": "off"}
-    cluster = Cluster(tmp_path, [None], manifest=manifest, **settings)
+    cluster = SteadyCluster(tmp_path, [None], manifest=manifest, **settings)
     (device,) = cluster.devices
     device.clock_off_s = -simulated.START_S
     device.directory.chmod(0o700)

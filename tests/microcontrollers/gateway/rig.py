@@ -29,7 +29,7 @@ from gossipfl.runtime.state.opening import open_store
 from gossipfl.runtime.state.saved import Saved
 from tests.firmware.device import NEVER, Device
 from tests.firmware.library import Firmware
-from tests.simulation.cluster import MANIFEST, Cluster
+from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.device import Device as Machine
 
 
@@ -97,7 +97,7 @@ class GatewayRig:
         self._config = NodeConfig(**{"interval_s": 1.0, **settings})
         self.takes_samples = takes_samples
         learners = [self._learner(manifest) for _ in devices]
-        self.cluster = Cluster(directory, [*learners, *nodes], manifest=manifest, **settings)
+        self.cluster = SteadyCluster(directory, [*learners, *nodes], manifest=manifest, **settings)
         self.services: list[DeviceService] = []
         self._scopes: dict[int, trio.CancelScope] = {}
 

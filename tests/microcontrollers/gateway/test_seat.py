@@ -34,7 +34,7 @@ from tests.firmware.device import Device as Chip
 from tests.firmware.test_values import DATA, FEATURES, ROWS, SCALE, SQUARED, TARGETS
 from tests.firmware.values import ValueDevice, compile_for, facts_for
 from tests.microcontrollers.gateway.rig import SimulatedDevice
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.simulation.grouped import form_groups, group_of
 from tests.simulation.readings import clouds
 
@@ -126,7 +126,10 @@ async def test_boards_teach_their_group_and_it_waits_only_while_all_sleep(
     test, rows = clouds(rng, 500), [clouds(rng, count, share=1) for count in (50, 30)]
     readings = [clouds(rng, 40, share=0), clouds(rng, 40, share=0)]
     readings.insert(place, Boards(PLAN))
-    cluster, register = Cluster(tmp_path, readings, manifest=GROUPED), Register(tmp_path / "hall")
+    cluster, register = (
+        SteadyCluster(tmp_path, readings, manifest=GROUPED),
+        Register(tmp_path / "hall"),
+    )
     seat, other = cluster.devices[place], cluster.devices[1]
     boards = {
         f"board-{at}": SimulatedDevice(Chip(firmware, each.features, each.targets, chance=at))
@@ -175,7 +178,7 @@ async def test_a_board_that_predicts_values_learns_in_its_group(autojump_clock, 
     board = SimulatedDevice(ValueDevice(compile_for(facts, tmp_path), facts, ROWS[is_cold]))
     warm = [DATA.take(each) for each in np.array_split(np.flatnonzero(~is_cold), 2)]
     boards = Boards(plan_for(manifest, NodeConfig(interval_s=1.0)))
-    cluster = Cluster(tmp_path, [boards, *warm], manifest=manifest)
+    cluster = SteadyCluster(tmp_path, [boards, *warm], manifest=manifest)
     seat, register = cluster.devices[0], Register(tmp_path / "hall")
     async with cluster.open(), trio.open_nursery() as nursery:
         await cluster.start()

@@ -25,7 +25,7 @@ from tests.firmware.library import COMPILER, NO_COMPILER, Firmware
 from tests.firmware.values import ValueDevice, compile_for, facts_for, floats
 from tests.microcontrollers.gateway.rig import GatewayRig, SimulatedDevice
 from tests.microcontrollers.gateway.test_seat import serve
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.simulation.grouped import form_groups, group_of
 
 pytestmark = pytest.mark.skipif(COMPILER is None, reason=NO_COMPILER)
@@ -108,7 +108,10 @@ async def errors_in_group(folder: Path, parts: list[np.ndarray], *, on_boards: b
         learners[:3] = [Boards(plan_for(manifest, NodeConfig(interval_s=1.0)))]
         firmware = compile_for(facts, folder)
         chips = [ValueDevice(firmware, facts, ROWS[parts[at]], at) for at in range(3)]
-    cluster, register = Cluster(folder, learners, manifest=manifest), Register(folder / "hall")
+    cluster, register = (
+        SteadyCluster(folder, learners, manifest=manifest),
+        Register(folder / "hall"),
+    )
     seat, computer = cluster.devices[0], cluster.devices[-1]
 
     async def errors_at(sums: int) -> list[float]:

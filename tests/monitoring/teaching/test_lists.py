@@ -6,11 +6,11 @@ from gossipfl.errors import Untrusted
 from gossipfl.monitoring.teaching import lists
 from gossipfl.monitoring.teaching.lists import LESSONS_MAX, Lists, choose_lessons
 from gossipfl.protocol.wire.teaching import LIST_MAX
-from tests.simulation.cluster import Cluster
+from tests.simulation.cluster import SteadyCluster
 
 
 def open_lists(folder, count, name="node"):
-    devices = Cluster(folder, [None] * count, name=name).devices
+    devices = SteadyCluster(folder, [None] * count, name=name).devices
     return [Lists(each.credentials(), ()) for each in devices]
 
 

@@ -28,7 +28,7 @@ from gossipfl.operator.directory import Operator
 from gossipfl.runtime.observer import Observer
 from gossipfl.standalone.model_files import write_model_file
 from gossipfl.tasks.reinforcement import task
-from tests.simulation.cluster import MANIFEST, Cluster, until
+from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.tasks.reinforcement.doors import Doors
 
 DOORS = "tests.tasks.reinforcement.doors:Doors"
@@ -378,7 +378,7 @@ async def test_nodes_learn_follow_restart_and_judge_releases(
     monkeypatch.setattr(task, "ROUND_S", math.inf)
     manifest = attrs.evolve(Operator(lab).manifest, show_predictions=True)
     manifest = attrs.evolve(manifest, schema=attrs.evolve(manifest.schema, discount=0.1))
-    cluster = Cluster(tmp_path, [None, None], manifest=manifest)
+    cluster = SteadyCluster(tmp_path, [None, None], manifest=manifest)
     first, second = cluster.devices
     explorer, follower = start_anew(first), start_anew(second, explore=False)
     async with cluster.open():
