@@ -142,6 +142,7 @@ nav:
           - reference/node.md
           - reference/clusters.md
           - reference/invitations.md
+          - reference/backups.md
           - reference/machines.md
           - reference/page.md
           - reference/alarms.md

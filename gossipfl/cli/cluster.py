@@ -11,6 +11,7 @@ import attrs
 import click
 
 from gossipfl.adapters.spec import AppSpec
+from gossipfl.cli.cluster_backup import backup, restore
 from gossipfl.cli.cluster_define import define
 from gossipfl.cli.cluster_invite import invite
 from gossipfl.cli.cluster_members import admit, open_cluster, revoke
@@ -34,6 +35,7 @@ from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.view import PROBLEMS
+from gossipfl.operator.backups.reminder import BACKED_UP
 from gossipfl.operator.directory import (
     CLUSTERS,
     Operator,
@@ -41,7 +43,9 @@ from gossipfl.operator.directory import (
     find_cluster,
     known_clusters,
 )
+from gossipfl.operator.places import listed_states
 from gossipfl.protocol.security.identity import encode_public
+from gossipfl.runtime.state.home import is_locked
 from gossipfl.tasks.conflicts import check, explained, features_of
 from gossipfl.tasks.draft_options import ANOMALIES, UNEQUAL, corrected, specs_of, split
 from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
@@ -53,8 +57,8 @@ CLASSES_LENGTH: Final = 400
 def command() -> None:
     """Create a cluster, admit devices and revoke them.
 
-    The operator's directory, ~/.gossipfl/clusters/NAME, contains the authority key. Back it up,
-    and do not copy it to the devices.
+    The operator's directory, ~/.gossipfl/clusters/NAME, contains the signing key. `backup` writes
+    it to one encrypted file, and `restore` brings it to any computer.
     """
 
 
@@ -62,6 +66,8 @@ command.add_command(admit)
 command.add_command(revoke)
 command.add_command(define)
 command.add_command(invite)
+command.add_command(backup)
+command.add_command(restore)
 
 
 CREATE_SECTIONS: Final = {
@@ -339,7 +345,8 @@ def _devices(operator: Operator) -> str:
 def remove(name: str, yes: bool) -> None:
     """Remove the cluster NAME from this computer.
 
-    Its devices continue to train. The directory with the keys is renamed, not deleted.
+    Its devices continue to train. The directory with the keys is renamed, not deleted. The command
+    says how to erase it.
     """
 
     operator = Operator(find_cluster(name))
@@ -348,9 +355,15 @@ def remove(name: str, yes: bool) -> None:
             raise ConfigError(f"removing {name} needs --yes without a terminal")
         click.confirm(f"Remove cluster {name} with {_devices(operator)}?", abort=True)
     path = operator.path
+    states = listed_states(path)
     aside = operator.remove()
     click.echo(f"Removed {name}; its keys are in {aside}")
     click.echo(f"To bring it back: mv {shlex.quote(str(aside))} {shlex.quote(str(path))}")
+    click.echo(f"To erase the signing key here: rm -r {shlex.quote(str(aside))}")
+    if not (aside / BACKED_UP).exists():
+        click.echo("No backup was made of it. Without the key, no one can invite or revoke.")
+    if any(map(is_locked, states)):
+        click.echo("Restart the node of this computer, which has the key in its memory.")
 
 
 @command.command()

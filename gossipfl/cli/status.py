@@ -86,8 +86,9 @@ def show_status(state: Path, *, as_json: bool, starts: str = "node") -> None:
             f"`gossipfl watch` runs in {state}, not a node. `gossipfl watch --text` shows all "
             "devices"
         )
+    backup = None if "devices" in answer else _advise_backup(expand(state))
     if as_json:
-        print_json(answer)
+        print_json(answer | ({"backup": backup} if backup else {}))
     elif "devices" in answer:
         gateway = read_answer(GatewayStatus, answer)
         print_devices(gateway)
@@ -95,10 +96,24 @@ def show_status(state: Path, *, as_json: bool, starts: str = "node") -> None:
             click.echo()
             _print(gateway.seat)
     else:
-        _print(read_answer(NodeStatus, answer))
+        _print(read_answer(NodeStatus, answer), backup)
 
 
-def _print(status: NodeStatus) -> None:
+def _advise_backup(state: Path) -> str | None:
+    """None unless the signing key is beside the node, and needs a backup."""
+    from gossipfl.operator.places import admission_in, find_directory
+    from gossipfl.runtime.state.home import Home
+
+    admission = admission_in(state)
+    directory = None if admission is None else find_directory(Home(state), admission.authority)
+    if directory is None:
+        return None
+    from gossipfl.operator.backups.reminder import advise_backup
+
+    return advise_backup(directory)
+
+
+def _print(status: NodeStatus, backup: str | None = None) -> None:
     from rich.table import Table
     from rich.text import Text
 
@@ -106,7 +121,7 @@ def _print(status: NodeStatus) -> None:
 
     console = make_console()
     facts = Table.grid(padding=(0, 2))
-    for label, value in _facts(status):
+    for label, value in [*_facts(status), *([("backup", backup)] if backup else [])]:
         # Names and classes come from files, so they must not control the terminal.
         lines = "\n".join(map(clean_text, value.split("\n")))
         facts.add_row(Text(label, "bold red" if label in FAULTS else "bold"), lines)

@@ -238,10 +238,14 @@ class Operator:
             if it was restored from a backup. Lists of other clusters are ignored.
         """
         with self.locked():
-            ledger = self.ledger
-            member = _to_revoke(ledger.members, name, self.path)
-            signed = self._revoke(ledger, member.serial, known)
-            write_ledger(self.path, ledger.replacing(member, evolve(member, revoked=True)))
+            return self.revoke_locked(name, known)
+
+    def revoke_locked(self, name: str, known: bytes | None = None) -> bytes:
+        """`revoke` for a caller that is in a block of `locked`."""
+        ledger = self.ledger
+        member = _to_revoke(ledger.members, name, self.path)
+        signed = self._revoke(ledger, member.serial, known)
+        write_ledger(self.path, ledger.replacing(member, evolve(member, revoked=True)))
         return signed
 
     def revoke_serial(self, serial: int, known: bytes | None = None) -> bytes:
@@ -339,7 +343,7 @@ class Operator:
     def locked(self) -> Iterator[None]:
         """Prevents two processes from using the same serial number."""
         home = Home(self.path)
-        _wait_for_lock(home)
+        wait_for_lock(home)
         try:
             yield
         finally:
@@ -354,7 +358,8 @@ class Operator:
         return secret
 
 
-def _wait_for_lock(home: Home) -> None:
+def wait_for_lock(home: Home) -> None:
+    """Raises StateError if another command holds the directory for too long."""
     for _ in range(round(LOCK_S / LOCK_RETRY_S)):
         with contextlib.suppress(StateError):
             home.lock()

@@ -1,6 +1,6 @@
 """A device that is in no cluster creates one."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -15,9 +15,11 @@ from gossipfl.common.files import read_present, write_private
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
 from gossipfl.data.readers.faults import file_errors
-from gossipfl.errors import OptionError, StateError, TooFewRows
+from gossipfl.errors import ConfigError, OptionError, StateError, TooFewRows
 from gossipfl.node.joining.joining import default_name
 from gossipfl.node.opened_device import check_alarms
+from gossipfl.node.settings import check_data_exists
+from gossipfl.operator.backups.succession import describe_refusal, find_vacant, succeed
 from gossipfl.operator.directory import (
     CLUSTERS,
     IN_STATE,
@@ -26,7 +28,7 @@ from gossipfl.operator.directory import (
     suits_usual_place,
 )
 from gossipfl.operator.first_file import with_models
-from gossipfl.operator.task_list import Task, define
+from gossipfl.operator.task_list import Task, define, tasks_of
 from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import encode_public
@@ -47,10 +49,11 @@ from gossipfl.tasks.draft_options import (
 PATH_BYTES_MAX: Final = 4096
 
 
-def open_alone(config: NodeConfig) -> None:
+def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) -> None:
     """Give a device that is in no cluster its own, if it has addresses, or files and a task.
 
-    Call this after a join file was taken. Raises ConfigError, DataError or StateError.
+    It joins a restored cluster instead, if that is vacant. Call this after a join file was taken.
+    say: gets sentences for the owner. Raises ConfigError, DataError or StateError.
     """
     home = Home(config.state)
     asked = config.task_options
@@ -59,12 +62,26 @@ def open_alone(config: NodeConfig) -> None:
     if not home.admission.exists():
         if config.data is None or not config.may_be_alone:
             return
-        _create(home, config)
+        if (vacant := find_vacant(home)) is not None:
+            _check_succession(home, config, vacant)
+            succeed(home, config, vacant, say)
+        else:
+            _create(home, config)
     if asked and own_operator(home) is None and not _has_tasks(home, asked):
         raise OptionError(
             f"--{next(iter(asked))} is only for a device in a cluster of its own. Here the "
             "operator chooses the task: leave it out"
         )
+
+
+def _check_succession(home: Home, config: NodeConfig, vacant: Operator) -> None:
+    """Raises ConfigError for a typing error, or a task that the cluster has never had."""
+    check_data_exists(config)
+    known = [tasks_of(vacant)]
+    if vacant.draft is not None:
+        known.append([*map(Task, split(vacant.draft.options))])
+    if not any(with_tasks(tasks, config.task_options) == tasks for tasks in known):
+        raise ConfigError(describe_refusal(vacant, home))
 
 
 def _create(home: Home, config: NodeConfig) -> None:

@@ -6,12 +6,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from gossipfl.common.files import read_bytes, read_present
+from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, StateError, Untrusted
+from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.revocations import open_revocations
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.state.home import CLUSTERS, IN_STATE, REMOVED, Home
+from gossipfl.runtime.state.moving import ADMISSION, stored_admission
 
 # In the operator's directory: a folder with the path of each node's state on this computer.
 NODES: Final = "nodes"
@@ -38,6 +40,36 @@ def read_path(file: Path) -> Path | None:
     """The path that a file contains, or None without that file. Raises StateError."""
     content = read_present(file, PATH_BYTES_MAX)
     return Path(os.fsdecode(content)) if content and b"\0" not in content else None
+
+
+def listed_states(directory: Path) -> list[Path]:
+    """The state directories that an operator's directory lists. They may be gone."""
+    states = [directory.absolute().parent] if directory.name == IN_STATE else []
+    for entry in sorted((directory / NODES).glob("[0-9]*")):
+        with suppress(StateError):
+            if (state := read_path(entry)) is not None:
+                states.append(state)
+    return [*dict.fromkeys(states)]
+
+
+def list_state(directory: Path, serial: int, state: Path) -> None:
+    """Let the operator's commands find the node with this serial number. Raises StateError."""
+    write_private(Home(directory / NODES).path / str(serial), bytes(state.absolute()))
+
+
+def unlist_state(directory: Path, state: Path) -> None:
+    """Forget the nodes that had this state directory."""
+    for entry in (directory / NODES).glob("[0-9]*"):
+        with suppress(StateError, OSError):
+            if read_path(entry) == state.absolute():
+                entry.unlink()
+
+
+def admission_in(state: Path) -> Admission | None:
+    """That of the device with this state directory, or None. It creates nothing there."""
+    if not os.path.exists(state / ADMISSION) or not os.path.exists(state / "device.key"):
+        return None
+    return stored_admission(state / ADMISSION, Home(state).device_key())
 
 
 def _candidates(home: Home) -> Iterator[Path]:

@@ -105,7 +105,7 @@ def run_device(
         if is_node and (settings.task_options or makes_cluster):
             from gossipfl.operator.founding import open_alone
 
-            open_alone(settings)
+            open_alone(settings, say)
         sink = SINKS[events]
         device = Device(settings, *([sink] if sink else []), open_custody=Custody, **brought)
     if on_open is not None:
@@ -122,7 +122,12 @@ def take_join(settings: NodeConfig, join: Path, *, is_node: bool) -> None:
         return
     from gossipfl.node.joining.joining import join_cluster, read_join
 
-    join_cluster(settings, read_join(join), lambda text: click.echo(f"gossipfl: {text}", err=True))
+    join_cluster(settings, read_join(join), say)
+
+
+def say(text: str) -> None:
+    """Print a sentence on the progress of a start."""
+    click.echo(f"gossipfl: {text}", err=True)
 
 
 def prepare_to_stay(*, prints_events: bool = True) -> None:

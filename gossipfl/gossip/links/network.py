@@ -63,9 +63,9 @@ class Network:
         """Those of the settings, and the inviting node until this one remembers a member."""
         named = self._context.config.peer
         inviter = self._context.environment.inviter_address
-        if inviter is None or inviter in named or self._context.saved.kept.get(MEMBERS):
+        if inviter is None or self._context.saved.kept.get(MEMBERS):
             return named
-        return (*named, inviter)
+        return tuple(dict.fromkeys((*named, *inviter.split())))
 
     def _bound(self) -> tuple[str, int]:
         """The host and port at which this node listens.

@@ -20,7 +20,7 @@ MISTYPED: Final = (
     f"`gossipfl cluster invite` has printed. It begins with {PREFIX}"
 )
 _CHECKSUM_BYTES: Final = 4
-_ADDRESS: Final = re.compile(r"[!-~]{1,300}")
+ADDRESS: Final = re.compile(r"[!-~]{1,300}")
 # A typo can be in the prefix too.
 _RESEMBLES: Final = re.compile(rf"{PREFIX}|^[^/.]*[a-z2-7]{{40}}[^/.]*$", re.IGNORECASE)
 
@@ -34,7 +34,7 @@ class Invitation:
     addresses: tuple[str, ...] = ()
 
     def __attrs_post_init__(self) -> None:
-        if len(self.addresses) > ADDRESSES_MAX or not all(map(_ADDRESS.fullmatch, self.addresses)):
+        if len(self.addresses) > ADDRESSES_MAX or not all(map(ADDRESS.fullmatch, self.addresses)):
             raise ConfigError(f"an invitation holds up to {ADDRESSES_MAX} addresses, in ASCII")
 
     @property

@@ -76,13 +76,13 @@ def take_admission(home: Home, sealed: bytes) -> None:
         write_private(home.admission, sealed)
 
 
-def note_inviter(home: Home, cluster_id: bytes, address: str) -> None:
+def note_inviter(home: Home, cluster_id: bytes, *addresses: str) -> None:
     """Without mDNS, an invited device knows no other member. Raises StateError."""
-    write_private(home.path / INVITER, cluster_id + address.encode())
+    write_private(home.path / INVITER, cluster_id + " ".join(addresses).encode())
 
 
 def noted_inviter(home: Home, cluster_id: bytes) -> str | None:
-    """The address of the node that has admitted this device to the cluster, or None."""
+    """The addresses of the first members that this device knew, with spaces between, or None."""
     with contextlib.suppress(StateError, UnicodeError):
         noted = read_bytes(home.path / INVITER)
         if noted.startswith(cluster_id):
