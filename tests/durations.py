@@ -21,6 +21,11 @@ def soaked(cases: Iterable[object]) -> list[object]:
     return [pytest.param(each, marks=pytest.mark.soak) for each in cases]
 
 
+def with_smoke(cases: Iterable[object], *chosen: object) -> list[object]:
+    """All these cases of a test, of which the chosen ones are among the quick tests."""
+    return [pytest.param(x, marks=[pytest.mark.smoke] if x in chosen else []) for x in cases]
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--name-long", action="store_true", help="name the tests that should be marked `long`"

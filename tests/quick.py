@@ -3,12 +3,14 @@
 A test is quick if it is in a folder of the gossip engine or marked `smoke`, and not marked `long`.
 """
 
+import re
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 TESTS: Final = Path(__file__).parent
+SMOKE: Final = re.compile(rb"mark\.smoke|with_smoke")
 ENGINE: Final = (
     "cluster",
     "common",
@@ -33,7 +35,7 @@ def is_engine(path: Path) -> bool:
 
 def may_have_quick_tests(path: Path) -> bool:
     """Judges a file without importing it. Importing all files takes half a minute."""
-    return is_engine(path) or b"mark.smoke" in path.read_bytes()
+    return is_engine(path) or SMOKE.search(path.read_bytes()) is not None
 
 
 def is_quick(item: pytest.Item) -> bool:

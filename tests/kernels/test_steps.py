@@ -33,6 +33,7 @@ from gossipfl.learning.models.layers import (
 )
 from gossipfl.learning.models.sequential import Sequential, perceptron
 from gossipfl.learning.settings import TrainingSettings
+from tests.durations import with_smoke
 
 
 class Shaped:
@@ -262,8 +263,8 @@ def test_gradient_equals_finite_differences(shape):
         assert vectors[layout.GRADIENT, i] == pytest.approx((up - down) / 2e-6, rel=1e-3, abs=1e-5)
 
 
-@pytest.mark.smoke
-@pytest.mark.parametrize("shape", ARCHITECTURES)
+# Compiling the kernels of all other layers takes longer than any quick test.
+@pytest.mark.parametrize("shape", with_smoke(ARCHITECTURES, *ARCHITECTURES[:9]))
 @pytest.mark.parametrize(
     "settings",
     [

@@ -217,7 +217,6 @@ async def test_a_node_learns_from_an_appended_log(directory: Path) -> None:
     assert sum(event["rows"] for event in events(member, "data.arrived")) == 45
 
 
-@pytest.mark.smoke
 async def test_a_port_in_use_is_reported(directory: Path) -> None:
     (member,) = lone(directory).members
     with socket.socket() as taken:

@@ -1,7 +1,6 @@
 """A relayed link over real sockets, between nodes that cannot reach each other's address."""
 
 import numpy as np
-import pytest
 import trio
 from attrs import evolve
 
@@ -26,7 +25,6 @@ def exchanged(device: Device, before: int) -> bool:
     return device.status()["exchanges"] > before + 20
 
 
-@pytest.mark.smoke
 async def test_two_nodes_link_through_a_seed_over_tcp(tmp_path, monkeypatch):
     rng = np.random.default_rng(0)
     cluster = SteadyCluster(tmp_path, [*skewed(rng, 2), CoordinatorSettings()], mdns=False)

@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Final
 
 import numpy as np
-import pytest
 import trio
 import trio.testing
 
@@ -49,7 +48,6 @@ def test_the_schedule_of_trio_can_still_be_seeded() -> None:
     assert trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING is True
 
 
-@pytest.mark.smoke
 def test_the_same_seed_gives_the_same_run(tmp_path: Path) -> None:
     assert run(tmp_path / "a", 3, 5) == run(tmp_path / "b", 3, 5)
 

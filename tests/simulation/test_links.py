@@ -6,7 +6,6 @@ from typing import Final
 
 import attrs
 import numpy as np
-import pytest
 import trio
 
 from gossipfl.gossip.links import connector
@@ -23,7 +22,6 @@ def set_peers(device, *others) -> None:
     device.config = attrs.evolve(device.config, peer=addresses)
 
 
-@pytest.mark.smoke
 async def test_a_node_keeps_at_most_view_max_links(autojump_clock, tmp_path, rng):
     cluster = SteadyCluster(tmp_path, skewed(rng, 9), view=2, view_max=3, interval_s=10.0)
     async with cluster.open():

@@ -3,7 +3,6 @@
 from contextlib import suppress
 from typing import Any, Final
 
-import pytest
 import trio
 
 from gossipfl.errors import Unreachable
@@ -38,7 +37,6 @@ def living_members(device: Device) -> int:
     return int(device.status()["members"]["living"])
 
 
-@pytest.mark.smoke
 async def test_a_node_that_knows_one_member_learns_of_all(autojump_clock, tmp_path, rng):
     cluster = SteadyCluster(tmp_path, skewed(rng, 10), view=3, view_max=5, **QUICK)
     set_previous_as_peer(cluster)

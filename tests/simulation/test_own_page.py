@@ -2,7 +2,6 @@
 
 import json
 
-import pytest
 import trio
 
 from gossipfl.fleet.view import Condition
@@ -11,7 +10,6 @@ from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import clouds
 
 
-@pytest.mark.smoke
 async def test_a_node_shows_its_state_links_trend_and_journal(autojump_clock, tmp_path, rng):
     cluster = SteadyCluster(tmp_path, [clouds(rng, 80) for _ in range(3)], validation=0.5)
     first = cluster.devices[0]

@@ -56,7 +56,6 @@ def users(cluster: Cluster) -> list[Device]:
     return [device for device in cluster.devices if released(device).get("used")]
 
 
-@pytest.mark.smoke
 async def test_a_good_release_reaches_all_slice_by_slice(autojump_clock, tmp_path, rng):
     cluster = mesh(tmp_path, rng)
     async with cluster.open():

@@ -129,7 +129,6 @@ async def test_a_look_scans_the_month_at_most_once(clock, tmp_path, monkeypatch)
     assert len(scans) == 2
 
 
-@pytest.mark.smoke
 async def test_a_word_crosses_a_line_and_withdrawing_undoes_it(clock, tmp_path, sent):
     cluster, (first, middle, last) = make_rooms(tmp_path, 3)
     async with cluster.open():

@@ -30,7 +30,6 @@ def linked(devices: list[Device]) -> dict[str, list[str]]:
     return {device.name: sorted(device.neighbours()) for device in devices}
 
 
-@pytest.mark.smoke
 @pytest.mark.parametrize("name", ["star", "torus", "exponential"])
 async def test_nodes_keep_exactly_the_links_of_the_topology(
     autojump_clock, tmp_path, rng, name: str

@@ -31,6 +31,7 @@ from gossipfl.tasks.output import Output
 from gossipfl.tasks.predictions import Stream
 from gossipfl.tasks.registry import TASKS, chosen_task, task_class, task_name, task_of
 from gossipfl.tasks.task import Task
+from tests.durations import with_smoke
 from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import START_S
 
@@ -38,6 +39,7 @@ FOLDER = Path(gossipfl.__file__).parent / "tasks"
 HOURS = 24 * 25
 # They have such tests in their own folder.
 WITHOUT_FILES = ("reinforcement",)
+WITH_FILES = [name for name in TASKS if name not in WITHOUT_FILES]
 
 
 def write_house(path: Path, seed: int, fault: range = range(0)) -> str:
@@ -57,8 +59,7 @@ def write_house(path: Path, seed: int, fault: range = range(0)) -> str:
     return str(path)
 
 
-@pytest.mark.smoke
-@pytest.mark.parametrize("name", [each for each in TASKS if each not in WITHOUT_FILES])
+@pytest.mark.parametrize("name", with_smoke(WITH_FILES, "classification"))
 def test_a_task_trains_predicts_evaluates_simulates_exports_and_runs(name, run, tmp_path):
     def ok(*arguments: str) -> str:
         status, out, errors = run(*arguments)

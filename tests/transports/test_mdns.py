@@ -96,6 +96,7 @@ async def test_other_clusters_and_versions_are_not_reported(tag: str, nursery) -
     assert {sighting.instance for sighting in ours.seen} == {same.instance}
 
 
+@pytest.mark.long
 async def test_malicious_records_are_ignored(tag: str, nursery) -> None:
     ours, friend = Watch(7001, tag), Watch(7002, tag)
     await start(nursery, ours)
@@ -160,6 +161,7 @@ async def test_packets_contain_no_names(tag: str, nursery) -> None:
     assert max(len(packet) for packet in ours) < 400
 
 
+@pytest.mark.long
 async def test_new_address_is_announced(tag: str, nursery) -> None:
     own = ["127.0.0.1"]
 

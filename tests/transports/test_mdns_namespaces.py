@@ -142,6 +142,7 @@ async def confirmed(host: str) -> None:
         await trio.sleep(0.05)
 
 
+@pytest.mark.long
 async def test_hosts_find_each_other_without_ipv4(hosts: list[str]) -> None:
     for host in hosts[:2]:
         ip("-n", host, "-4", "address", "flush", "dev", "eth0")

@@ -161,6 +161,7 @@ async def test_cancelled_server_closes_its_links_and_frees_its_port(loopback) ->
         await loopback.dial(address)
 
 
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems have no such option")
 async def test_a_request_and_its_answer_take_three_packets(loopback, nursery) -> None:
     """Whichever end asks: the answer also acknowledges the request."""

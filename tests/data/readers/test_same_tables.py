@@ -14,6 +14,7 @@ from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.tasks.reading import propose_schema
 from tests.data import sheets
 from tests.data.sheets import Shown
+from tests.durations import with_smoke
 
 ROWS = 60
 START = dt.datetime(2025, 3, 13, 7)
@@ -164,8 +165,7 @@ def test_each_kind_of_file_is_compared():
     assert kinds == {kind.endings for kind in KINDS}
 
 
-@pytest.mark.smoke
-@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("form", with_smoke(FORMS, "d.tsv", "d.jsonl"))
 @pytest.mark.parametrize("name", TABLES)
 def test_a_table_is_the_same_in_every_form(tmp_path, read_csv, name, form):
     columns, targets, choices = TABLES[name]

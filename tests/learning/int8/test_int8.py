@@ -75,6 +75,7 @@ def last_step(spec, integers):
     return np.tile(weights * integers.arrays[f"steps{number}"], math.prod(stage.result[:2]))
 
 
+@pytest.mark.long
 @given(trained())
 @settings(max_examples=60)
 def test_outputs_are_those_of_the_trained_model_within_a_step(case):

@@ -111,6 +111,7 @@ def waves(targets):
     return (np.sin(np.outer(0.3 + 0.1 * targets, np.arange(64))) + noise)[..., None], targets
 
 
+@pytest.mark.long
 def test_train_does_not_ignore_the_settings_of_steps():
     rows = waves(np.arange(40) % 2)
     solved, weak, strong = (

@@ -89,9 +89,8 @@ def connect(nodes: list[Node], topology: str) -> None:
     raise AssertionError("still spreading")
 
 
-@pytest.mark.smoke
 @pytest.mark.parametrize("topology", ["ring", "random:4", "complete"])
-@pytest.mark.parametrize("count", [2, 16, 40])
+@pytest.mark.parametrize("count", [2, 16, pytest.param(40, marks=pytest.mark.long)])
 def test_each_entry_reaches_each_node_once(topology, count):
     nodes = [Node(i) for i in range(count)]
     connect(nodes, topology)

@@ -101,6 +101,7 @@ def test_no_share_is_spent_on_units_that_cannot_be_added():
     assert next_call([each.state() for each in devices]) is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("units", [("", "W", "kW", "MW"), ("", "°C", "K", "Δ°C")])
 def test_no_call_of_a_viewer_gives_a_sum_in_which_a_seat_has_another_scale(units):
     """All seats measure the same. So any sum that separates them has another width than theirs."""

@@ -1,0 +1,114 @@
+"""What owners rely on, in clusters without any setting: the default pace, and own models."""
+
+import attrs
+import pytest
+import trio
+
+from gossipfl.cluster.releases.publishing import Plan
+from gossipfl.fleet.alarm_rules.state import ENDS_S
+from gossipfl.gossip.loop.pace import YOUNG_ROUNDS
+from gossipfl.operator import alone
+from gossipfl.runtime.environment import run_inline
+from tests.simulation import test_growing as growing
+from tests.simulation.checks import assert_links_agree
+from tests.simulation.cluster import Cluster, until
+from tests.simulation.device import Device
+from tests.simulation.drafted import Drafted
+from tests.simulation.readings import clouds
+from tests.simulation.test_alarms import log, steps
+from tests.simulation.test_predictions import write
+from tests.simulation.test_releases import BAD, GOOD, phases
+
+QUIET_S = 100.0
+
+
+def pair(folder, rng) -> Cluster:
+    return Cluster(folder, [clouds(rng, 400), clouds(rng, 400)])
+
+
+def is_quiet(device: Device) -> bool:
+    return device.running.context.progress.interval_s > QUIET_S
+
+
+async def learn_until_quiet(cluster: Cluster) -> None:
+    await cluster.start()
+    with trio.fail_after(4 * 3600):
+        while not all(map(is_quiet, cluster.devices)):  # noqa: ASYNC110
+            await trio.sleep(30)
+
+
+@pytest.mark.smoke
+async def test_nodes_learn_quickly_become_quiet_and_continue_after_a_power_cut(
+    autojump_clock, tmp_path, rng
+):
+    cluster = pair(tmp_path, rng)
+    test = clouds(rng, 500)
+    async with cluster.open():
+        await learn_until_quiet(cluster)
+        await trio.sleep(3600)
+        assert all(device.status()["gain"] for device in cluster.devices)
+        await cluster.cut_power()
+        await cluster.start()
+        for device in cluster.devices:
+            assert device.status()["rounds"] > YOUNG_ROUNDS
+            assert cluster.accuracy(device, test) > 0.9
+            assert device.running.report_model()["own"] is not None
+        exchanges = cluster.devices[0].status()["exchanges"]
+        await until(lambda: cluster.devices[0].status()["exchanges"] > exchanges, within_s=30)
+        await cluster.stop()
+    assert_links_agree(cluster)
+
+
+async def test_a_quiet_node_raises_and_ends_an_alarm_in_time(autojump_clock, tmp_path, rng):
+    cluster = pair(tmp_path, rng)
+    device = cluster.devices[0]
+    settings = {"data": tmp_path / "log.csv", "time_zone": "UTC", "alarm": ("right for 3 min",)}
+    device.config = attrs.evolve(device.config, **settings)
+    write(device, "left")
+    async with cluster.open():
+        await learn_until_quiet(cluster)
+        await log(device, "left", 5)
+        await log(device, "right", 2)
+        assert "began" not in steps(device.events)
+        await log(device, "right", 3)
+        assert steps(device.events) == ["began"]
+        await log(device, "left", ENDS_S / 60 + 2)
+        assert steps(device.events) == ["began", "ended"]
+
+
+async def test_quiet_nodes_stop_a_bad_release_and_adopt_a_good_one(autojump_clock, tmp_path, rng):
+    cluster = pair(tmp_path, rng)
+    first = cluster.devices[0]
+    judge_s = Plan().judge_s
+    test = clouds(rng, 500)
+    async with cluster.open():
+        await learn_until_quiet(cluster)
+        await first.running.take_release(cluster.release(1, BAD, Plan()))
+        await trio.sleep(judge_s)
+        assert phases(cluster) == {"rolled-back"}
+        assert all(cluster.accuracy(device, test) > 0.9 for device in cluster.devices)
+        await first.running.take_release(cluster.release(2, GOOD, Plan()))
+        await trio.sleep(3 * judge_s)
+        assert phases(cluster) == {"adopted"}
+        assert all(cluster.accuracy(device, test) > 0.9 for device in cluster.devices)
+
+
+async def test_a_first_node_learns_the_class_of_a_later_device(
+    autojump_clock, tmp_path, monkeypatch
+):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr(alone, "run_in_thread", run_inline)
+    cluster = Drafted(tmp_path, monkeypatch)
+    rows = growing.write(tmp_path / "a.csv", "idle", "cutting")
+    first = cluster.found_by("a", data=rows, target="state", interval_s=None)
+    async with cluster.open():
+        await trio.sleep(60)
+        rows = growing.write(tmp_path / "b.csv", "idle", "jammed")
+        cluster.start(cluster.admit("b", data=rows, interval_s=None))
+        await until(lambda: growing.all_run(cluster, 2), within_s=60)
+        await until(lambda: growing.recognises(first, "idle", "cutting", "jammed"), within_s=60)
+
+        def classes_from_others() -> list[str]:
+            return list((first.status()["gain"] or {}).get("classes_from_others", ()))
+
+        await until(lambda: classes_from_others() == ["jammed"], within_s=300)
