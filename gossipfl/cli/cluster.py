@@ -25,6 +25,7 @@ from gossipfl.cli.options.shared import (
 )
 from gossipfl.cli.output.next_commands import join_command
 from gossipfl.cli.support.addressed import SectionedAddressed
+from gossipfl.cli.support.delivering import print_disputes
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_fleet, watch_state
 from gossipfl.cluster.agreement import Agreement
@@ -51,6 +52,7 @@ from gossipfl.tasks.draft_options import ANOMALIES, UNEQUAL, corrected, specs_of
 from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 
 CLASSES_LENGTH: Final = 400
+TABLE_WIDTH: Final = 200
 
 
 @click.group(cls=Group)
@@ -411,12 +413,15 @@ def show(name: str | None, cluster: str | None) -> None:
         key = encode_public(bytes.fromhex(member.public_key))
         mark = Text("revoked" if member.revoked else "", "red")
         table.add_row(member.name, str(member.serial), ", ".join(member.roles), key, mark)
+    if not people:  # a long name must not break the word "revoked"
+        console.width = max(console.width, TABLE_WIDTH)
     console.print(table)
     if manifest.has_groups:
         from gossipfl.operator.grouping import current_groups, describe_groups
 
         for line in describe_groups(operator, current_groups(operator)):
             click.echo(line)
+    print_disputes(operator)
     _print_problems(operator, people=people)
 
 

@@ -1,21 +1,27 @@
 """`gossipfl cluster admit` and `revoke`."""
 
 import shlex
+import sys
 from pathlib import Path
+from typing import Any
 
 import click
 
+from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.options.shared import (
     CLUSTER,
     path_option,
 )
 from gossipfl.cli.output.next_commands import join_command, takes_gateways
+from gossipfl.cli.support.delivering import ADMISSION, NETWORK_KEYS, REVOCATION, catch_up, deliver
 from gossipfl.cli.support.watching import watch_state
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
+from gossipfl.operator.beside import running_states
 from gossipfl.operator.directory import (
     Operator,
+    cluster_flag,
     find_cluster,
 )
 from gossipfl.protocol.security.identity import decode_public
@@ -44,10 +50,12 @@ from gossipfl.runtime.state.home import is_locked
     type=int,
     default=3650,
     show_default=True,
-    help="Days until the device's certificate expires.",
+    help="Days until the device's certificate expires. One for less than the default is not "
+    "renewed by itself.",
 )
 @path_option("--output", help="Join file to write. Default: NAME.join")
 @CLUSTER
+@config_options(*NETWORK_KEYS, mdns="no")
 def admit(
     name: str,
     public_key: str,
@@ -55,6 +63,7 @@ def admit(
     valid_days: int,
     output: Path | None,
     cluster: str | None,
+    **flags: Any,
 ) -> None:
     """Admit the device NAME and write its join file.
 
@@ -62,7 +71,10 @@ def admit(
     """
 
     operator = open_cluster(cluster)
-    join_file = operator.admit(name, decode_public(public_key), role, valid_days)
+    key = decode_public(public_key)
+    if operator.ledger.has_copies:
+        catch_up(operator, flags)
+    join_file = operator.admit(name, key, role, valid_days)
     path = output or Path(f"{name}.join")
     write_private(path, join_file)
     click.echo(f"Wrote {path}. Copy it to {name}, and run there")
@@ -72,6 +84,7 @@ def admit(
         click.echo(f"      gossipfl gateway admit {shlex.quote(path.name)}")
     if not {"seed", "viewer"} & set(role):  # those are in no group
         _print_advice(operator)
+    deliver(operator, flags, ADMISSION, without=name)
 
 
 def _print_advice(operator: Operator) -> None:
@@ -88,25 +101,29 @@ def _print_advice(operator: Operator) -> None:
 @click.option(
     "--serial",
     type=int,
-    help="Serial number of the device, instead of NAME. Use it if the cluster's directory was "
-    "restored from a backup that is older than the device. `gossipfl status --json` on its "
-    "neighbours shows the number.",
+    help="Serial number of the device, instead of NAME: if two devices have one name, or if this "
+    "computer does not know the device. `gossipfl status --json` on its neighbours shows it.",
 )
 @path_option(
     "--output", default=Path("revocations"), help="Revocation list to write. Default: revocations"
 )
 @CLUSTER
-def revoke(name: str | None, serial: int | None, output: Path, cluster: str | None) -> None:
-    """Revoke the device NAME. Its neighbours close their links once they have the new list.
+@config_options(*NETWORK_KEYS, mdns="in a terminal")
+def revoke(
+    name: str | None, serial: int | None, output: Path, cluster: str | None, **flags: Any
+) -> None:
+    """Revoke the device NAME, and send the new list to all devices that can be reached.
 
-    Copy the written file to one running device, as ~/.gossipfl/node/revocations, or into the
-    directory of its --state. The device reads the file within seconds and sends it on to all
-    others.
+    The devices pass it on. If none answers, copy the written file to one of them, as
+    ~/.gossipfl/node/revocations, or into the directory of its --state.
     """
 
     if (name is None) == (serial is None):
         raise ConfigError("name the device, or give its --serial")
     operator = open_cluster(cluster)
+    if flags["mdns"] is None:
+        flags["mdns"] = sys.stdout.isatty() and not running_states(operator)
+    catch_up(operator, flags)
     known = read_bytes(output, SIGNED_MAX) if output.exists() else None
     if name is not None:
         signed = operator.revoke(name, known)
@@ -114,7 +131,12 @@ def revoke(name: str | None, serial: int | None, output: Path, cluster: str | No
         assert serial is not None
         signed = operator.revoke_serial(serial, known)
     write_private(output, signed)
-    tell_where(output, "revocations", operator)
+    if deliver(operator, flags, REVOCATION):
+        click.echo(f"Wrote {output}")
+    else:
+        tell_where(output, "revocations", operator)
+        search = f"gossipfl watch --text{cluster_flag(operator.path)}"
+        click.echo(f"No device has confirmed it yet. `{search}` looks for them, and sends it.")
     _print_advice(operator)
 
 
@@ -136,8 +158,8 @@ def open_cluster(cluster: str | None) -> Operator:
     operator = Operator(find_cluster(cluster))
     if operator.ledger.restored:
         click.echo(
-            f"{operator.path} was restored from a backup: it does not list devices that were "
-            "admitted after the backup. New serial numbers start far above the existing ones.",
+            f"{operator.path} was restored from a backup: it lists later devices once it has "
+            "reached a member. New serial numbers start far above the existing ones.",
             err=True,
         )
     return operator

@@ -15,6 +15,7 @@ from attrs import field
 from numpy.typing import NDArray
 
 from gossipfl.cluster.agreement import Agreement, id_of_body, one_of
+from gossipfl.cluster.lineage import Edition, digest_of
 from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.records import frozen
@@ -128,6 +129,11 @@ class Definition:
     names: tuple[str, ...]
     bodies: tuple[bytes, ...] = field(repr=False)
     signed: bytes = field(repr=False)
+
+    @property
+    def edition(self) -> Edition:
+        """The higher edition wins, also if two holders of the key have used one number."""
+        return self.number, digest_of(self.signed)
 
     @property
     def body(self) -> bytes:

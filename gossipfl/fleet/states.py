@@ -23,7 +23,7 @@ UNKNOWN_ADVICE: Final = (
     "WORD= to ignore its rows. `gossipfl label` teaches a fault without a new cluster"
 )
 # A certificate that ends within these days is a problem.
-RENEW_DAYS: Final = 14
+RENEW_DAYS: Final = 30
 
 
 @frozen
@@ -51,8 +51,8 @@ SILENT: Final = State(
 # No other device can show this, because none has a link to a revoked one.
 REVOKED: Final = State(
     Condition.ALONE,
-    "The cluster has excluded this device.",
-    "To use it again, the operator has to admit it again, with the same name and key.",
+    SENTENCES["node.revoked"].text,
+    SENTENCES["node.revoked"].advice,
 )
 _ALONE: Final = State(
     Condition.ALONE,
@@ -244,5 +244,6 @@ def judge_certificate(until_s: float, now_s: float) -> State | None:
     ends = "has expired" if until_s <= now_s else f"ends {when}"
     return _troubled(
         f"Its certificate {ends}.",
-        "Renew it with `gossipfl watch`, or admit the device again under the same name.",
+        "A node or `gossipfl watch` beside the signing key renews it, unless --valid-days has "
+        "shortened it. Otherwise admit the device again under the same name.",
     )

@@ -172,7 +172,7 @@ class Definitions:
     async def take(self, signed: bytes) -> None:
         """Adopt a definition from the operator. Raises Untrusted also if it is outdated."""
         given = open_definition(signed, self._authority)
-        if given.number <= self.number and given != self.newest:
+        if self.newest is not None and given.edition < self.newest.edition:
             raise Untrusted(
                 f"this is definition {given.number}, but the device has definition {self.number}"
             )
@@ -186,12 +186,12 @@ class Definitions:
     async def _store(self, given: Definition) -> None:
         """The disk comes first: after a restart, the stored model has to match the definition."""
         async with self._lock:
-            if given.number <= self.number:
+            if self.newest is not None and given.edition <= self.newest.edition:
                 return
             try:
                 await self._keep(given.signed)
             except StateError as error:
-                if self._unsaved is None or self._unsaved.number < given.number:
+                if self._unsaved is None or self._unsaved.edition < given.edition:
                     self._unsaved = given
                     self._observer.emit("state.write_failed", error=str(error))
                 return

@@ -12,7 +12,7 @@ from gossipfl.fleet.fleet import Labelling
 from gossipfl.fleet.notes.notes import Note, Summary
 from gossipfl.fleet.notes.sentences import ROUND
 from gossipfl.fleet.roster import Device, show_device
-from gossipfl.fleet.states import detailed, judge, judge_certificate
+from gossipfl.fleet.states import REVOKED, detailed, judge, judge_certificate
 from gossipfl.fleet.trend import Trend
 from gossipfl.fleet.view import PROBLEMS, Alarm, Delivery, DeviceView, FleetView, sort_devices
 from gossipfl.fleet.vitals import Vitals
@@ -189,7 +189,9 @@ class OwnFleet:
         )
         has_others = any(self._peers.counts().values())
         state = judge(seen.vitals, is_seed=certificate.is_seed, has_others=has_others)
-        if state.condition not in PROBLEMS:
+        if context.credentials.is_revoked:
+            state = REVOKED
+        elif state.condition not in PROBLEMS:
             state = judge_certificate(certificate.not_after_s, now_s) or state
         details = context.unknown_classes, progress.columns, progress.silences
         state = detailed(state, *details, progress.source_problems)

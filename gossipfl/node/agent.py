@@ -16,16 +16,21 @@ from gossipfl.gossip.links.session import Handlers
 from gossipfl.gossip.loop.rounds import Rounds
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.defining import Defining
+from gossipfl.jobs.reconciling import Reconciling
 from gossipfl.jobs.report import report_model
 from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.machines.alarm_queries import alarm_queries
 from gossipfl.monitoring.machines.choice import choose_machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.sensors import SensorAnswers
+from gossipfl.node.certificate_watch import CertificateWatch
 from gossipfl.node.parts import Parts
+from gossipfl.protocol.membership.records import Record
 from gossipfl.runtime.durations import watch_lateness
 from gossipfl.runtime.service import running
 from gossipfl.runtime.status_socket import Answer, Query
+from gossipfl.transports.address import format_address, parse_address
+from gossipfl.transports.interfaces import ANY_HOST
 
 if TYPE_CHECKING:
     from gossipfl.fleet.status import NodeStatus
@@ -62,7 +67,9 @@ class Agent:
         self.alarms = self.machines.first.alarms
         self.parts = Parts(context, self.peers, self.jobs, self.machines)
         self._defining = Defining(context, self.peers.mesh)
-        self._revoking = Revoking(context, self.peers.mesh, self.peers.overlay.members)
+        self._revoking = Revoking(context, self.peers.mesh, self.records)
+        self._reconciling = Reconciling(context, self.peers.mesh)
+        self._certificate_watch = CertificateWatch(context, self.peers.membership)
         self._requests = _open_requests(context, self.peers)
         lanes = (Lane(each.context.agreement, each.mesh, each.messages) for each in self.jobs[1:])
         further = JobLinks(lanes, self._requests)
@@ -73,6 +80,7 @@ class Agent:
             self.parts.serve_viewer,
             self._defining,
             self.parts.words,
+            self._reconciling,
         )
         known = context.definitions
         self.network = Network(
@@ -98,9 +106,12 @@ class Agent:
         async with running(
             *self.jobs,
             self._defining,
+            self._revoking,
+            self._reconciling,
             self._requests,
             self.parts.teaching,
             self.network,  # after all services that take the messages of links
+            self._certificate_watch,
             lateness if context.config.lateness_interval_s else None,
             self.machines,
             writers=[job.context.journal.run for job in self.jobs],
@@ -113,6 +124,7 @@ class Agent:
     def answers(self) -> dict[str, Query]:
         """The answers to queries of the status socket, by name."""
         return {
+            "addresses": self._answer_addresses,
             "latencies": self.latencies,
             **self.parts.queries(),
             **alarm_queries(self.machines),
@@ -122,6 +134,20 @@ class Agent:
             "normal": self._accept,
             "finish": self._finish,
         }
+
+    def records(self) -> list[Record]:
+        """Those of all known members."""
+        return [member.record for member in self.peers.overlay.members]
+
+    def _answer_addresses(self) -> Answer:
+        """Where a viewer on this computer can dial this node."""
+        addresses = []
+        if self.peers.handshakes.port:
+            host, port = parse_address(self.peers.address)
+            own = format_address("127.0.0.1" if host in ANY_HOST else host, port)
+            # The others serve a node in a container, or in another network namespace.
+            addresses = list(dict.fromkeys((own, *self.network.addresses())))
+        return {"cluster": self.context.credentials.cluster_id.hex(), "addresses": addresses}
 
     def _finish(self) -> Answer:
         """Ends the rounds of an app. A swarm repeats this query until its scores are final."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from attrs import evolve
 
 from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.archive import FILE_MAX as ARCHIVE_MAX
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.common.files import read_bytes, read_present, write_private
@@ -356,6 +357,11 @@ class OpenedDevice:
         return open_with(self.key, read_bytes(self.home.admission, JOIN_FILE_MAX))
 
     def _credentials(self, admission: Admission, revocations: Path) -> DeviceCredentials:
+        """A member starts also if it is revoked or expired: for its alarms, and to be renewed."""
+        is_member = revocations == self.home.revocations and self.home.database.exists()
+        stored_archive = b""
+        with suppress(StateError):  # neighbours send it again
+            stored_archive = read_present(self.home.archive, ARCHIVE_MAX)
         try:
             return DeviceCredentials(
                 self.key,
@@ -364,6 +370,9 @@ class OpenedDevice:
                 stored_revocations=read_present(revocations, SIGNED_MAX),
                 keep_revocations=partial(self.run_blocking, write_private, self.home.revocations),
                 keep_admission=partial(self.run_blocking, write_private, self.home.admission),
+                stored_archive=stored_archive,
+                keep_archive=partial(self.run_blocking, write_private, self.home.archive),
+                may_be_refused=is_member and self._may_move,
             )
         except Untrusted as error:
             raise Untrusted(f"{error}: {READMIT}") from None

@@ -41,12 +41,17 @@ class Custody:
             if self.directory is None:
                 await appointed.wait()
                 continue
-            from gossipfl.operator.duties import run_duties
-
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(run_duties, self.directory, self._device)
+                nursery.start_soon(self._serve, self.directory)
                 await appointed.wait()
                 nursery.cancel_scope.cancel()
+
+    async def _serve(self, directory: Path) -> None:
+        from gossipfl.operator.duties import run_duties
+
+        await run_duties(directory, self._device)
+        if not is_directory_of(directory, self._device.credentials.authority):
+            self.directory = None
 
     async def answer(self, link: Link, knock: bytes) -> None:
         """Serve a link that began with this knock. Never raises for the peer's faults."""

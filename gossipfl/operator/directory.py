@@ -15,7 +15,10 @@ from typing import Final
 from attrs import evolve
 
 from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.archive import Archive
+from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.draft import Definition, Draft, open_definition, sign_definition
+from gossipfl.cluster.lineage import NO_EDITION, sign_lineage
 from gossipfl.cluster.manifest import KIND, decode_manifest, open_manifest
 from gossipfl.cluster.releases.envelope import FILE_MAX, decode_file, encode_file
 from gossipfl.cluster.releases.release import Release, open_release, sign_release
@@ -26,6 +29,7 @@ from gossipfl.operator.ledger import Ledger, Member, read_ledger, write_ledger
 from gossipfl.protocol.invitations.messages import write_proof
 from gossipfl.protocol.security.admission import START_MAX, Admission, seal_for
 from gossipfl.protocol.security.authority import Authority
+from gossipfl.protocol.security.certificates import decode
 from gossipfl.protocol.security.marks import new_secret
 from gossipfl.protocol.security.revocations import (
     KnownRevocations,
@@ -33,7 +37,7 @@ from gossipfl.protocol.security.revocations import (
     open_revocations,
     split_lists,
 )
-from gossipfl.protocol.security.signed import SIGNED_MAX
+from gossipfl.protocol.security.signed import SIGNATURE_BYTES, SIGNED_MAX
 from gossipfl.protocol.wire.releases import COURSE, GROUPS, MODEL, SETTINGS
 from gossipfl.runtime.state.home import CLUSTERS as CLUSTERS
 from gossipfl.runtime.state.home import IN_STATE as IN_STATE
@@ -45,6 +49,7 @@ from gossipfl.tasks.draft_options import Options, given_only, name_of, split
 LOCK_S: Final = 3.0
 LOCK_RETRY_S: Final = 0.05
 VALID_DAYS: Final = 3650
+DAY_S: Final = 86_400
 SIGNED_BYTES_MAX: Final = 128 * 1024
 SECRET_BYTES: Final = 32
 # The role of a program that only watches; see `Certificate.is_viewer`.
@@ -143,10 +148,43 @@ class Operator:
             number = ledger.after(newest.number if newest else 0)
             signed = sign_definition(self._authority, number, *manifests)
             # In the other order, a crash would let the next definition undo the corrections.
-            write_private(self.path / CHOICES, json.dumps(choices).encode())
+            options = json.dumps(choices).encode()
+            write_private(self.path / CHOICES, options)
             write_private(self.path / DEFINITION, signed)
-            write_ledger(self.path, ledger)
-        return open_definition(signed, self._authority.public)
+            definition = open_definition(signed, self._authority.public)
+            archive = self.archive(ledger)
+            earlier = [newest.edition if newest else NO_EDITION]
+            if archive.newest is not None and archive.newest.edition in earlier:
+                earlier += archive.newest.earlier
+            archive.add(sign_lineage(self._authority, definition.edition, earlier, options))
+            write_ledger(self.path, evolve(ledger, signed=[*archive.items.values()]))
+        return definition
+
+    @property
+    def authority(self) -> Authority:
+        return self._authority
+
+    def archive(self, ledger: Ledger) -> Archive:
+        return Archive(self._authority.public, ledger.signed)
+
+    def disputes(self) -> list[Dispute]:
+        """Where another holder of the key has decided differently, as far as it is known here."""
+        ledger = self.ledger
+        if not ledger.has_copies:
+            return []
+        return find_disputes(self.archive(ledger), self._revocations().serials)
+
+    def settle_dispute(self) -> None:
+        """Sign that the owner knows of the definition that has lost, so no member reports it."""
+        with self.locked():
+            ledger = self.ledger
+            archive = self.archive(ledger)
+            newest = archive.newest
+            if newest is None or archive.lost is None:
+                return
+            earlier = (*newest.earlier, *archive.lost.earlier, archive.lost.edition)
+            signed = sign_lineage(self._authority, newest.edition, earlier, newest.choices)
+            write_ledger(self.path, ledger.adding(signed))
 
     @property
     def joined(self) -> Agreement:
@@ -202,13 +240,18 @@ class Operator:
         known = _same_device(ledger.members, name, public_key.hex())
         if known is None and name.startswith(("-", ".")):
             raise ConfigError(f"begin the name with a letter or digit, not {name[0]!r}")
-        serial = known.serial if known else ledger.next_serial(self._revocations().serials)
+        revoked = self._revocations().serials
+        serial = known.serial if known else ledger.next_serial(revoked, public_key, time.time())
         certificate = self._certify(name, public_key, roles, serial, valid_days)
         join_file = seal_for(public_key, self._admission(certificate))
         member = Member(name, serial, public_key.hex(), list(roles))
         # An invited device can repeat its request without end, which must not wear out the disk.
-        if member != known or ledger.restored:
-            write_ledger(self.path, ledger.replacing(known, member))
+        if (
+            member != known
+            or ledger.restored
+            or not _is_repeated(self.archive(ledger), certificate)
+        ):
+            write_ledger(self.path, ledger.replacing(known, member).adding(certificate))
         return join_file
 
     def prove_inviter(self, public_key: bytes) -> bytes:
@@ -226,9 +269,12 @@ class Operator:
     def renew(self, name: str, valid_days: int = VALID_DAYS) -> tuple[Member, bytes]:
         """A device and its new signed certificate. Raises ConfigError if it is not admitted."""
         with self.locked():
-            member = _to_revoke(self.ledger.members, name, self.path)
-        key = bytes.fromhex(member.public_key)
-        return member, self._certify(name, key, tuple(member.roles), member.serial, valid_days)
+            ledger = self.ledger
+            member = _to_revoke(ledger.members, name, self.path)
+            key = bytes.fromhex(member.public_key)
+            certificate = self._certify(name, key, tuple(member.roles), member.serial, valid_days)
+            write_ledger(self.path, ledger.adding(certificate))
+        return member, certificate
 
     def revoke(self, name: str, known: bytes | None = None) -> bytes:
         """Revoke a device. Returns the new signed list. Raises ConfigError if there is no such
@@ -244,26 +290,22 @@ class Operator:
         """`revoke` for a caller that is in a block of `locked`."""
         ledger = self.ledger
         member = _to_revoke(ledger.members, name, self.path)
-        signed = self._revoke(ledger, member.serial, known)
-        write_ledger(self.path, ledger.replacing(member, evolve(member, revoked=True)))
-        return signed
+        # Two holders of the key can have admitted one device.
+        serials = {each.serial for each in ledger.members if each.public_key == member.public_key}
+        return self._revoke(ledger, serials, known)
 
     def revoke_serial(self, serial: int, known: bytes | None = None) -> bytes:
-        """Revoke a device that was admitted after the backup from which this directory was
-        restored.
-        """
+        """Revoke a device that this directory does not know, or whose name another one has too."""
         with self.locked():
             ledger = self.ledger
             for member in ledger.members:
-                if member.serial == serial:
+                if member.serial == serial and len(_keys_named(ledger.members, member.name)) < 2:
                     raise ConfigError(
                         f"number {serial} belongs to {member.name}: revoke it by its name"
                     )
-            signed = self._revoke(ledger, serial, known)
-            write_ledger(self.path, ledger)
-        return signed
+            return self._revoke(ledger, {serial}, known)
 
-    def _revoke(self, ledger: Ledger, serial: int, known: bytes | None) -> bytes:
+    def _revoke(self, ledger: Ledger, serials: set[int], known: bytes | None) -> bytes:
         revocations = self._revocations()
         if known is not None:
             with contextlib.suppress(Untrusted):
@@ -272,8 +314,11 @@ class Operator:
         # After a restore from a backup, the list needs a higher version than any that devices
         # already have. `revoke` adds 1.
         before = evolve(revocations, version=ledger.after(revocations.version) - 1)
-        signed = self._authority.revoke(before, serial)
+        signed = self._authority.revoke(before, *serials)
         write_private(self.path / "revocations", signed)
+        revoked = before.serials | serials
+        members = [evolve(e, revoked=True) if e.serial in revoked else e for e in ledger.members]
+        write_ledger(self.path, evolve(ledger, members=members))
         return signed
 
     def _revocations(self) -> RevocationList:
@@ -368,6 +413,20 @@ def wait_for_lock(home: Home) -> None:
     home.lock()
 
 
+def _is_repeated(archive: Archive, signed: bytes) -> bool:
+    """Whether the archive has this certificate for as many days, from less than a day before."""
+    fresh = decode(signed[SIGNATURE_BYTES:])
+    known = archive.find(fresh)
+    if known is None:
+        return False
+    later_s = fresh.not_before_s - known.certificate.not_before_s
+    return 0 <= later_s < DAY_S and fresh.not_after_s - known.certificate.not_after_s == later_s
+
+
+def _keys_named(members: list[Member], name: str) -> set[str]:
+    return {each.public_key for each in members if each.name == name and not each.revoked}
+
+
 def _same_device(members: list[Member], name: str, public_key: str) -> Member | None:
     """The member whose admission is renewed, or None."""
     for member in members:
@@ -387,6 +446,9 @@ def _same_device(members: list[Member], name: str, public_key: str) -> Member | 
 
 def _to_revoke(members: list[Member], name: str, directory: Path) -> Member:
     found = [member for member in members if member.name == name]
+    if len(_keys_named(members, name)) > 1:
+        numbers = " and ".join(str(each.serial) for each in found if not each.revoked)
+        raise ConfigError(f"the devices {numbers} have the name {name}: choose one with --serial")
     for member in found:
         if not member.revoked:
             return member

@@ -1,19 +1,31 @@
 """What a node does because the cluster's signing key is on its computer."""
 
+from functools import partial
 from pathlib import Path
+from typing import Final
 
 from gossipfl.errors import StateError
 from gossipfl.node.device import Device
 from gossipfl.operator.alone import run_definer
 from gossipfl.operator.directory import Operator
-from gossipfl.runtime.service import run_together
+from gossipfl.operator.syncing import DirectorySync
+from gossipfl.runtime.service import running
+
+# Seconds between two looks at the directory, which commands and invitations change.
+LOOK_S: Final = 5.0
 
 
 async def run_duties(directory: Path, device: Device) -> None:
-    """Run until cancelled."""
+    """Run until cancelled, or until the key is gone or unusable."""
     try:
         operator = await device.run_blocking(Operator, directory)
     except StateError as error:
         device.observer.emit("definition.impossible", reason=str(error))
         return
-    await run_together(lambda: run_definer(operator, device))
+    sync = DirectorySync(operator, device, lambda: device.agent.records() if device.agent else ())
+    await sync.look()  # the directory can be an old backup, which must catch up before it signs
+    async with running(partial(run_definer, operator, device)):
+        await sync.run(LOOK_S)
+    device.definitions.is_alone = False
+    device.definitions.waiting = ""
+    device.observer.emit("signing.ended", directory=str(directory))

@@ -1,10 +1,11 @@
 """The operator's list of admitted devices, and of used numbers."""
 
+import hashlib
 import json
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import asdict, evolve, field, frozen
+from attrs import Factory, asdict, evolve, field, frozen
 from attrs.validators import deep_iterable, instance_of
 
 from gossipfl.common.files import read_bytes, write_private
@@ -13,6 +14,8 @@ from gossipfl.runtime.state.stamps import read_stamp, write_stamp
 
 FILE: Final = "members.json"
 BYTES_MAX: Final = 16 * 1024 * 1024
+# With several holders of the key, a serial number skips up to this many, by the device's key.
+SERIAL_SPREAD: Final = 4096
 
 
 @frozen
@@ -32,19 +35,38 @@ class Ledger:
 
     restored: whether the directory was restored from a backup and not used since.
     numbers_from: lower serial numbers, versions and releases may have been used after the backup.
+    signed: the items of an `Archive`, also outdated ones.
+    is_shared: whether the mesh has shown something that another holder of the key has signed.
     """
 
     members: list[Member]
     restored: bool = False
     numbers_from: int = 0
+    signed: list[bytes] = Factory(list)
+    is_shared: bool = False
+
+    @property
+    def has_copies(self) -> bool:
+        """Whether another directory is known to have had the key."""
+        return bool(self.numbers_from) or self.is_shared
 
     def after(self, last: int) -> int:
         """The next unused number after `last`."""
         return max(last + 1, self.numbers_from)
 
-    def next_serial(self, revoked: frozenset[int]) -> int:
-        """The serial number for a new member."""
-        return self.after(max((*revoked, *(each.serial for each in self.members)), default=0))
+    def next_serial(self, revoked: frozenset[int], public_key: bytes, now_s: float) -> int:
+        """The serial number for a new member. It is higher than all known ones.
+
+        Holders that do not know each other's latest admissions must not count in step.
+        """
+        serial = self.after(max((*revoked, *(each.serial for each in self.members)), default=0))
+        if not self.has_copies:
+            return serial
+        digest = hashlib.blake2b(public_key, digest_size=4).digest()
+        return max(serial, int(now_s)) + int.from_bytes(digest) % SERIAL_SPREAD
+
+    def adding(self, *signed: bytes) -> "Ledger":
+        return evolve(self, signed=[*self.signed, *signed])
 
     def replacing(self, old: Member | None, new: Member) -> "Ledger":
         """The ledger with `new` instead of `old`, or with `new` added."""
@@ -64,10 +86,12 @@ def read_ledger(directory: Path, now_s: float) -> Ledger:
         members = [Member(**row) for row in rows]
         numbers_from = int(content.get("numbers_from", 0))
         (*stamp,) = content.get("stamp") or ()
+        signed = [bytes.fromhex(each) for each in content.get("signed", ())]
     except (ValueError, TypeError, KeyError):
         raise StateError(f"{path} is damaged: restore a copy") from None
     restored = bool(stamp) and stamp != _found(directory)
-    return Ledger(members, restored, int(now_s) if restored else numbers_from)
+    numbers_from = int(now_s) if restored else numbers_from
+    return Ledger(members, restored, numbers_from, signed, bool(content.get("is_shared")))
 
 
 def write_ledger(directory: Path, ledger: Ledger) -> None:
@@ -79,6 +103,8 @@ def write_ledger(directory: Path, ledger: Ledger) -> None:
         "members": [asdict(each) for each in sorted(ledger.members, key=lambda each: each.serial)],
         "numbers_from": ledger.numbers_from,
         "stamp": _found(directory),
+        "is_shared": ledger.is_shared,
+        "signed": [each.hex() for each in ledger.signed],
     }
     write_private(directory / FILE, json.dumps(content, indent=1).encode())
 

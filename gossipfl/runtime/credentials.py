@@ -1,14 +1,18 @@
 """How this device proves that it belongs to its cluster, and how it verifies others."""
 
-from collections.abc import Awaitable, Callable
+import math
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Any, Final
 
+import trio
 from attrs import AttrsInstance, evolve
 
+from gossipfl.cluster.archive import Archive, decode_items
+from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.releases.release import Release, open_release
 from gossipfl.cluster.releases.reports import Finding, Report, open_report, sign_report
-from gossipfl.errors import Untrusted
+from gossipfl.errors import StateError, Untrusted
 from gossipfl.protocol.membership.own_record import OwnRecord
 from gossipfl.protocol.membership.records import Record, sign_statement, verified_record
 from gossipfl.protocol.security.admission import Admission, seal_for
@@ -27,6 +31,7 @@ from gossipfl.protocol.security.revocations import (
     split_lists,
 )
 from gossipfl.protocol.wire.messages import PROTOCOL_VERSION
+from gossipfl.runtime.observer import Observer
 from gossipfl.transports.secure import Credentials
 
 TAG_BYTES: Final = 4
@@ -37,7 +42,12 @@ Keep = Callable[[bytes], Awaitable[Any]]
 
 
 class DeviceCredentials:
-    """The device's key and certificate, the authority's public key, and the revocation lists."""
+    """The device's key and certificate, the authority's public key, and the revocation lists.
+
+    archive: the certificates of all members. None for a program that stores none.
+    changed: set, and then replaced, for a new revocation list, certificate or item of the archive.
+    linked_s: trio time at which the last link of this process ended, see `Hold`.
+    """
 
     def __init__(
         self,
@@ -48,10 +58,15 @@ class DeviceCredentials:
         stored_revocations: bytes | None,
         keep_revocations: Keep,
         keep_admission: Keep | None = None,
+        stored_archive: bytes = b"",
+        keep_archive: Keep | None = None,
+        may_be_refused: bool = False,
     ) -> None:
         """keep_admission: stores the content of a join file.
 
-        Raises Untrusted when peers would refuse this device's own certificate."""
+        Raises Untrusted when peers would refuse this device's own certificate, unless it is only
+        revoked or expired, and `may_be_refused`.
+        """
         self._key = key
         self._admission = admission
         self._wall_clock = wall_clock
@@ -64,7 +79,21 @@ class DeviceCredentials:
             with suppress(Untrusted):  # damaged, or of another cluster
                 known = (*self._known.signed, *split_lists(stored_revocations))
                 self._known = KnownRevocations.open(known, admission.authority)
-        self.certificate = self.verify_peer(admission.certificate, key.public)
+        self.certificate = self.read_certificate(admission.certificate, key.public)
+        if not may_be_refused:
+            self.check_current(self.certificate)
+        self.changed = trio.Event()
+        self.linked_s = -math.inf
+        self._keep_archive = keep_archive
+        self._is_archive_kept = True
+        self.archive: Archive | None = None
+        if keep_archive is not None:
+            items = (*decode_items(stored_archive), admission.certificate)
+            self.archive = Archive(admission.authority, items)
+
+    @property
+    def signed_certificate(self) -> bytes:
+        return self._admission.certificate
 
     @property
     def revocations(self) -> RevocationList:
@@ -85,6 +114,18 @@ class DeviceCredentials:
     def older_revocations(self) -> tuple[bytes, ...]:
         """Lists with serials that the newest lacks, as after a restored backup of the authority."""
         return self._known.signed[1:]
+
+    @property
+    def revocation_lists(self) -> tuple[bytes, ...]:
+        """The newest list, and then the older ones."""
+        return self._known.signed
+
+    def disputes(self) -> list[Dispute]:
+        return [] if self.archive is None else find_disputes(self.archive, self.revocations.serials)
+
+    def renewal_of(self, certificate: Certificate) -> bytes | None:
+        """See `Archive.renewal_of`."""
+        return None if self.archive is None else self.archive.renewal_of(certificate)
 
     @property
     def cluster_tag(self) -> str:
@@ -168,6 +209,7 @@ class DeviceCredentials:
         if fresh.version <= now.version and fresh.serials <= now.serials:
             return False
         self._known = KnownRevocations.open((*self._known.signed, signed), authority)
+        self._announce()
         await self.keep_revocations()
         return True
 
@@ -185,9 +227,46 @@ class DeviceCredentials:
             return False
         self._admission = evolve(self._admission, certificate=signed)
         self.certificate = fresh
+        if self.archive is not None and self.archive.add(signed):
+            self._is_archive_kept = False
+        self._announce()
         if self._keep_admission is not None:
             await self._keep_admission(seal_for(self._key.public, self._admission))
         return True
+
+    async def take_renewal(self, signed: bytes, observer: Observer) -> None:
+        """`renew` with events. Raises Untrusted."""
+        try:
+            if not await self.renew(signed):
+                return
+        except StateError as error:  # it is in force, but lost with a restart
+            observer.emit("state.write_failed", error=str(error))
+        observer.emit("certificate.renewed", until_s=self.certificate.not_after_s)
+
+    async def take_items(self, items: Iterable[bytes], observer: Observer) -> None:
+        """Add to the archive, and adopt a renewal of the own certificate. Raises Untrusted."""
+        assert self.archive is not None
+        for signed in items:
+            if self.archive.add(signed):
+                self._is_archive_kept = False
+                self._announce()
+        if (renewal := self.renewal_of(self.certificate)) is not None:
+            with suppress(Untrusted):  # it has expired too, has other roles, or is revoked
+                await self.take_renewal(renewal, observer)
+
+    async def keep_archive(self, observer: Observer) -> None:
+        """Store the archive, if it has changed."""
+        if self.archive is None or self._keep_archive is None or self._is_archive_kept:
+            return
+        self._is_archive_kept = True
+        try:
+            await self._keep_archive(self.archive.encode())
+        except StateError as error:  # after a restart, neighbours send it again
+            observer.emit("state.write_failed", error=str(error))
+
+    def _announce(self) -> None:
+        self.changed.set()
+        self.changed = trio.Event()
 
     def stores(self, content: bytes) -> bool:
         """Whether this equals the content that `keep_revocations` writes."""

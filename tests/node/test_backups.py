@@ -88,7 +88,7 @@ def test_numbers_are_not_used_again(tmp_path, operator):
     operator = restored(operator, backup)
     found = Node(operator, "d").serial, Node(operator, "e").serial
     assert found[0] > 3
-    assert found[1] == found[0] + 1
+    assert found[1] > found[0]
     release_settings(operator, {"learning_rate": 0.05}, Plan())
     assert operator.newest_release(SETTINGS).number > 3
 

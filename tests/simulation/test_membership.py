@@ -34,7 +34,7 @@ async def test_every_node_excludes_a_revoked_device(autojump_clock, tmp_path, rn
         assert bad.neighbours() == []
         for device in cluster.devices:
             assert bad.name not in device.neighbours()
-            assert device.revocations == (None if device is bad else signed)
+            assert device.revocations == signed
         assert any(device.count("link.revoked") for device in early)
         assert any("is revoked" in r for d in early for r in d.reasons("peer.untrusted"))
         assert bad.status()["rounds"] > 100  # it goes on without neighbours

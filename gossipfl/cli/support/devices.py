@@ -4,24 +4,20 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-import click
 import trio
 
+from gossipfl.cli.support.delivering import EVERYTHING, await_receipts, catch_up, print_disputes
+from gossipfl.cli.support.visiting import visit
 from gossipfl.cli.support.watching import ask_viewer, watch_state
 from gossipfl.cluster.draft import Definition
-from gossipfl.cluster.releases.envelope import FILE_MAX
-from gossipfl.common.files import read_bytes
-from gossipfl.kernels.toolchain.executable import decline
 from gossipfl.node.settings import given_config
-from gossipfl.operator.directory import RELEASES, VIEWER, Operator
+from gossipfl.operator.directory import VIEWER, Operator
 from gossipfl.operator.grouping import current_groups
 from gossipfl.operator.summed_ranges import states_of
 from gossipfl.operator.viewer import steering
 from gossipfl.operator.viewer.offers import Standing
-from gossipfl.operator.viewer.opening import ViewerDevice, admit_itself, run_viewer
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.groups.ranges import next_call
-from gossipfl.protocol.wire.releases import GROUPS
 from gossipfl.runtime.status_socket import read_answer
 
 T = TypeVar("T")
@@ -36,12 +32,21 @@ class Devices:
 
     def __init__(self, operator: Operator, flags: dict[str, Any]) -> None:
         self._operator = operator
+        self._flags = flags
         self._config = given_config(None, {**flags, "state": str(watch_state(operator))})
-        self._has_devices = any(VIEWER not in each.roles for each in operator.members)
+        # A backup can be older than all devices.
+        is_restored = bool(operator.ledger.numbers_from)
+        self._has_devices = is_restored or any(VIEWER not in e.roles for e in operator.members)
         self._offers: dict[str, bytes] = {}
+        if operator.ledger.has_copies:  # also for a definition that needs no offers
+            searches = flags.get("mdns") or (self._config.mdns and operator.ledger.restored)
+            catch_up(operator, {**flags, "mdns": searches})
 
     def offers(self) -> dict[str, bytes]:
-        """The offers of the devices that answer, by name."""
+        """The offers of the devices that answer, by name.
+
+        The directory then has what other holders of the key have signed.
+        """
         for left in reversed(range(ATTEMPTS)):
             if (answer := ask_viewer(self._config.state, "offers")) is None:
                 self._offers = self._visit(Viewer.offers, settles=True) if self._has_devices else {}
@@ -66,15 +71,16 @@ class Devices:
             return using >= {*self._offers, *(each.name for each in found)}
 
         async def send(viewer: Viewer) -> list[Standing]:
-            await viewer.take_definition(definition.signed)
             for _ in range(round(DELIVERY_S / LOOK_S)):
                 if is_done(viewer.standings()):
                     break
                 await trio.sleep(LOOK_S)
             return viewer.standings()
 
+        print_disputes(self._operator)
+        self._operator.settle_dispute()
         until_s = time.monotonic() + DELIVERY_S
-        # A running viewer finds the file in the cluster's directory.
+        # Each viewer finds the file in the cluster's directory.
         while (answer := ask_viewer(self._config.state, "standings")) is not None:
             found = read_answer(list[Standing], answer.get("standings"))
             if is_done(found) or time.monotonic() > until_s:
@@ -98,20 +104,11 @@ class Devices:
 
     def _visit(self, use: Callable[[Viewer], Awaitable[T]], *, settles: bool) -> T:
         """settles: whether to search for devices first, because none is known to answer."""
-        found: list[T] = []
 
-        async def settled(viewer: Viewer, _: object) -> None:
-            if self._operator.newest_release(GROUPS):  # before the first link needs them
-                await viewer.take_release(
-                    read_bytes(self._operator.path / RELEASES[GROUPS], FILE_MAX)
-                )
+        async def settled(viewer: Viewer, holder: steering.OperatorSteering) -> T:
             if settles:
                 await self._find_devices(viewer)
-            found.append(await use(viewer))
+                await await_receipts(holder.receipts, EVERYTHING, (), 0.0)
+            return await use(viewer)
 
-        decline("a viewer does not train")
-        admit_itself(self._config.state, self._operator)
-        trio.run(run_viewer, ViewerDevice(self._config), self._operator, settled)
-        if not found:  # Ctrl-C
-            raise click.Abort
-        return found[0]
+        return visit(self._operator, self._flags, settled)

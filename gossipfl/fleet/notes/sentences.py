@@ -3,6 +3,7 @@
 from typing import Final
 
 from gossipfl.common.records import frozen
+from gossipfl.protocol.security.revocations import REJOIN
 
 
 @frozen
@@ -114,7 +115,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     ),
     "definition.differs": _problem(
         "{peer} has another definition with the number {number}, so both learn apart.",
-        "This follows a restored backup of the operator. Define the cluster once more.",
+        "Two holders of the key have signed it. If that lasts, define the cluster once more.",
         solved_by=("definition.adopted",),
     ),
     "part.unavailable": _problem("The code for {part} cannot be loaded: {reason}.", "{advice}."),
@@ -313,6 +314,20 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "fleet.recovered": Sentence("{peer} has no problem any more.", about=_PEER),
     "viewer.linked": Sentence("{peer} watched this node.", about=_PEER),
     "certificate.renewed": Sentence("This device has a new certificate."),
+    "certificate.ending": _problem("{problem}", "{advice}", solved_by=("certificate.renewed",)),
+    "node.revoked": _problem(
+        "The cluster has excluded this device: its certificate is revoked.",
+        f"Its alarms continue. Stop the node, and {REJOIN}.",
+        solved_by=("link.up",),
+    ),
+    "revocations.united": Sentence(
+        "Two holders of the signing key have revoked different devices. All of these are excluded."
+    ),
+    "signing.disputed": _problem("{problem}", "{advice}", solved_by=("signing.settled",)),
+    "signing.settled": Sentence("The holders of the signing key agree again."),
+    "signing.ended": Sentence(
+        "The signing key is no longer in {directory}. The node continues as an ordinary member."
+    ),
     "operator.refused": _problem(
         "{file} in the cluster's directory cannot be used: {reason}.", about=("file",)
     ),

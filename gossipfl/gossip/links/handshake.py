@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import trio
+from attrs import evolve
 
 from gossipfl.errors import (
     ConfigError,
@@ -13,6 +14,7 @@ from gossipfl.errors import (
     Unreachable,
     Untrusted,
 )
+from gossipfl.gossip.links.parting import end_refused, find_refusal, refuse_former
 from gossipfl.protocol.invitations.knock import is_knock
 from gossipfl.protocol.membership.records import Id, id_of
 from gossipfl.protocol.security.certificates import Certificate
@@ -87,20 +89,30 @@ class Handshakes:
         wish: what this node asks of the peer; None when the peer dialled, and sent `first`.
         """
         credentials = self._context.credentials
+        # Expiry and revocation are checked once the link is encrypted, so the peer can be told.
+        proof = evolve(credentials.for_handshake(), verify=credentials.read_certificate)
         with trio.fail_after(self._context.config.handshake_timeout_s):
             async with link.collecting():
                 if wish is None:
-                    secure = await secure_accept(link, credentials.for_handshake(), first)
+                    secure = await secure_accept(link, proof, first)
                 else:
-                    secure = await secure_dial(link, credentials.for_handshake())
-                await send(secure, self._hello(wish))
+                    secure = await secure_dial(link, proof)
+                refusal = find_refusal(self._context, secure.identity)
+                if refusal is None:
+                    await send(secure, self._hello(secure, wish))
+            if refusal is not None:
+                await refuse_former(self._context, secure, refusal)
             theirs = await self._receive_hello(secure)
         credentials.check_current(secure.identity)
         return secure, theirs
 
-    def _hello(self, wish: Wish | None) -> Hello:
+    def _wish_for(self, link: SecureLink[Certificate], wish: Wish) -> Wish:
+        """What to ask of a dialled peer, now that its key is known."""
+        return wish
+
+    def _hello(self, link: SecureLink[Certificate], wish: Wish | None) -> Hello:
         context = self._context
-        wish = Wish.LINK if wish is None else wish  # PROBE is 0
+        wish = Wish.LINK if wish is None else self._wish_for(link, wish)  # PROBE is 0
         revocations = context.credentials.revocations.version
         return Hello(context.agreement.id, context.instance, self.port, revocations, wish.value)
 
@@ -108,7 +120,8 @@ class Handshakes:
         """Members with different manifests link too, so that the newer definition can spread."""
         theirs = decode(await link.receive())
         if isinstance(theirs, Refusal):
-            raise Untrusted(f"{link.identity.name} refused us: {theirs.reason}")
+            error = Untrusted(f"{link.identity.name} refused us: {theirs.reason}")
+            await end_refused(self._context, link, error)
         if not isinstance(theirs, Hello):
             raise RemoteProtocolError(f"{link.identity.name} did not say hello first")
         return theirs

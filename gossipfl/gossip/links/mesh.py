@@ -48,6 +48,7 @@ class Neighbour:
     busy_s: when the fragments of long messages should have left.
     is_central: exactly one of the two ends is a seed.
     is_apart: this node has a model, and the peer has another one or none.
+    is_held: it gets nothing about models yet, see `Hold`.
     definition: number of the newest one that the peer holds; None until it has said so.
     is_switching: it has received a newer one, so it will end this link and soon accept another.
     follows: it seems to have no labels, so exchanges with it teach little.
@@ -76,6 +77,7 @@ class Neighbour:
     busy_s: float = 0.0
     is_central: bool = False
     is_apart: bool = False
+    is_held: bool = False
     definition: int | None = None
     is_switching: bool = False
     follows: bool = False
@@ -99,6 +101,11 @@ class Neighbour:
     @property
     def key(self) -> bytes:
         return self.link.remote_static
+
+    @property
+    def is_alike(self) -> bool:
+        """Whether it can exchange this node's model now."""
+        return not (self.is_apart or self.is_held)
 
     @property
     def name(self) -> str:
@@ -213,12 +220,12 @@ class _Links:
     def ordered(self, central: bool | None = None) -> list[Neighbour]:
         """Links by key, so that the order is reproducible.
 
-        central: select by `Neighbour.is_central`, without those that are apart; None for all links.
+        central: select by `Neighbour.is_central`, only those that are alike; None for all links.
         """
         if central not in self._ordered:
             links = [self.by_key[key] for key in sorted(self.by_key)]
             if central is not None:
-                links = [link for link in links if link.is_central == central and not link.is_apart]
+                links = [link for link in links if link.is_central == central and link.is_alike]
             self._ordered[central] = links
         return self._ordered[central].copy()
 
@@ -292,7 +299,7 @@ class Mesh:
     @property
     def alike(self) -> list[Neighbour]:
         """Peers, seeds and clients with the same model."""
-        return [neighbour for neighbour in self if not neighbour.is_apart]
+        return [neighbour for neighbour in self if neighbour.is_alike]
 
     @property
     def apart(self) -> list[Neighbour]:

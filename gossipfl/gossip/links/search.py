@@ -8,8 +8,8 @@ import trio
 
 from gossipfl.common.trickle import Trickle
 from gossipfl.gossip.links.peers import Peers
+from gossipfl.protocol.security.revocations import REJOIN
 from gossipfl.runtime.context import Context
-from gossipfl.runtime.credentials import READMIT
 
 # The first report comes after SILENT_S; each pause after that is twice as long.
 SILENT_S = 15.0
@@ -86,7 +86,7 @@ class Search:
     def advice(self) -> str:
         """The cause that was found, and the remedy."""
         if self._credentials.is_revoked:
-            return f"the cluster has excluded this device; to use it again, {READMIT}"
+            return f"the cluster has excluded this device; {REJOIN}"
         faults = self._book.faults()
         if faults:
             return f"peers are known, but none can be linked to: {_listed(faults)}"

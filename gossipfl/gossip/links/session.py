@@ -7,9 +7,10 @@ from typing import Final
 import trio
 
 from gossipfl.common.records import frozen
-from gossipfl.errors import PeerError, RemoteProtocolError, StateError
+from gossipfl.errors import PeerError, RemoteProtocolError
 from gossipfl.fleet.viewers import is_viewer
 from gossipfl.gossip.links.handshake import send
+from gossipfl.gossip.links.holding import Hold
 from gossipfl.gossip.links.job_links import JobLinks
 from gossipfl.gossip.links.job_messages import JobMessages, Spreader
 from gossipfl.gossip.links.mesh import Neighbour
@@ -17,6 +18,7 @@ from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.revoking import Revoking, send_revocations
 from gossipfl.gossip.links.twins import Twins
 from gossipfl.protocol.security.certificates import Certificate
+from gossipfl.protocol.wire.archive import ARCHIVE_JOB
 from gossipfl.protocol.wire.definitions import DefinitionUpdate, JobFrame, KnownDefinition
 from gossipfl.protocol.wire.fragments import Assembler
 from gossipfl.protocol.wire.messages import (
@@ -41,12 +43,15 @@ from gossipfl.transports.address import format_address
 from gossipfl.transports.base import Link
 from gossipfl.transports.secure import SecureLink
 
-# The only messages between members with different first models, or without one.
-_WITHOUT_MODEL: Final = (
+_ABOUT_MEMBERS: Final = (
     *(KnownDefinition, DefinitionUpdate, Revocations, Members, PingRequest, PingResult),
-    *(Ping, Pong, RelayOpen, RelayFrame, RelayClose, JobFrame),
-    *(KnownWords, WordsWanted, WordsUpdate),
+    *(Ping, Pong, RelayOpen, RelayFrame, RelayClose),
 )
+# The only messages between members with different first models, or without one.
+_WITHOUT_MODEL: Final = (*_ABOUT_MEMBERS, JobFrame, KnownWords, WordsWanted, WordsUpdate)
+# Messages that wait while a link is held, and the seconds between two checks of that.
+DEFERRED_MAX: Final = 64
+HOLD_LOOK_S: Final = 0.1
 
 Handle = Callable[[Neighbour, Message], Awaitable[None]]
 
@@ -61,6 +66,7 @@ class Handlers:
     serve_viewer: Callable[[Neighbour, Handle], Awaitable[None]]
     defining: Spreader[KnownDefinition | DefinitionUpdate]
     words: Spreader[KnownWords | WordsWanted | WordsUpdate]
+    reconciling: Spreader[JobFrame]
 
 
 class Sessions:
@@ -76,6 +82,7 @@ class Sessions:
         self._releases = handlers.first.releases
         self._handlers = handlers
         self._twins = Twins(context, peers.mesh)
+        self._hold = Hold(context, peers)
 
     async def accept(self, link: Link) -> None:
         """Serve a link that a peer dialled; never raises for the peer's faults."""
@@ -123,8 +130,11 @@ class Sessions:
             match message:
                 case Revocations() | DefinitionUpdate() | RelayOpen() | RelayFrame() | RelayClose():
                     await self._dispatch(viewer, message)
+                case JobFrame() if message.job == ARCHIVE_JOB:
+                    await self._dispatch(viewer, message)
                 case Renewal():
-                    await self._renew(message.certificate)
+                    context = self._context
+                    await context.credentials.take_renewal(message.certificate, context.observer)
                 case KnownDefinition():
                     await self._handlers.defining.handle(viewer, message)
                     await self._handlers.defining.greet(viewer)
@@ -143,17 +153,9 @@ class Sessions:
             if brings_releases:
                 self._releases.unlinked(viewer)
 
-    async def _renew(self, certificate: bytes) -> None:
-        try:
-            if not await self._context.credentials.renew(certificate):
-                return
-        except StateError as error:  # it is in force, but lost with a restart
-            self._context.observer.emit("state.write_failed", error=str(error))
-        until_s = self._context.credentials.certificate.not_after_s
-        self._context.observer.emit("certificate.renewed", until_s=until_s)
-        self._peers.membership.show_certificate(certificate)
-
     async def _serve(self, neighbour: Neighbour) -> None:
+        self._hold.note_hello(neighbour)
+        neighbour.is_held = self._hold.applies_to(neighbour)
         refusal = await self._twins.refuse(neighbour) or self._mesh.admit(neighbour)
         if refusal is not None:
             await send(neighbour.link, Refusal(refusal))
@@ -174,6 +176,7 @@ class Sessions:
             reason = neighbour.ended or reason
         finally:
             self._mesh.drop(neighbour)
+            self._hold.unlinked(neighbour)
             self._peers.relaying.unlinked(neighbour)
             self._exchanges.unlinked(neighbour)
             self._handlers.further.unlinked(neighbour)
@@ -191,13 +194,14 @@ class Sessions:
     async def _converse(self, neighbour: Neighbour) -> str:
         """Serve until the link ends. Returns the reason."""
         try:
-            shares_model = self._context.job.has_model and not neighbour.is_apart
             async with neighbour.link.collecting():
-                await self._greet(neighbour, shares_model)
+                await self._greet_member(neighbour)
+                if not neighbour.is_held:
+                    await self._greet_learner(neighbour)
+            deferred = await self._await_release(neighbour) if neighbour.is_held else []
+            shares_model = self._shares_model(neighbour)
             while True:
-                message = await neighbour.receive(self._peers.membership.heard_fragment)
-                self._context.credentials.check_current(neighbour.link.identity)
-                self._peers.membership.heard(neighbour)
+                message = deferred.pop(0) if deferred else await self._receive(neighbour)
                 if isinstance(message, Refusal):
                     self._twins.note_refusal(message.reason)
                     return f"refused by peer: {message.reason}"
@@ -207,19 +211,55 @@ class Sessions:
         except PeerError as error:
             return str(error)
 
-    async def _greet(self, neighbour: Neighbour, shares_model: bool) -> None:
+    def _shares_model(self, neighbour: Neighbour) -> bool:
+        return self._context.job.has_model and not neighbour.is_apart
+
+    async def _receive(self, neighbour: Neighbour) -> Message:
+        message = await neighbour.receive(self._peers.membership.heard_fragment)
+        self._context.credentials.check_current(neighbour.link.identity)
+        self._peers.membership.heard(neighbour)
+        return message
+
+    async def _await_release(self, neighbour: Neighbour) -> list[Message]:
+        """Serve only the messages about members while the link is held. Returns the others."""
+        deferred: list[Message] = []
+        while self._hold.applies_to(neighbour):
+            message = None
+            with trio.move_on_after(HOLD_LOOK_S):
+                message = await self._receive(neighbour)
+            if isinstance(message, Refusal):
+                return [message]
+            if message is None:
+                continue
+            is_signed = isinstance(message, JobFrame) and message.job == ARCHIVE_JOB
+            if is_signed or isinstance(message, _ABOUT_MEMBERS):
+                await self._dispatch(neighbour, message)
+            elif len(deferred) < DEFERRED_MAX:
+                deferred.append(message)
+        await trio.lowlevel.checkpoint_if_cancelled()  # a newer link may have replaced it
+        self._context.credentials.check_current(neighbour.link.identity)
+        neighbour.is_held = False
+        self._mesh.add(neighbour)
+        await self._greet_learner(neighbour)
+        return deferred
+
+    async def _greet_member(self, neighbour: Neighbour) -> None:
         if self._context.daily_limit is not None:
             self._context.daily_limit.budget.note_neighbour()
             spacing_s = self._context.config.membership.spacing_s
             await send(neighbour.link, PingRequest(spacing_s, self._peers.overlay.own_record.id))
         self._peers.membership.linked(neighbour)
+        await self._handlers.defining.greet(neighbour)
+        await send_revocations(self._context, neighbour)
+        await self._handlers.reconciling.greet(neighbour)
+
+    async def _greet_learner(self, neighbour: Neighbour) -> None:
+        shares_model = self._shares_model(neighbour)
         if shares_model:
             self._releases.linked(neighbour)
         else:  # its former link may have shared it
             self._releases.unlinked(neighbour)
-        await self._handlers.defining.greet(neighbour)
         await self._handlers.words.greet(neighbour)
-        await send_revocations(self._context, neighbour)
         if shares_model:
             await self._handlers.first.greet(neighbour)
         await self._handlers.further.greet(neighbour)
@@ -234,6 +274,8 @@ class Sessions:
                 await self._peers.relaying.handle(neighbour, message)
             case KnownDefinition() | DefinitionUpdate():
                 await self._handlers.defining.handle(neighbour, message)
+            case JobFrame() if message.job == ARCHIVE_JOB:
+                await self._handlers.reconciling.handle(neighbour, message)
             case JobFrame():
                 await self._handlers.further.handle(neighbour, message)
             case KnownWords() | WordsWanted() | WordsUpdate():

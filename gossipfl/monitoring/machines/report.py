@@ -11,6 +11,7 @@ from gossipfl.fleet.states import (
     State,
     detailed,
     doubled,
+    judge_certificate,
     problems_of,
 )
 from gossipfl.fleet.status import (
@@ -22,6 +23,7 @@ from gossipfl.fleet.status import (
     RecordingStatus,
     SourceStatus,
 )
+from gossipfl.fleet.view import Condition
 from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.machines import Machines
@@ -120,8 +122,13 @@ def _problems(context: JobContext, rounds: int) -> list[State]:
         states = [each for each in states if each not in (NO_ROWS, NO_READINGS)]
     if group := progress.group:
         states = [State(e.condition, *explain_status(group)) if e is GROUP else e for e in states]
-    if context.credentials.is_revoked:
+    credentials = context.credentials
+    until_s = credentials.certificate.not_after_s
+    if credentials.is_revoked:
         states = [REVOKED, *states]
+    elif ending := judge_certificate(until_s, context.environment.wall_clock()):
+        states.append(ending)
+    states += [State(Condition.TROUBLED, e.problem, e.advice) for e in credentials.disputes()]
     states += [doubled(name) for name in progress.present_twins() if name]
     details = context.unknown_classes, progress.columns, progress.silences
     states = [detailed(each, *details, progress.source_problems) for each in states]

@@ -16,6 +16,7 @@ from gossipfl.common.addresses import Addresses
 from gossipfl.common.files import read_bytes, read_present
 from gossipfl.config import NodeConfig
 from gossipfl.errors import GossipFLError, StateError
+from gossipfl.fleet.states import RENEW_DAYS
 from gossipfl.kernels.toolchain import cache, executable, packaged, presence
 from gossipfl.node.checks.conditions_check import ALL_VALUES, check_conditions
 from gossipfl.node.checks.finding import Finding
@@ -23,6 +24,7 @@ from gossipfl.node.checks.network_checks import check_network
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, open_with
 from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.security.identity import DeviceKey, encode_public, peer_id
+from gossipfl.protocol.security.revocations import REJOIN
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.conditions.device import DeviceSensors
 from gossipfl.runtime.credentials import READMIT, DeviceCredentials
@@ -37,7 +39,6 @@ FREE_BYTES_MIN: Final = 64 * 1024 * 1024
 # A clock outside of these years has not been set.
 YEARS: Final = range(2025, 2100)
 # Days before its end at which a certificate gives a warning.
-RENEW_DAYS: Final = 30
 DAY_S: Final = 86_400
 # What `gossipfl node` runs, with all packages that it needs. `numpy.unique` loads masked arrays.
 PROGRAM: Final = (
@@ -272,7 +273,12 @@ def check_membership(home: Home | None, now_s: float) -> Iterator[Finding]:
             wall_clock=lambda: now_s,
             stored_revocations=read_present(home.revocations, SIGNED_MAX),
             keep_revocations=_discard,
+            may_be_refused=True,
         )
+        if credentials.is_revoked:
+            yield Finding(step, "failed", f"{credentials.certificate.name} is revoked", REJOIN)
+            return
+        credentials.check_current(credentials.certificate)
         yield _check_certificate(credentials.certificate, now_s)
     except GossipFLError as error:
         yield Finding(step, "failed", str(error), _MEMBERSHIP_REMEDIES[step])

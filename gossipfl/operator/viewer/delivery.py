@@ -1,4 +1,4 @@
-"""Sends what the operator has signed to the cluster: revocations, releases and certificates."""
+"""Sends what the operator has signed to the cluster: releases and certificates."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -11,9 +11,8 @@ from gossipfl.cluster.releases.envelope import decode_file
 from gossipfl.cluster.releases.release import Release
 from gossipfl.errors import Untrusted
 from gossipfl.gossip.links.mesh import Neighbour
-from gossipfl.gossip.links.revoking import adopt_revocations
 from gossipfl.protocol.membership.records import Id
-from gossipfl.protocol.wire.messages import Renewal, Revocations
+from gossipfl.protocol.wire.messages import Renewal
 from gossipfl.protocol.wire.releases import (
     GROUPS,
     MODEL,
@@ -65,16 +64,6 @@ class Delivery:
         certificate = self._renewals.pop(neighbour.id, None)
         if certificate is not None:
             await neighbour.send(Renewal(certificate))
-
-    async def spread_revocations(self, signed: bytes, to: list[Neighbour]) -> bool:
-        """Adopt a list and send it to all these members. See `adopt_revocations`."""
-        if not await adopt_revocations(self._context, signed):
-            return False
-        self._observer.emit("revocations.adopted", version=self._credentials.revocations.version)
-        for neighbour in to:
-            with neighbour.ended_by_errors():
-                await neighbour.send(Revocations(signed))
-        return True
 
     async def publish(self, file: bytes, to: list[Neighbour]) -> bool:
         """Send a release to some of these members. Returns whether it is new. Raises Untrusted."""

@@ -13,21 +13,24 @@ from gossipfl.fleet.report import DeviceReport, decode_report
 from gossipfl.fleet.roster import Roster
 from gossipfl.fleet.vitals import NEIGHBOUR_BYTES
 from gossipfl.gossip.links.dialler import Dialler
-from gossipfl.gossip.links.handshake import Handshakes
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.gossip.links.relaying import Relaying
-from gossipfl.gossip.links.revoking import adopt_revocations, send_revocations
+from gossipfl.gossip.links.revoking import Revoking, send_revocations
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.defining import Defining
+from gossipfl.jobs.reconciling import Reconciling
 from gossipfl.monitoring.alarms.link import is_local, is_plain
 from gossipfl.operator.viewer.delivery import Delivery
+from gossipfl.operator.viewer.handshakes import ViewerHandshakes
 from gossipfl.operator.viewer.labelling import RemoteLabelling
 from gossipfl.operator.viewer.offers import Offers, Standing
+from gossipfl.operator.viewer.receipts import Receipts, read_receipt
 from gossipfl.protocol.membership.active_view import ActiveView
 from gossipfl.protocol.membership.book import AddressBook
 from gossipfl.protocol.membership.records import Id, Record
 from gossipfl.protocol.security.certificates import Certificate
-from gossipfl.protocol.wire.definitions import DefinitionUpdate, KnownDefinition, Offer
+from gossipfl.protocol.wire.archive import ARCHIVE_JOB
+from gossipfl.protocol.wire.definitions import DefinitionUpdate, JobFrame, KnownDefinition, Offer
 from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import (
     MEMBERS_MAX,
@@ -38,6 +41,7 @@ from gossipfl.protocol.wire.messages import (
     PingRequest,
     Pong,
     Refusal,
+    Renewal,
     Revocations,
     Vitals,
     Wish,
@@ -89,13 +93,15 @@ class Links:
             self._wants,
             self.mesh.announce_change,
         )
-        self.handshakes = Handshakes(context)
+        self.handshakes = ViewerHandshakes(context)
         self.relaying = Relaying(context, self.mesh)
         self.records: dict[Id, Record] = {}
         self.reports: dict[Id, Standing] = {}
         self.offers = Offers(self.mesh)
         self.labelling = RemoteLabelling(roster, self.mesh)
         self._defining = Defining(context, self.mesh)
+        self._reconciling = Reconciling(context, self.mesh)
+        self.revoking = Revoking(context, self.mesh, None)  # the roster reports the names
         self._doubt, self.doubts = trio.open_memory_channel[tuple[Id, float]](DOUBTS_MAX)
         self._starts: set[bytes] = set()  # as vitals name neighbours
         # Nodes of version 0.1.0 by instance id, and when they were visited.
@@ -108,13 +114,21 @@ class Links:
         now_s = trio.current_time()
         for number, peer in enumerate(self._config.peer):
             self.book.note(f"static-{number}", (peer,), now_s=now_s, wait_s=0.0, fixed=True)
-        async with running(self.relaying, self._defining) as nursery:
+        async with running(
+            self.relaying, self._defining, self._reconciling, self.revoking
+        ) as nursery:
             while True:
                 may_dial = self._dialler.pending < DIALS_MAX
                 if may_dial and (found := self.book.due(trio.current_time())):
                     self._dialler.start(nursery, found[0], self.book.addresses(found[0]))
                 else:
                     await self._wait_for_change()
+
+    def receipts(self) -> Receipts:
+        """What the linked members have confirmed."""
+        members = [read_receipt(self._reconciling, each) for each in self.mesh]
+        is_due = self.book.due(trio.current_time()) is not None
+        return Receipts(members, is_dialling=bool(self._dialler.pending) or is_due)
 
     def recall(self, records: Iterable[bytes]) -> None:
         """Dial the members whose records were stored."""
@@ -189,7 +203,7 @@ class Links:
         if wish is Wish.PROBE:
             self._visited[name] = neighbour.id, trio.current_time()
             return
-        if self.mesh.admit(neighbour) is not None:
+        if not self.handshakes.is_chosen(link) or self.mesh.admit(neighbour) is not None:
             return
         since_s = trio.current_time()
         try:
@@ -197,6 +211,7 @@ class Links:
                 await self._converse(neighbour)
         finally:
             self.mesh.drop(neighbour)
+            self.handshakes.release(link)
             self.relaying.unlinked(neighbour)
             now_s = trio.current_time()
             lived_s = math.inf if neighbour.is_switching else now_s - since_s
@@ -209,10 +224,17 @@ class Links:
     async def _converse(self, neighbour: Neighbour) -> None:
         await send_revocations(self._context, neighbour)
         message = await neighbour.receive()
+        while isinstance(message, Revocations | PingRequest):  # news can overtake the first vitals
+            await self._handle(neighbour, message)
+            message = await neighbour.receive()
         if not isinstance(message, Vitals):
             await self._visit(neighbour, message)
             return
         await self._defining.greet(neighbour)
+        await self._reconciling.greet(neighbour)
+        # Nodes before release 0.7 take a certificate only from a viewer.
+        if renewal := self._context.credentials.renewal_of(neighbour.link.identity):
+            await neighbour.send(Renewal(renewal))
         if accepts_new_types(neighbour.hello.instance):
             await neighbour.send(ReportWanted())
         else:
@@ -262,7 +284,9 @@ class Links:
             case PingRequest():
                 self.doubt(message.target, 0.0)
             case Revocations():
-                await adopt_revocations(self._context, message.signed)
+                await self.revoking.take(message.signed, neighbour)
+            case JobFrame() if message.job == ARCHIVE_JOB:
+                await self._reconciling.handle(neighbour, message)
             case KnownDefinition():
                 await self._defining.handle(neighbour, message)
                 standing = Standing(neighbour.name, message.number, message.is_used)

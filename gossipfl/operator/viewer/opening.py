@@ -10,8 +10,7 @@ import attrs
 import trio
 
 from gossipfl.config import NodeConfig
-from gossipfl.errors import ConfigError
-from gossipfl.fleet.fleet import Steering
+from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.jobs.job import Job
 from gossipfl.node.device import Device
 from gossipfl.operator.directory import VIEWER, Operator
@@ -61,6 +60,12 @@ class ViewerDevice(Device):
         # A viewer accepts no links. The usual port can belong to a node on the same computer.
         config = attrs.evolve(config, listen=":0")
         super().__init__(config, self.history, *sinks, opener=lambda _, found, *__: Job(found))
+        if self.credentials.is_revoked:
+            self.close()
+            raise Untrusted(
+                f"the viewer {self.credentials.certificate.name} is revoked: delete "
+                f"{self.home.path}, and let it be admitted again"
+            )
         if self.credentials.certificate.is_seed:
             raise ConfigError("this device was admitted as a seed: watch from another state")
 
@@ -82,7 +87,7 @@ class ViewerDevice(Device):
 async def run_viewer(
     device: ViewerDevice,
     operator: Operator | None,
-    use: Callable[[Viewer, Steering | None], Awaitable[None]],
+    use: Callable[[Viewer, OperatorSteering | None], Awaitable[None]],
 ) -> None:
     """Run a viewer until `use` returns, or until Ctrl-C or SIGTERM.
 
@@ -92,9 +97,12 @@ async def run_viewer(
     async with trio.open_nursery() as nursery:
         await nursery.start(cancel_on_signal, nursery.cancel_scope, device.observer)
         viewer = device.make_viewer()
-        steering = None if operator is None else OperatorSteering(operator, viewer)
-        nursery.start_soon(device.live, viewer)
+        steering = None if operator is None else OperatorSteering(operator, viewer, device)
         if steering is not None:
+            viewer.queries["receipts"] = steering.receipts
+            await steering.receipts()  # so that the first links carry all that is signed
+            await steering.dial_local_node()
             nursery.start_soon(steering.run)
+        nursery.start_soon(device.live, viewer)
         await use(viewer, steering)
         nursery.cancel_scope.cancel()

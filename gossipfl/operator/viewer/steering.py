@@ -13,12 +13,15 @@ from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.roster import Device
 from gossipfl.node.dropped_files import DroppedFile
+from gossipfl.node.opened_device import OpenedDevice
 from gossipfl.operator import ledger
-from gossipfl.operator.directory import DEFINITION, RELEASES, Operator
+from gossipfl.operator.beside import local_addresses
+from gossipfl.operator.directory import RELEASES, Operator
 from gossipfl.operator.publishing import release_model, withdraw_release
+from gossipfl.operator.syncing import DirectorySync
+from gossipfl.operator.viewer.receipts import Receipts
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.membership.records import id_of
-from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.standalone.model_files import read_model_file
 
 # Seconds between two looks at the cluster's directory, which other commands change.
@@ -28,10 +31,16 @@ LOOK_S: Final = 2.0
 class OperatorSteering:
     """Signs with the authority key, and sends the result over the viewer's links at once."""
 
-    def __init__(self, operator: Operator, viewer: Viewer) -> None:
+    def __init__(self, operator: Operator, viewer: Viewer, device: OpenedDevice) -> None:
         self._operator = operator
         self._viewer = viewer
         self._run_blocking = viewer.context.run_blocking
+        self._sync = DirectorySync(operator, device, viewer.links.records.values)
+
+    async def receipts(self) -> Receipts:
+        """Merge the directory, and return what the members have confirmed of it."""
+        await self._sync.look()
+        return self._viewer.links.receipts()
 
     async def revoke(self, name: str) -> str:
         """Exclude a device from the cluster, with all its machines."""
@@ -83,20 +92,31 @@ class OperatorSteering:
         viewer = self._viewer
         files = (
             DroppedFile(path / ledger.FILE, ledger.BYTES_MAX, self._take_members),
-            DroppedFile(path / "revocations", SIGNED_MAX, viewer.take_revocations),
-            DroppedFile(path / DEFINITION, SIGNED_MAX, viewer.take_definition),
             *(
                 DroppedFile(path / name, FILE_MAX, viewer.take_release)
                 for name in RELEASES.values()
             ),
         )
+        revocations = viewer.context.credentials.revocations
         while True:
+            await self._sync.look()
+            if revocations != viewer.context.credentials.revocations:
+                revocations = viewer.context.credentials.revocations
+                viewer.links.visit_again()
+            if not len(viewer.links.mesh):
+                await self.dial_local_node()
             for each in files:
                 if reason := await each.look(self._run_blocking):
                     viewer.context.observer.emit(
                         "operator.refused", file=each.path.name, reason=reason
                     )
             await trio.sleep(LOOK_S)
+
+    async def dial_local_node(self) -> None:
+        """A node on this computer knows the other members, so neither --peer nor mDNS is needed."""
+        if addresses := await local_addresses(self._operator):
+            now_s = trio.current_time()
+            self._viewer.links.book.note("local", addresses, now_s=now_s, wait_s=0.0, fixed=True)
 
     async def _take_members(self, _: bytes) -> None:
         for member in await self._run_blocking(lambda: self._operator.devices):

@@ -49,6 +49,7 @@ class Viewer:
     """A `Program` of a device, and the `Fleet` that pages and metrics show.
 
     page: the address of its page, or empty.  notice: see `FleetView`.
+    queries: further ones for the status socket, of a viewer that has the key.
     """
 
     def __init__(self, context: JobContext, history: History) -> None:
@@ -70,6 +71,7 @@ class Viewer:
         self.delivery = Delivery(context)
         self.links = Links(context, self.roster, self.delivery)
         self.page = self.notice = ""
+        self.queries: dict[str, Query] = {}
         self._offers: dict[str, bytes] = {}
         self._alarms = FleetAlarms(context, self.roster)
         self._changed = trio.Event()
@@ -104,6 +106,7 @@ class Viewer:
     def answers(self) -> dict[str, Query]:
         """Functions that answer the queries of the status socket, by name."""
         return {
+            **self.queries,
             FLEET: self.view,
             "page": lambda: {"address": self.page},
             "unlabelled": lambda: {"members": [id.hex() for id in self.roster.unlabelled()]},
@@ -115,9 +118,11 @@ class Viewer:
 
     async def take_revocations(self, signed: bytes) -> None:
         """Spread the lists in a file. Raises Untrusted."""
+        before = self.context.credentials.revocations
         for each in split_lists(signed):
-            if await self.delivery.spread_revocations(each, list(self.links.mesh)):
-                self.links.visit_again()
+            await self.links.revoking.take(each, None)
+        if self.context.credentials.revocations != before:
+            self.links.visit_again()
 
     async def take_release(self, file: bytes) -> None:
         """Spread a release. Raises Untrusted."""

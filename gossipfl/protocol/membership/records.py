@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 import attrs
+import msgpack
 
 from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
@@ -137,6 +138,12 @@ def open_statement(
     if not is_signed(claimed, signed_part(kind, body), signature):
         raise Untrusted(f"a {kind} of {certificate.name} has a wrong signature")
     return certificate, body
+
+
+def certificate_in(record: Record) -> bytes:
+    """The owner's certificate, as the authority signed it."""
+    signed: bytes = msgpack.unpackb(record.signed)[0]
+    return signed
 
 
 def sign_record(secret: bytes, certificate: bytes, presence: Presence) -> bytes:

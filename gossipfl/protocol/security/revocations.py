@@ -15,6 +15,11 @@ VERSION_MAX = 2**32 - 1
 KIND = "revocations"
 # The start of a file with several lists. A file with one list starts with its signature.
 SEVERAL = b"GFLREVS1"
+# What the owner of a revoked device can do.
+REJOIN = (
+    "run `gossipfl leave` here; to be a member again, the device then needs a new invitation or "
+    "join file"
+)
 
 
 def _check_serials(

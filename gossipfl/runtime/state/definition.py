@@ -100,7 +100,7 @@ def newest_definition(home: Home, admission: Admission) -> Definition | None:
         found.append(open_definition(read_bytes(home.adopted_definition, SIGNED_MAX), authority))
     with suppress(Untrusted):
         found.append(open_definition(admission.definition, authority))
-    return max(found, key=lambda each: each.number, default=None)
+    return max(found, key=lambda each: each.edition, default=None)
 
 
 def hand_over(home: Home, manifest_id: bytes) -> None:

@@ -65,6 +65,7 @@ class Home:
         self.own_cluster = path / "own-cluster"  # the path of the cluster that the device created
         self.admission = path / "admission.join"  # encrypted for this device's key
         self.revocations = path / "revocations"  # the newest signed lists
+        self.archive = path / "archive"  # the certificates of all members
         self.jobs = path / "jobs"  # one folder for each further job
         # The operator stores these three here, so that this node adopts and spreads them.
         self.release = path / "release"

@@ -33,6 +33,7 @@ DISCLOSED: Final = "disclosed"  # the owner's consent holds for one cluster
 # The other files that belong to a cluster. All others belong to the device or to its readings.
 FILES: Final = (
     *("state.db", "state.db-wal", "state.db-shm", "state.db.backup"),
+    "archive",
     *("revocations", "release", "groups", "definition", "definition.adopted", "jobs", DISCLOSED),
 )
 

@@ -1,0 +1,177 @@
+"""Exchanges what the operator has signed with the running members, before and after a command."""
+
+import math
+import sys
+import time
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+import trio
+from attrs import frozen
+
+from gossipfl.cli.support.watching import watch_state
+from gossipfl.common.listing import first_names
+from gossipfl.errors import StateError, Untrusted
+from gossipfl.operator.beside import local_addresses
+from gossipfl.operator.directory import Operator
+from gossipfl.runtime.state.home import is_locked
+from gossipfl.runtime.status_socket import ask, read_answer
+
+if TYPE_CHECKING:
+    from gossipfl.operator.viewer.receipts import Receipt, Receipts
+
+# The settings of the viewer that commands offer as options.
+NETWORK_KEYS: Final = ("peer", "mdns", "interface", "web_authority")
+DELIVERY_S: Final = 20.0
+LOOK_S: Final = 0.1
+# Seconds without a new link after which no further one is expected: at least, and during a search.
+QUIET_S: Final = 1.0
+SEARCH_S: Final = 6.0
+# A file in the viewer's state. For REST_S after no device has answered, scripts dial none again.
+UNANSWERED: Final = "unanswered"
+REST_S: Final = 60.0
+NAMES_MAX: Final = 12
+
+
+@frozen
+class News:
+    """What a command has signed.  reaches_older: whether releases before 0.7 take it."""
+
+    name: str
+    is_on: Callable[["Receipt"], bool]
+    reaches_older: bool
+
+
+EVERYTHING: Final = News("What is signed", lambda each: each.is_equal, reaches_older=True)
+REVOCATION: Final = News("The revocation", lambda each: each.has_revocations, reaches_older=True)
+ADMISSION: Final = News("The admission", lambda each: each.has_admissions, reaches_older=False)
+
+
+def catch_up(operator: Operator, flags: dict[str, Any]) -> bool:
+    """Merge what other holders of the key have signed into the directory.
+
+    flags: settings of the viewer. It searches by mDNS only if they say so.
+    Returns whether a member has answered. Raises ConfigError for wrong flags.
+    """
+    receipts = _collect(operator, flags, EVERYTHING, _names(operator).keys())
+    return bool(receipts)
+
+
+def deliver(
+    operator: Operator, flags: dict[str, Any], news: News = EVERYTHING, *, without: str = ""
+) -> bool:
+    """Send all that is signed, and print which devices have it. See `catch_up`.
+
+    without: the name of a device that cannot run yet.
+    """
+    awaited = [serial for serial, name in _names(operator).items() if name != without]
+    receipts = _collect(operator, flags, news, awaited)
+    print_disputes(operator)
+    if not receipts:
+        return False
+    names = {serial: name for serial, name in _names(operator).items() if name != without}
+    confirmed = {each.serial for each in receipts if news.is_on(each)}
+    older = {each.serial for each in receipts if each.is_older}
+    missing = names.keys() - confirmed - older
+    older_words = "went to {}" if news.reaches_older else "is not needed on {}"
+    for sentence, serials in (
+        ("is on {}.", confirmed),
+        (f"{older_words}. Versions before 0.7 do not confirm it.", older),
+        ("is not yet on {}. Devices get it from their neighbours when they are back.", missing),
+    ):
+        if listed := [name for serial, name in names.items() if serial in serials]:
+            click.echo(f"{news.name} {sentence.format(first_names(listed, NAMES_MAX))}")
+    return True
+
+
+def print_disputes(operator: Operator) -> None:
+    for dispute in operator.disputes():
+        click.echo(f"warning: {dispute.problem} {dispute.advice}", err=True)
+
+
+def _names(operator: Operator) -> dict[int, str]:
+    return {each.serial: each.name for each in operator.devices}
+
+
+def _collect(
+    operator: Operator, flags: dict[str, Any], news: News, awaited: Collection[int]
+) -> "list[Receipt]":
+    """Through `gossipfl watch` if it runs, and else as a viewer if a member can be found."""
+    state = watch_state(operator)
+    try:
+        if is_locked(state):
+            return trio.run(await_receipts, _asker(operator), news, awaited, QUIET_S)
+        is_asked = bool(flags.get("peer") or flags.get("mdns"))
+        if is_asked or trio.run(local_addresses, operator):
+            return _visit(operator, flags, news, awaited)
+        if not _may_remember(operator):
+            return []
+        receipts = _visit(operator, flags, news, awaited)
+    except (StateError, Untrusted) as error:  # what is signed stays signed
+        click.echo(f"warning: cannot reach the devices: {error}", err=True)
+        return []
+    if not receipts:
+        with suppress(OSError):
+            (state / UNANSWERED).touch(0o600)
+    return receipts
+
+
+def _may_remember(operator: Operator) -> bool:
+    """Whether a viewer has run here before, and its addresses are worth a try."""
+    state = watch_state(operator)
+    with suppress(OSError):
+        if 0 <= time.time() - (state / UNANSWERED).stat().st_mtime < REST_S:
+            return sys.stdout.isatty()
+    return (state / "state.db").exists()
+
+
+def _asker(operator: Operator) -> "Callable[[], Awaitable[Receipts]]":
+    from gossipfl.operator.viewer.receipts import Receipts
+
+    async def read() -> Receipts:
+        socket = watch_state(operator) / "status.sock"
+        return read_answer(Receipts, await ask(socket, "receipts", "watch"))
+
+    return read
+
+
+def _visit(
+    operator: Operator, flags: dict[str, Any], news: News, awaited: Collection[int]
+) -> "list[Receipt]":
+    from gossipfl.cli.support.visiting import (
+        visit,  # it takes a second to import
+    )
+
+    searches = bool(flags.get("mdns"))
+    quiet_s = SEARCH_S / 2 if searches else QUIET_S
+    return visit(
+        operator,
+        {**flags, "mdns": searches},
+        lambda _, steering: await_receipts(steering.receipts, news, awaited, quiet_s),
+    )
+
+
+async def await_receipts(
+    read: "Callable[[], Awaitable[Receipts]]", news: News, awaited: Collection[int], quiet_s: float
+) -> "list[Receipt]":
+    """Returns when all awaited devices have answered, or when no further one is found."""
+    until_s = trio.current_time() + DELIVERY_S
+    linked: set[int] | None = None
+    grown_s = -math.inf
+    while True:
+        receipts = await read()
+        now_s = trio.current_time()
+        serials = {each.serial for each in receipts.members}
+        if linked is None or not serials <= linked:
+            linked = serials | (linked or set())
+            grown_s = now_s
+        is_answered = all(each.is_older or news.is_on(each) for each in receipts.members)
+        # Older members confirm nothing, so they get a moment to read it.
+        is_complete = bool(serials) and serials.issuperset(awaited)
+        is_complete &= not any(each.is_older for each in receipts.members)
+        is_quiet = now_s - grown_s >= (SEARCH_S if receipts.is_dialling else quiet_s)
+        if now_s >= until_s or (is_answered and (is_complete or is_quiet)):
+            return receipts.members
+        await trio.sleep(LOOK_S)

@@ -1,0 +1,32 @@
+"""Finds the running nodes of a cluster on the computer that has its key."""
+
+from contextlib import suppress
+from pathlib import Path
+
+from gossipfl.common.paths import expand
+from gossipfl.config import NodeConfig
+from gossipfl.errors import ConfigError, StateError
+from gossipfl.operator.directory import IN_STATE, Operator
+from gossipfl.operator.places import NODES, read_path
+from gossipfl.runtime.state.home import is_locked
+from gossipfl.runtime.status_socket import ask
+
+
+def running_states(operator: Operator) -> list[Path]:
+    """State directories in which a node runs that can belong to the cluster."""
+    states = [operator.path.absolute().parent] if operator.path.name == IN_STATE else []
+    with suppress(OSError, StateError):
+        states += filter(None, map(read_path, sorted((operator.path / NODES).iterdir())))
+    with suppress(ConfigError):  # a folder that was copied here lists no node of this computer
+        states.append(expand(NodeConfig().state))
+    return [each for each in dict.fromkeys(states) if is_locked(each)]
+
+
+async def local_addresses(operator: Operator) -> tuple[str, ...]:
+    """Where a viewer can dial the first of these nodes that answers; empty if none does."""
+    for state in running_states(operator):
+        with suppress(StateError):
+            answer = await ask(state / "status.sock", "addresses")
+            if answer.get("cluster") == operator.cluster_id.hex() and answer["addresses"]:
+                return tuple(answer["addresses"])
+    return ()

@@ -1,0 +1,160 @@
+"""Merges what the mesh knows into the operator's directory, and signs what follows from it.
+
+All signatures here are deterministic, so that two holders of the key do not answer each other for
+ever.
+"""
+
+from collections.abc import Iterable
+from typing import Final
+
+from attrs import evolve, frozen
+
+from gossipfl.cluster.archive import Archive
+from gossipfl.cluster.draft import KIND, NUMBER_BYTES, NUMBER_MAX, Definition, open_definition
+from gossipfl.cluster.lineage import sign_lineage
+from gossipfl.common.files import read_present, write_private
+from gossipfl.operator.directory import (
+    CHOICES,
+    DAY_S,
+    DEFINITION,
+    SIGNED_BYTES_MAX,
+    VALID_DAYS,
+    VIEWER,
+    Operator,
+)
+from gossipfl.operator.ledger import Member, write_ledger
+from gossipfl.protocol.security import certificates
+from gossipfl.protocol.security.certificates import Certificate
+from gossipfl.protocol.security.revocations import KnownRevocations, open_revocations
+from gossipfl.protocol.security.signed import SIGNATURE_BYTES
+
+# Days before its end from which a certificate is renewed. Warnings begin much later.
+RENEW_DAYS: Final = 90
+
+
+@frozen
+class Signed:
+    """All that the authority has signed, as far as one side knows.  items: those of an archive."""
+
+    revocations: tuple[bytes, ...]
+    definition: Definition | None
+    items: tuple[bytes, ...]
+
+
+def merge(operator: Operator, mesh: Signed, now_s: float) -> Signed:
+    """Bring the directory up to date. Returns all that it then has. Raises StateError.
+
+    Each file is complete by itself, and the next call finishes what a power cut has interrupted.
+    """
+    with operator.locked():
+        ledger = operator.ledger
+        archive = operator.archive(ledger)
+        ours = operator.definition
+        if ours is not None and archive.newest is None and not ledger.is_shared:
+            # An earlier release has signed it here.
+            choices = read_present(operator.path / CHOICES, SIGNED_BYTES_MAX)
+            archive.add(sign_lineage(operator.authority, ours.edition, (), choices))
+        for item in mesh.items:
+            archive.add(item)
+        signed_list = _merge_revocations(operator, mesh.revocations)
+        revoked = open_revocations(signed_list, authority=operator.authority.public).serials
+        definition = _merge_definition(operator, archive, mesh.definition)
+        _renew_due(operator, archive, revoked, now_s)
+        members = _merge_members(ledger.members, archive, revoked)
+        has_learnt = len(members) > len(ledger.members) or definition != ours
+        merged = evolve(
+            ledger,
+            members=members,
+            signed=sorted(archive.items.values()),
+            is_shared=ledger.is_shared or has_learnt,
+        )
+        if merged != evolve(ledger, signed=sorted(ledger.signed)):
+            write_ledger(operator.path, merged)
+    return Signed((signed_list,), definition, tuple(archive.items.values()))
+
+
+def _merge_revocations(operator: Operator, lists: Iterable[bytes]) -> bytes:
+    """One signed list with all revocations. It gets a new version only if no list has them all."""
+    path = operator.path / "revocations"
+    stored = read_present(path, SIGNED_BYTES_MAX)
+    known = KnownRevocations.open((stored, *lists), operator.authority.public)
+    signed = known.signed[0] if len(known.signed) == 1 else operator.authority.revoke(known.united)
+    if signed != stored:
+        write_private(path, signed)
+    return signed
+
+
+def _merge_definition(
+    operator: Operator, archive: Archive, theirs: Definition | None
+) -> Definition | None:
+    ours = operator.definition
+    known = [each for each in (ours, theirs) if each is not None]
+    if not known:
+        return None
+    winner = max(known, key=lambda each: each.edition)
+    editions = [each.edition for each in (*known, *archive.lineages)]
+    rivals = {each for each in editions if each[0] == winner.number}
+    if len(rivals) > 1 and winner.edition == max(editions) and winner.number < NUMBER_MAX:
+        # Earlier releases adopt only a higher number.
+        winner = _renumbered(operator, winner, winner.number + 1)
+    _continue_lineage(operator, archive, winner)
+    lineage = archive.newest
+    if lineage is not None and lineage.edition == winner.edition and lineage.choices:
+        path = operator.path / CHOICES
+        if read_present(path, SIGNED_BYTES_MAX) != lineage.choices:
+            write_private(path, lineage.choices)
+    if winner != ours:
+        write_private(operator.path / DEFINITION, winner.signed)
+    return winner
+
+
+def _renumbered(operator: Operator, definition: Definition, number: int) -> Definition:
+    tasks = definition.signed[SIGNATURE_BYTES + NUMBER_BYTES :]
+    signed = operator.authority.sign(KIND, number.to_bytes(NUMBER_BYTES, "big") + tasks)
+    return open_definition(signed, operator.authority.public)
+
+
+def _continue_lineage(operator: Operator, archive: Archive, definition: Definition) -> None:
+    """A winner that was signed again keeps its options, which can arrive after it."""
+    lineage = archive.newest
+    if lineage is None or definition.number == 1:
+        return
+    if _renumbered(operator, definition, definition.number - 1).edition == lineage.edition:
+        earlier = (*lineage.earlier, lineage.edition)
+        archive.add(sign_lineage(operator.authority, definition.edition, earlier, lineage.choices))
+
+
+def _renew_due(operator: Operator, archive: Archive, revoked: frozenset[int], now_s: float) -> None:
+    """A certificate for less than the usual time is the owner's decision, and so it ends."""
+    for admitted in list(archive.admitted.values()):
+        old = admitted.certificate
+        is_usual = old.not_after_s - old.not_before_s >= VALID_DAYS * DAY_S
+        is_due = now_s >= old.not_after_s - RENEW_DAYS * DAY_S
+        if is_usual and is_due and old.serial not in revoked:
+            renewed = certificates.encode(_extended(old, now_s))
+            archive.add(operator.authority.sign(certificates.KIND, renewed))
+
+
+def _extended(old: Certificate, now_s: float) -> Certificate:
+    """Devices never believe a clock before the start of their certificate, and the clock here can
+    be wrong. So the start moves by only one second, which marks the later edition.
+    """
+    overdue_days = max(0, int(now_s - old.not_after_s) // DAY_S)
+    not_after_s = old.not_after_s + 1 + (overdue_days + VALID_DAYS) * DAY_S
+    return evolve(old, not_before_s=old.not_before_s + 1, not_after_s=not_after_s)
+
+
+def _merge_members(
+    listed: Iterable[Member], archive: Archive, revoked: frozenset[int]
+) -> list[Member]:
+    members = {(each.serial, each.public_key): each for each in listed}
+    for admitted in archive.admitted.values():
+        certificate = admitted.certificate
+        key = certificate.public_key.hex()
+        roles = [VIEWER] if certificate.is_viewer else list(certificate.roles)
+        member = Member(certificate.name, certificate.serial, key, roles)
+        members.setdefault((certificate.serial, key), member)
+    return [
+        evolve(each, revoked=each.revoked or each.serial in revoked)
+        for each in sorted(members.values(), key=lambda each: each.serial)
+    ]

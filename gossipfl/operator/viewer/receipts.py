@@ -1,0 +1,42 @@
+"""What the members have confirmed to a viewer of all that it knows."""
+
+from attrs import frozen
+
+from gossipfl.gossip.links.mesh import Neighbour
+from gossipfl.jobs.reconciling import Reconciling
+from gossipfl.protocol.wire.generation import is_tagged
+
+
+@frozen
+class Receipt:
+    """The answer of one linked member.
+
+    is_older: it runs a release before 0.7, which takes revocations and confirms nothing.
+    is_equal: it has the viewer's revocations, admissions and definition, and no others.
+    """
+
+    serial: int
+    is_older: bool
+    has_revocations: bool
+    has_admissions: bool
+    is_equal: bool
+
+
+@frozen
+class Receipts:
+    """is_dialling: whether the viewer can still find further members soon."""
+
+    members: list[Receipt]
+    is_dialling: bool
+
+
+def read_receipt(reconciling: Reconciling, neighbour: Neighbour) -> Receipt:
+    ours = reconciling.summary()
+    theirs = reconciling.summary_of(neighbour)
+    return Receipt(
+        serial=neighbour.link.identity.serial,
+        is_older=not is_tagged(neighbour.hello.instance, neighbour.key),
+        has_revocations=theirs is not None and theirs.revocations == ours.revocations,
+        has_admissions=theirs is not None and theirs.archive == ours.archive,
+        is_equal=theirs == ours,
+    )
