@@ -56,6 +56,7 @@ WAN_INTERVAL_S: Final = 30.0
 
 FALLBACK_INTERVALS: Final = 3
 # Sources of training data: files, or apps with data of their own.
+MODEL_KEYS: Final = ("without", "hidden", "privacy", "secure_aggregation")
 SOURCES: Final = ("data", "flower", "numpy_client", "sklearn", "torch", "environment")
 # Settings that seeds and gateways have as well.
 SHARED_KEYS: Final = (
@@ -104,6 +105,18 @@ class NodeConfig(Sensitivity, FormatFields):
     target: str | None = setting(None, "Task of a device alone: the column to predict.")
     ahead: int | None = setting(
         None, "Hours for which a device alone forecasts --target.", optional([ge(1), le(48)])
+    )
+    without: tuple[str, ...] = setting((), "Column that a new cluster leaves out; repeatable.")
+    hidden: tuple[int, ...] = setting(
+        (), "Units in a hidden layer of a new cluster's model. Repeatable, first layer first."
+    )
+    privacy: str | None = setting(
+        None, "Differential privacy of a new cluster, such as epsilon=3.", metavar="TERMS"
+    )
+    secure_aggregation: bool = setting(
+        False,
+        "Secure aggregation in a new cluster. It trains with 3 devices or more.",
+        is_switch=True,
     )
     flower: str | None = setting(None, "Instead of data: a Flower ClientApp, package.module:name.")
     numpy_client: str | None = setting(
@@ -184,8 +197,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     hide_predictions: bool = setting(
         False,
-        "Send no predictions to members that watch the cluster. They get them only if the operator "
-        "created the cluster with --show-predictions.",
+        "Send no predictions to members that watch the cluster. They get them in a cluster that a "
+        "node has made, and in others with --show-predictions, unless the cluster is protected.",
     )
     require: tuple[str, ...] = setting(
         (),
@@ -195,7 +208,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     allow_downgrade: bool = setting(
         False,
-        "Let the device move from a cluster with secure aggregation to one without it.",
+        "Accept less protection than the device has had: from the newest definition, or in "
+        "another cluster. It holds for this start.",
         is_switch=True,
     )
     preset: str = setting(
@@ -456,6 +470,11 @@ class NodeConfig(Sensitivity, FormatFields):
         target = (self.target,) if self.target else None
         found = {"anomalies": self.anomalies, "target": target, "ahead": self.ahead}
         return {key: value for key, value in found.items() if value}
+
+    @property
+    def model_options(self) -> dict[str, Any]:
+        """The further options of `cluster create` for a cluster that this device makes."""
+        return {key: getattr(self, key) for key in MODEL_KEYS if getattr(self, key)}
 
     @property
     def may_be_alone(self) -> bool:

@@ -140,6 +140,7 @@ MOVED: Final = {
     "gossipfl.cluster.forecasts": "gossipfl.tasks.forecasting.forecasts",
     "gossipfl.cluster.privacy.records": "gossipfl.cluster.privacy.used_rows",
     "gossipfl.cluster.privacy.refusals": "gossipfl.cluster.manifest",
+    "gossipfl.tasks.manifests:make_manifests": "gossipfl.operator.first_file:make_manifests",
     "gossipfl.cluster.trained:decode_trained": "gossipfl.standalone.model_files:decode_trained",
     "gossipfl.standalone.evaluation": "gossipfl.tasks.reports",
     "gossipfl.cluster.unusual_readings": "gossipfl.tasks.out_of_range",

@@ -12,7 +12,7 @@ import click
 
 from gossipfl.adapters.spec import AppSpec
 from gossipfl.cli.cluster_backup import backup, restore
-from gossipfl.cli.cluster_define import define
+from gossipfl.cli.cluster_define import check_group_size, define
 from gossipfl.cli.cluster_invite import invite
 from gossipfl.cli.cluster_members import admit, open_cluster, revoke
 from gossipfl.cli.options.fields import takes
@@ -34,6 +34,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
+from gossipfl.config import FORMAT_KEYS
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.view import PROBLEMS
 from gossipfl.operator.backups.reminder import BACKED_UP
@@ -48,7 +49,7 @@ from gossipfl.operator.places import listed_states
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.runtime.state.home import is_locked
 from gossipfl.tasks.conflicts import check, explained, features_of
-from gossipfl.tasks.draft_options import ANOMALIES, UNEQUAL, corrected, specs_of, split
+from gossipfl.tasks.draft_options import ANOMALIES, UNEQUAL, Options, corrected, specs_of, split
 from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 
 CLASSES_LENGTH: Final = 400
@@ -140,13 +141,15 @@ def create(
     gossipfl cluster create lab --flower quickstart.client_app:app --arrays quickstart.task:Net
     """
     from gossipfl.cli.output.models import print_agreement
+    from gossipfl.cli.output.plans import print_first_releases
     from gossipfl.cli.output.proposals import print_proposal
+    from gossipfl.operator import task_list
+    from gossipfl.operator.first_file import make_manifests
     from gossipfl.standalone.model_files import read_model_file
     from gossipfl.tasks.manifests import (
         continued_manifest,
         extractor_hints,
         make_manifest,
-        make_manifests,
         scale_hints,
     )
 
@@ -165,15 +168,18 @@ def create(
         manifest = draft = _make_draft(name, options, show_predictions)
         show_predictions = draft.options.get("show_predictions")
     manifests: Sequence[Agreement]
+    tasks = split(options)
     if manifest is not None:
         manifests = [manifest]
-    elif like is not None and features is None and len(tasks := split(options)) > 1:
+    elif like is not None and features is None:
         manifests = make_manifests(name, tasks, like, print_proposal)
+        if len(manifests) == 1:
+            for hint in extractor_hints(like, spec, manifests[0].schema, cluster):
+                click.echo(f"warning: {hint}", err=True)
     else:
-        shape: Any = {"like": like, "features": features, "classes": classes}
-        manifests = [made := make_manifest(name, spec, cluster, **shape, show=print_proposal)]
-        for hint in extractor_hints(like, spec, made.schema, cluster):
-            click.echo(f"warning: {hint}", err=True)
+        manifests = [
+            make_manifest(name, spec, cluster, like=like, features=features, classes=classes)
+        ]
     for built in (each for each in manifests if isinstance(each, Manifest) and manifest is None):
         for hint in scale_hints(spec, built):
             click.echo(f"warning: {hint}", err=True)
@@ -183,9 +189,14 @@ def create(
                 attrs.evolve(each, show_predictions=True) if isinstance(each, Manifest) else each
                 for each in manifests
             ]
+    if former is not None and manifests[0].has_groups:
+        check_group_size(former)
     operator = Operator.create(path, manifests[0])
-    if len(manifests) > 1:
-        operator.define(manifests, {})
+    if manifest is None and features is None:
+        pairs = zip(tasks, manifests, strict=True)
+        made = [task_list.Task(_lasting(own, each, show_predictions), each) for own, each in pairs]
+        store = task_list.define if len(made) > 1 else task_list.remember
+        store(operator, made)
     click.echo(f"Created cluster {name} in {path}")
     for each in manifests:
         print_agreement(each)
@@ -207,11 +218,15 @@ def create(
     releases = [*operator.manifest.first_releases.values()]
     if operator.draft is not None and operator.draft.has_groups:
         releases.remove("groups")  # `cluster define` forms them
-    if releases:
-        both = ", with both commands" if len(releases) > 1 else ""
-        click.echo(f"Then, when all devices are admitted, start the training{both}")
-        for release in releases:
-            click.echo(f"      gossipfl release {release}{cluster_flag(path)}")
+    print_first_releases(operator, releases)
+
+
+def _lasting(options: Options, manifest: Agreement, show_predictions: bool | None) -> Options:
+    """The options of a task for later definitions. How one file is written does not last."""
+    kept = {key: each for key, each in options.items() if key == "unit" or key not in FORMAT_KEYS}
+    if isinstance(manifest, Manifest) and ANOMALIES not in kept:
+        kept.setdefault("target", manifest.schema.target)
+    return corrected({}, {**kept, "show_predictions": show_predictions, UNEQUAL: True})
 
 
 # The options that describe rows, and their features in the table of conflicts.

@@ -1,34 +1,52 @@
-"""`gossipfl cluster define`: the operator confirms columns, and adds or drops tasks."""
+"""`gossipfl cluster define`: the operator changes what a cluster learns, and how."""
 
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from gossipfl.cli.options.fields import config_options, option
+from gossipfl.cli.options.headings import LEARNING_SECTIONS
 from gossipfl.cli.options.renamed import RenamedOption
 from gossipfl.cli.options.shared import CLUSTER, path_option, together
-from gossipfl.cli.support.addressed import Addressed
+from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.common.files import write_private
 from gossipfl.common.options import options_of
+from gossipfl.config import FORMAT_KEYS
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.errors import ConfigError
 from gossipfl.operator.directory import Operator, cluster_flag, find_cluster
-from gossipfl.tasks.spec import TASK_OPTIONS, ModelSpec
+from gossipfl.protocol.wire.groups import SIZE_MIN
+from gossipfl.protocol.wire.releases import GROUPS
+from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 
 if TYPE_CHECKING:
     from gossipfl.data.schema_inference.outline import Outline
     from gossipfl.operator.task_list import Plan, Task
 
-CORRECTIONS: Final = (
-    *("column", "without", "kind", "fill", "target", "predict"),
-    *options_of(*TASK_OPTIONS.values()),
-)
+# The options of `cluster create` that a definition can change. A trained model is too large for one.
+OPTIONS: Final = {
+    name: field
+    for name, field in options_of(ModelSpec, ClusterSpec).items()
+    if name not in (*FORMAT_KEYS, "start", "train", "secure_aggregation")
+}
+CORRECTIONS: Final = (*OPTIONS, "secure_aggregation", "range", "states", "show_predictions")
+NO_PRIVACY: Final = "off"
+SECTIONS: Final = {
+    "Usual options": (
+        *("cluster", "yes", "now", "target", "column", "without", "hidden", "secure_aggregation"),
+        *("privacy", "add", "drop", "like", "peer"),
+    ),
+    **LEARNING_SECTIONS,
+    "Columns of protected clusters": ("range", "states"),
+    "Messages": (*options_of(ClusterSpec), "show_predictions", "seed"),
+}
 
 
-@click.command("define", cls=Addressed)
+@click.command("define", cls=SectionedAddressed, sections=SECTIONS, rest="Reaching the devices")
 @CLUSTER
 @click.option("--yes", is_flag=True, help="Confirm without being asked, if enough is known.")
 @click.option("--now", is_flag=True, help="Define although there is something to wait for.")
@@ -38,7 +56,13 @@ CORRECTIONS: Final = (
     help="Add the task that --anomalies or --target selects. The other tasks keep their models.",
 )
 @click.option("--drop", multiple=True, metavar="NAME", help="Task to remove; repeatable.")
-@together(*(option(options_of(ModelSpec)[name]) for name in CORRECTIONS))
+@together(*map(option, OPTIONS.values()))
+@click.option(
+    "--secure-aggregation/--no-secure-aggregation",
+    default=None,
+    help="Switch secure aggregation on, for at least 3 devices, or off. Each device's owner has to "
+    f"accept less protection, also with `--privacy {NO_PRIVACY}`.",
+)
 @click.option(
     "--range",
     multiple=True,
@@ -77,50 +101,79 @@ def define(
     output: Path | None,
     **flags: Any,
 ) -> None:
-    """Confirm the columns of a cluster that was created without a file, or change its tasks.
+    """Change what the cluster learns: its columns, classes, layers, protection or tasks.
 
-    The command asks the devices for their columns, and shows which ones they have in common. After
-    your confirmation it sends them the definition, and they begin to learn. Run it again to change
-    columns or tasks. The devices keep their recordings.
+    The command asks the devices for their columns, and shows what would change. After your
+    confirmation it sends them the definition. All that you do not name stays, and so does what the
+    model has learnt, where that is possible. It takes the options of `gossipfl cluster create`.
 
     \b
     gossipfl cluster define
-    gossipfl cluster define --without door --kind energy=total
+    gossipfl cluster define --without door --hidden 128
+    gossipfl cluster define --secure-aggregation
     gossipfl cluster define --add --target state
     """
     from gossipfl.cli.output.definitions import print_columns, print_standings
+    from gossipfl.cli.output.plans import print_first_releases
     from gossipfl.cli.support.devices import Devices
     from gossipfl.operator import task_list
     from gossipfl.operator.viewer.proposals import plan_for, read_offers
 
     operator = Operator(find_cluster(cluster))
-    former = task_list.tasks_of(operator)
-    given = {key: flags.pop(key) for key in (*CORRECTIONS, "range", "states", "show_predictions")}
-    if add and given["show_predictions"] is not None:
-        raise ConfigError("all tasks show their predictions, or none: change that without --add")
-    tasks = task_list.revised(former, given, add=add, drop=drop)
-    is_fixed = all(each.is_fixed for each in tasks)
-    if is_fixed and operator.definition is None and not drop:
-        raise ConfigError(
-            f"{operator.path.name} was created with its columns, which cannot change: add a task "
-            "with --add, or create another cluster, without --like"
-        )
+    given = _read_corrections({key: flags.pop(key) for key in CORRECTIONS})
+    revised = partial(task_list.revised, given=given, add=add, drop=drop, has_file=like is not None)
+    is_fixed = all(each.is_fixed for each in revised(task_list.tasks_of(operator)))
     devices = Devices(operator, flags)
-    if operator.manifest.has_groups:
+    if operator.manifest.has_groups and given["secure_aggregation"] is not False:
         _form_groups(operator, yes=yes)
     if like is not None:
         offers = _read_example(like)
         absent = list[str]()
     else:
         offers, absent = ({}, []) if is_fixed else read_offers(operator, devices.offers())
-    plan = plan_for(operator, offers, absent, tasks)
+    # The devices can have had a newer definition, from another holder of the key.
+    former = task_list.tasks_of(operator)
+    tasks = revised(former)
+    if given["secure_aggregation"] and not operator.manifest.has_groups:
+        check_group_size(operator)
+    plan = plan_for(operator, offers, absent, tasks, like)
     print_columns(plan.proposal, offers)
-    is_new = _confirm(former, tasks, plan, has_answers=bool(offers), yes=yes, now=now)
+    is_new = _confirm(operator, former, tasks, plan, has_answers=bool(offers), yes=yes, now=now)
     newest = task_list.define(operator, plan.tasks) if is_new else operator.definition
-    assert newest is not None
+    if newest is None:
+        return
     if output is not None:
         write_private(output, newest.signed)
     print_standings(operator, devices.deliver(newest), newest.number, output)
+    if is_new:
+        print_first_releases(operator, _lacking_releases(operator))
+
+
+def _read_corrections(given: dict[str, Any]) -> dict[str, Any]:
+    """False removes an option."""
+    if given["privacy"] == NO_PRIVACY:
+        given["privacy"] = False
+    if given["model"]:  # the next definition can be made in another folder
+        given["model"] = str(Path(given["model"]).absolute())
+    return given
+
+
+def check_group_size(operator: Operator) -> None:
+    """Raises ConfigError if its devices are too few to train with secure aggregation."""
+    learners = len(operator.learners)
+    if learners < SIZE_MIN:
+        raise ConfigError(
+            f"secure aggregation needs {SIZE_MIN} devices that learn, and cluster "
+            f"{operator.manifest.cluster} has {learners}: add {SIZE_MIN - learners} more first, "
+            f"with `gossipfl cluster invite{cluster_flag(operator.path)}`"
+        )
+
+
+def _lacking_releases(operator: Operator) -> list[str]:
+    """Groups hold for all definitions, and a course for one."""
+    needed = operator.manifest.first_releases
+    has_groups = operator.newest_release(GROUPS) is not None
+    return [name for subject, name in needed.items() if not (subject == GROUPS and has_groups)]
 
 
 def _form_groups(operator: Operator, *, yes: bool) -> None:
@@ -149,13 +202,19 @@ def _form_groups(operator: Operator, *, yes: bool) -> None:
 
 
 def _read_example(path: Path) -> "dict[str, Outline]":
+    """The outline of a table. Recordings, pictures and arrays have none."""
+    from gossipfl.data.readers.endings import is_npz
+    from gossipfl.data.recordings.folder import has_pictures, has_recordings
     from gossipfl.data.schema_inference.opening import open_file
     from gossipfl.data.schema_inference.outline import outline_of
 
+    if is_npz(path) or has_pictures(path) or has_recordings(path):
+        return {}
     return {path.name: outline_of(order(open_file(path)), {})}
 
 
 def _confirm(
+    operator: Operator,
     former: "Sequence[Task]",
     asked: "Sequence[Task]",
     plan: "Plan",
@@ -165,7 +224,7 @@ def _confirm(
     now: bool,
 ) -> bool:
     """Whether to sign the plan. Otherwise the present definition stays. Raises ConfigError."""
-    from gossipfl.cli.output.definitions import print_plan
+    from gossipfl.cli.output.plans import print_plan
 
     found = plan.proposal
     if found.problem:
@@ -183,7 +242,7 @@ def _confirm(
         if not is_lacking:
             click.echo("Nothing changes.")
         return False
-    print_plan(former, plan)
+    print_plan(operator, former, plan)
     is_early = bool(found.waits) and not now
     if yes and is_early:
         raise ConfigError("too little is known yet: run this again later, or add --now")

@@ -1,4 +1,4 @@
-"""What a definition lacks for one device. Only the node that extends the definitions reads it."""
+"""What a definition lacks for one device. Only holders of the authority key read it."""
 
 from collections.abc import Mapping
 from typing import Final

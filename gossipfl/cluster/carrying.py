@@ -1,44 +1,132 @@
-"""Carries what a model has learnt over to the next definition of its task."""
+"""Carries what a model has learnt over to the next definition of its task.
+
+New inputs and new hidden units begin without influence, and a new class gets the mean weights of
+the others. So no prediction changes before they are learnt (Net2Net, arXiv:1511.05641).
+"""
+
+from collections.abc import Hashable, Sequence
 
 import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Floats, Indices
 from gossipfl.data.schema import Schema
+from gossipfl.learning.models.layers import Dense
+from gossipfl.learning.models.sequential import perceptron
+
+
+def continues(old: Manifest, new: Manifest) -> bool:
+    """Whether the new model can begin where the old one is. The cluster can be another one."""
+    if new.protection.measures:  # protected models begin with agreed values
+        return False
+    if not all(each.is_shared_whole and each.quantise == "none" for each in (old, new)):
+        return False
+    if any(getattr(old, name) != getattr(new, name) for name in ("loss", "standardise", "basis")):
+        return False
+    keeps_classes = {*old.schema.classes} <= {*new.schema.classes}
+    has_one_logit = new.loss == "binary" and old.schema.classes != new.schema.classes
+    if not keeps_classes or has_one_logit or _task(old.schema) != _task(new.schema):
+        return False
+    return _has_same_form(old, new) or _is_wider(old, new)
 
 
 def carry_over(old: Manifest, new: Manifest, parameters: Floats) -> Floats | None:
-    """The parameters f32[d] of the old model for the new one, or None unless that continues it.
-
-    A new class gets the mean weights of the others, so no prediction changes before it is learnt.
-    """
-    if not _continues(old, new):
+    """The parameters f32[d] of the old model for the new one, or None unless that continues it."""
+    if not continues(old, new):
         return None
-    if old.schema.classes == new.schema.classes:
-        return parameters.copy()
-    last = old.model().bound[-1]
-    count = len(old.schema.classes)
-    hidden, weights, biases = np.split(parameters, [-last.parameters, -count])
-    rows = np.column_stack([weights.reshape(count, -1), biases])
-    by_class = dict(zip(old.schema.classes, rows, strict=True))
-    rows = np.stack([by_class.get(name, rows.mean(0)) for name in new.schema.classes])
-    return np.concatenate([hidden, rows[:, :-1].ravel(), rows[:, -1]])
+    *hidden, last = _split(old, parameters)
+    if _has_same_form(old, new):
+        return np.concatenate([*hidden, _last_layer(old, new, _rows(last, old.model().outputs))])
+    *fresh, _ = _split(new, new.initial())
+    layers = []
+    known = _places(_input_names(old), _input_names(new))
+    pairs = zip(_widths(old) or (), _widths(new) or (), hidden, fresh, strict=True)
+    for before, after, learnt, initial in pairs:
+        rows = _rows(initial, after)
+        rows[:before] = _with_inputs(_rows(learnt, before), known)
+        layers.append(_flat(rows))
+        known = _places(range(before), range(after))
+    rows = _with_inputs(_rows(last, old.model().outputs), known)
+    return np.concatenate([*layers, _last_layer(old, new, rows)])
 
 
-def _continues(old: Manifest, new: Manifest) -> bool:
-    """Whether both have the same inputs and layers. Protected models begin with agreed values."""
-    is_plain = old.is_shared_whole and old.quantise == "none" and old.loss == "auto"
-    if not is_plain or old.protection.measures or old.training != new.training:
+def _task(schema: Schema) -> Hashable:
+    """What the outputs mean."""
+    if schema.anomalies or schema.ahead or schema.window_anomalies or schema.plugin:
+        recipe = [evolve(rule, fill=0.0) for rule in schema.named_rules.values()]
+        return evolve(schema, recipe=recipe, optional=(), independent=False)
+    increases = {*schema.target} & {*schema.increases}
+    meaning = schema.target, schema.units, schema.values, frozenset(increases)
+    form = schema.windowing, schema.extractor, schema.pictures, schema.chip_forecast
+    return meaning, form, bool(schema.classes), bool(schema.target_scale)
+
+
+def _has_same_form(old: Manifest, new: Manifest) -> bool:
+    has_same_inputs = _input_names(old) == _input_names(new)
+    return has_same_inputs and (old.layers, old.shape) == (new.layers, new.shape)
+
+
+def _is_wider(old: Manifest, new: Manifest) -> bool:
+    """Whether both are perceptrons of one depth, and their common inputs have the same pieces."""
+    before = _widths(old)
+    after = _widths(new)
+    if before is None or after is None or len(before) != len(after) or new.basis != "identity":
         return False
-    keeps_classes = {*old.schema.classes} <= {*new.schema.classes}
-    if not keeps_classes or bool(old.schema.classes) != bool(new.schema.classes):
-        return False
-    return _inputs(old.schema) == _inputs(new.schema) and evolve(new, schema=old.schema) == old
+    knots = dict(zip(old.schema.names, old.schema.knots or [()] * old.schema.inputs, strict=True))
+    pairs = zip(new.schema.names, new.schema.knots or [()] * new.schema.inputs, strict=True)
+    common = [(knots[name], own) for name, own in pairs if name in knots]
+    keeps_pieces = all(was in ((), now) for was, now in common)
+    grows = all(was <= now for was, now in zip(before, after, strict=True))
+    return bool(common) and keeps_pieces and grows and not new.schema.input_scale
 
 
-def _inputs(schema: Schema) -> Schema:
-    """Without what may differ: the classes, and what stands for a missing reading."""
-    recipe = [evolve(rule, fill=0.0) for rule in schema.named_rules.values()]
-    classes = ("one", "other") if schema.classes else ()
-    return evolve(schema, classes=classes, empty_class="", recipe=recipe, optional=())
+def _widths(manifest: Manifest) -> list[int] | None:
+    """Those of the hidden layers. None unless the model is a perceptron."""
+    widths = [each.units for each in manifest.layers if isinstance(each, Dense)]
+    return widths if manifest.layers == perceptron(widths) else None
+
+
+def _input_names(manifest: Manifest) -> list[Hashable]:
+    """The features, and then their pieces."""
+    schema = manifest.schema
+    knots = zip(schema.names, schema.knots, strict=False)
+    return [*schema.names, *((name, own, start) for name, own in knots for start in own[:-1])]
+
+
+def _places(old: Sequence[Hashable], new: Sequence[Hashable]) -> Indices:
+    """For each new name, its place among the old ones, or -1."""
+    places = {name: place for place, name in enumerate(old)}
+    return np.array([places.get(name, -1) for name in new], np.int64)
+
+
+def _split(manifest: Manifest, parameters: Floats) -> list[Floats]:
+    """The parameters of each layer that has some."""
+    sizes = [each.parameters for each in manifest.model().bound if each.parameters]
+    return np.split(parameters, np.cumsum(sizes)[:-1])
+
+
+def _rows(layer: Floats, units: int) -> Floats:
+    """f32[units, inputs + 1]: the weights and the bias of each unit of a dense layer."""
+    return np.column_stack([layer[:-units].reshape(units, -1), layer[-units:]])
+
+
+def _flat(rows: Floats) -> Floats:
+    return np.concatenate([rows[:, :-1].ravel(), rows[:, -1]])
+
+
+def _with_inputs(rows: Floats, places: Indices) -> Floats:
+    weights = np.where(places >= 0, rows[:, places], np.float32(0))
+    return np.column_stack([weights, rows[:, -1]])
+
+
+def _last_layer(old: Manifest, new: Manifest, rows: Floats) -> Floats:
+    if old.schema.classes != new.schema.classes:
+        by_class = dict(zip(old.schema.classes, rows, strict=True))
+        rows = np.stack([by_class.get(name, rows.mean(0)) for name in new.schema.classes])
+    elif old.schema.target_scale != new.schema.target_scale:
+        old_mean, old_deviation = np.array(old.schema.target_scale).T
+        mean, deviation = np.array(new.schema.target_scale).T
+        rows = (rows * (old_deviation / deviation)[:, None]).astype(np.float32)
+        rows[:, -1] += (old_mean - mean) / deviation
+    return _flat(rows)

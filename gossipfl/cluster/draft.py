@@ -31,7 +31,8 @@ NUMBER_BYTES: Final = 4
 NUMBER_MAX: Final = 2**32 - 1
 TASKS_MAX: Final = 8
 NAME_MAX: Final = 200
-# The option of a draft with the public key of the node that extends its definitions, as text.
+# The option of a draft with the public key of the node that made it, as text. In such a cluster,
+# each node beside the authority key adds the classes and columns that members request.
 DEFINER: Final = "definer"
 # What the node of a microcontroller offers instead of columns.
 CHIP_OFFER: Final = b"chip"
@@ -75,7 +76,7 @@ class Draft(Agreement):
 
     @property
     def definer(self) -> bytes | None:
-        """The public key of the node that adds the classes and columns of members, if one does."""
+        """The public key of the node that made the cluster, if one did."""
         text = self.options.get(DEFINER)
         return decode_public(str(text)) if text else None
 

@@ -44,7 +44,7 @@ _VALUE_BYTES: Final = 3
 Steps = NDArray[np.int64]
 
 
-def explain_unshown(agreement: Agreement, *, is_definition: bool = False) -> str:
+def explain_unshown(agreement: Agreement) -> str:
     """Why members get no predictions of each other, and how to get them. Empty if they do."""
     if not agreement.protection.is_plain("predictions"):
         reason = "is private" if agreement.promises_privacy else "uses secure aggregation"
@@ -55,13 +55,8 @@ def explain_unshown(agreement: Agreement, *, is_definition: bool = False) -> str
         return "The outputs of apps of other frameworks have no known meaning, so none are shown."
     if agreement.show_predictions:
         return ""
-    if is_definition:
-        remedy = "`gossipfl cluster define --show-predictions` shows it here"
-        return f"In this cluster, {_ONLY_THERE}. {remedy}."
-    return (
-        f"In this cluster, {_ONLY_THERE}. To see it here, create a cluster with `gossipfl cluster "
-        "create --show-predictions`, and move the devices there."
-    )
+    remedy = "`gossipfl cluster define --show-predictions` shows it here"
+    return f"In this cluster, {_ONLY_THERE}. {remedy}."
 
 
 def with_predictions(vitals: Vitals, targets: Targets, predictions: Sequence[Prediction]) -> Vitals:

@@ -230,7 +230,7 @@ def _open_requests(context: JobContext, peers: Peers) -> "Requests | None":
         return None
     from gossipfl.node.additions.requests import Requests  # other clusters do without it
 
-    return Requests(context, peers.mesh, definer)
+    return Requests(context, peers, definer)
 
 
 def _run_further(context: JobContext, peers: Peers, first: RunningJob) -> list[RunningJob]:

@@ -22,6 +22,7 @@ from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.errors import ConfigError, DataError, StateError, TooFewRows
 from gossipfl.node.device import Device
 from gossipfl.node.offering import Offering
+from gossipfl.operator.changes import WIDENS
 from gossipfl.operator.directory import (
     ALONE,
     VIEWER,
@@ -31,7 +32,7 @@ from gossipfl.operator.directory import (
 from gossipfl.operator.first_file import with_models
 from gossipfl.operator.founding import has_example, own_operator, with_tasks
 from gossipfl.operator.growth import NAMED_MAX, Growth, name_columns
-from gossipfl.operator.proposing import WIDENS, Proposal, about
+from gossipfl.operator.proposing import Proposal, about
 from gossipfl.operator.task_list import Task, define, plan, tasks_of
 from gossipfl.runtime.environment import run_in_thread
 
@@ -57,11 +58,27 @@ def _is_growing(operator: Operator) -> bool:
 
 
 async def run_definer(operator: Operator, device: Device) -> None:
-    """Define and extend the cluster until cancelled, if this device is the one to do that."""
+    """Define and extend the cluster until cancelled.
+
+    The device that made the cluster gives it its first model. Any other one only extends that.
+    """
     config = device.config
     defines = config.may_be_alone or (config.data is not None and _is_growing(operator))
     if defines and device.offering is not None and own_operator(device.home) is not None:
         await Definer(operator, config).run(device)
+    elif _is_growing(operator):
+        await _extend(operator, device)
+
+
+async def _extend(operator: Operator, device: Device) -> None:
+    growth = Growth(operator, device, device.run_blocking)
+    while True:
+        requested = device.definitions.requested
+        with suppress(ConfigError, StateError):  # the device asks again, or the operator defines
+            await growth.extend()
+        with trio.move_on_after(LOOK_MAX_S):
+            await trio.sleep(LOOK_MIN_S)
+            await requested.wait()
 
 
 class Definer:

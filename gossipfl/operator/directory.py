@@ -30,6 +30,7 @@ from gossipfl.protocol.invitations.messages import write_proof
 from gossipfl.protocol.security.admission import START_MAX, Admission, seal_for
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.certificates import decode
+from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.marks import new_secret
 from gossipfl.protocol.security.revocations import (
     KnownRevocations,
@@ -212,6 +213,11 @@ class Operator:
     def learners(self) -> list[Member]:
         """The devices that train."""
         return [each for each in self.members if PEER in each.roles and not each.revoked]
+
+    @property
+    def box_key(self) -> DeviceKey:
+        """Opens what members have encrypted for the holders of the authority key."""
+        return self._authority.box_key
 
     @property
     def cluster_id(self) -> bytes:

@@ -13,9 +13,9 @@ from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.schema_inference.outline import ColumnOutline
 from gossipfl.errors import DataError
 from gossipfl.operator.common_columns import nearest
+from gossipfl.operator.deriving import derive
 from gossipfl.operator.task_list import Task
-from gossipfl.tasks.draft_options import Declared, read_specs
-from gossipfl.tasks.manifests import manifest_for
+from gossipfl.tasks.draft_options import Declared, read_specs, without_files
 from gossipfl.tasks.registry import task_of
 
 
@@ -41,7 +41,7 @@ def _extend(task: Task, additions: Additions, usual: Mapping[str, float]) -> Tas
     old = task.manifest
     if task.is_fixed or not isinstance(old, Manifest) or old.protection.measures:
         return task
-    spec, cluster = read_specs(task.options)
+    spec, _ = read_specs(without_files(task.options, frozenset()))
     schema = old.schema
     target = schema.target[0]
     if schema.classes and not find_name(target, Declared.of(task.options).states):
@@ -50,8 +50,7 @@ def _extend(task: Task, additions: Additions, usual: Mapping[str, float]) -> Tas
         schema = _with_columns(schema, additions, spec.choices(), usual)
     if schema == old.schema:
         return task
-    manifest = manifest_for(old.cluster, schema, spec, cluster)
-    return evolve(task, manifest=evolve(manifest, show_predictions=old.show_predictions))
+    return evolve(task, manifest=derive(old.cluster, schema, task.options, task.former))
 
 
 def _with_classes(schema: Schema, labels: Sequence[str]) -> Schema:
@@ -98,6 +97,6 @@ def _with_fills(schema: Schema, usual: Mapping[str, float]) -> Schema:
     for name, rule in schema.named_rules.items():
         own = find_name(name, usual)
         if own is None:
-            raise DataError(f"the first device has no readings of {name} at present")
+            raise DataError(f"the device with the key has no readings of {name} at present")
         recipe.append(evolve(rule, fill=usual[own]))
     return evolve(schema, recipe=recipe)

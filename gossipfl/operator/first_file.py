@@ -1,11 +1,10 @@
-"""The first models of a device that makes a cluster from its file, as `--like` would make them."""
+"""The first models of a cluster from a file: that of its first device, or that of `--like`."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
-
-from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
@@ -13,9 +12,10 @@ from gossipfl.data.preprocessing.labels import label_key, labels_of, one_spellin
 from gossipfl.data.schema_inference.columns import spelling, with_cluster_names
 from gossipfl.data.schema_inference.opening import open_file
 from gossipfl.errors import DataError, TooFewRows
+from gossipfl.operator.deriving import derive_from_file
 from gossipfl.operator.task_list import Task
-from gossipfl.tasks.draft_options import Options, read_specs
-from gossipfl.tasks.manifests import manifest_for, schema_like
+from gossipfl.tasks.draft_options import Options
+from gossipfl.tasks.manifests import Show
 
 ONE_CLASS: Final = (
     "{target} has only the class {label!r} so far. Learning begins when this device or an invited "
@@ -32,13 +32,25 @@ def with_models(
     Raises TooFewRows if waiting helps, and otherwise ConfigError or DataError.
     """
     machine = next(iter(config.machines.values()))
+    return _with_manifests(tasks, lambda options: _make_manifest(name, options, machine, classes))
+
+
+def make_manifests(name: str, tasks: Sequence[Options], like: Path, show: Show) -> list[Manifest]:
+    """The manifests of the tasks from `split`, for one file. Raises ConfigError and DataError."""
+    made = _with_manifests(
+        [*map(Task, tasks)], partial(derive_from_file, name, like=like, show=show)
+    )
+    return [each.manifest for each in made if isinstance(each.manifest, Manifest)]
+
+
+def _with_manifests(tasks: Sequence[Task], make: Callable[[Options], Manifest]) -> list[Task]:
     made: list[Task] = []
     labels: list[str] = []
     for task in reversed(tasks):
         if task.manifest is None or task.is_corrected:
             # Most rows lack a label, so it is no input of another task.
             options = {**task.options, "without": (*task.options.get("without", ()), *labels)}
-            task = Task(task.options, _make_manifest(name, options, machine, classes))
+            task = Task(task.options, make(options))
         if isinstance(task.manifest, Manifest) and task.manifest.schema.classes:
             labels += task.manifest.schema.target
         made.insert(0, task)
@@ -50,18 +62,14 @@ def _make_manifest(
 ) -> Manifest:
     path = machine.data
     assert isinstance(path, Path)
-    spec, cluster = read_specs(options)
-    spec = evolve(spec, format=machine.format)
-    may_have_classes = "target" in options and "ahead" not in options
-    label = _only_label(path, machine, spec.target[0]) if may_have_classes else None
+    target = options.get("target", ("",))[0]
+    label = _only_label(path, machine, target) if target and "ahead" not in options else None
     others: tuple[str, ...] = ()
     if label is not None:
         others = tuple(each for each in classes if label_key(each) != label_key(label))
         if not others:
-            raise TooFewRows(ONE_CLASS.format(target=spec.target[0], label=label[:60]))
-    schema = schema_like(path, spec, cluster, more_classes=others)
-    manifest = manifest_for(name, schema, spec, cluster, path)
-    return evolve(manifest, show_predictions=bool(options.get("show_predictions")))
+            raise TooFewRows(ONE_CLASS.format(target=target, label=label[:60]))
+    return derive_from_file(name, options, path, given=machine.format, classes=others)
 
 
 def _only_label(path: Path, machine: NodeConfig, target: str) -> str | None:

@@ -28,7 +28,7 @@ from gossipfl.operator.directory import (
     suits_usual_place,
 )
 from gossipfl.operator.first_file import with_models
-from gossipfl.operator.task_list import Task, define, tasks_of
+from gossipfl.operator.task_list import Task, define, tasks_of, usual_options
 from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import encode_public
@@ -204,8 +204,8 @@ def with_tasks(former: Sequence[Task], asked: Options) -> list[Task]:
     wanted = split(asked) if asked else []
     if all(map(find, wanted)):
         return list(former)
-    usual = {key: each for key, each in former[0].options.items() if key not in OF_TASK}
+    usual = usual_options(former[0])
     tasks = [find(each) or Task(corrected(suited(usual, each), each)) for each in wanted]
     if find(wanted[0]) is None:  # the log says what changes
-        tasks[0] = evolve(tasks[0], manifest=former[0].manifest, is_corrected=True)
+        tasks[0] = evolve(tasks[0], manifest=former[0].manifest, named=OF_TASK)
     return tasks

@@ -3,6 +3,8 @@
 import json
 import math
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Final
 
 import trio
@@ -15,12 +17,16 @@ from gossipfl.data.cells.words import without_unit
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.errors import ConfigError, DataError, RemoteProtocolError, StateError
 from gossipfl.node.device import Device
+from gossipfl.operator.changes import changes
+from gossipfl.operator.chips import note_chips, outdated_chips
 from gossipfl.operator.directory import Operator, cluster_flag
 from gossipfl.operator.extending import count_names, extended
 from gossipfl.operator.ledger import Member
-from gossipfl.operator.proposing import changes
+from gossipfl.operator.places import NODES
 from gossipfl.operator.task_list import Task, define, tasks_of
+from gossipfl.protocol.wire.generation import serves_chip
 from gossipfl.runtime.environment import RunBlocking
+from gossipfl.runtime.state.home import Home
 
 # File in the cluster's directory with the definitions and names that each device has caused.
 SPENT: Final = "additions.json"
@@ -35,7 +41,7 @@ NAMED_MAX: Final = 12
 
 
 class Growth:
-    """Runs on the node that has the cluster's signing key."""
+    """Runs on each node that has the cluster's signing key."""
 
     def __init__(self, operator: Operator, device: Device, run: RunBlocking) -> None:
         self._operator = operator
@@ -53,6 +59,7 @@ class Growth:
     async def extend(self) -> None:
         """Sign one definition for all requests that are due. Raises ConfigError or StateError."""
         now_s = trio.current_time()
+        self._note_chips()
         due = [x for x in self._requests() if now_s >= self._next_s.get(x[0].serial, -math.inf)]
         if not due:
             return
@@ -60,14 +67,22 @@ class Growth:
         keys = [bytes.fromhex(member.public_key) for member, _ in due]
         taken = {key: pending.pop(key) for key in keys}
         try:
-            await self._answer(due, now_s)
-        except StateError:  # another command can hold the directory's lock
+            with _alone_in(self._operator.path / NODES):
+                await self._answer(due, now_s)
+        except StateError:  # a command or another node can hold the lock
             pending.update(taken | pending)
             raise
+
+    def _note_chips(self) -> None:
+        agent = self._device.agent
+        records = (each.record for each in agent.peers.overlay.members) if agent else ()
+        pairs = ((each.instance, each.certificate.public_key) for each in records)
+        note_chips(self._operator, [key.hex() for x, key in pairs if serves_chip(x, key)])
 
     async def _answer(self, due: Sequence[tuple[Member, Additions]], now_s: float) -> None:
         usual = await self._usual_readings() if any(x.columns or x.lacking for _, x in due) else {}
         spent = self._read_spent()
+        command = f"gossipfl cluster define{cluster_flag(self._operator.path)}"
         tasks = former = tasks_of(self._operator)
         for member, additions in due:
             count, names = spent.get(member.serial, (0, 0))
@@ -81,8 +96,12 @@ class Growth:
                 continue
             names += count_names(more) - count_names(tasks)
             if count >= DEFINITIONS_MAX or names > NAMES_MAX:
-                command = f"gossipfl cluster define{cluster_flag(self._operator.path)}"
                 self._refuse(member, f"it has asked for too many. Check them with `{command}`")
+                continue
+            if chips := outdated_chips(self._operator, former[0].manifest, more[0].manifest):
+                names_of_chips = first_names(chips, NAMED_MAX)
+                reason = f"{names_of_chips} would need new firmware. Add them with `{command}`"
+                self._refuse(member, reason)
                 continue
             tasks = more
             spent[member.serial] = count + 1, names
@@ -119,12 +138,19 @@ class Growth:
         for member in self._operator.learners if requests else ():
             if sealed := requests.get(bytes.fromhex(member.public_key)):
                 try:
-                    yield member, open_additions(sealed, self._device.key)
+                    yield member, self._open(sealed)
                 except RemoteProtocolError as error:
                     self._refuse(member, f"it {error}")
 
+    def _open(self, sealed: bytes) -> Additions:
+        """Release 0.6 seals its requests for the device that made the cluster."""
+        with suppress(RemoteProtocolError):
+            return open_additions(sealed, self._operator.box_key)
+        return open_additions(sealed, self._device.key)
+
     async def _usual_readings(self) -> dict[str, float]:
-        assert self._device.offering is not None
+        if self._device.offering is None:
+            return {}
         outline = await self._device.offering.outline(self._run)
         machines = reversed([outline, *outline.machines.values()])
         return {x.name: sum(x.bounds) / 2 for machine in machines for x in machine.columns}
@@ -142,6 +168,17 @@ class Growth:
             self._refused[member.serial] = reason
             warning = f"the classes and columns of {member.name} are not added: {reason}"
             self._device.observer.emit("data.warning", warning=warning)
+
+
+@contextmanager
+def _alone_in(folder: Path) -> Iterator[None]:
+    """Several nodes on one computer must not answer the same request. Raises StateError."""
+    home = Home(folder)
+    home.lock()
+    try:
+        yield
+    finally:
+        home.unlock()
 
 
 def name_columns(tasks: Sequence[Task]) -> str:

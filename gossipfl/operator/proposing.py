@@ -11,8 +11,10 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
+from gossipfl.data.transforms.statistics import EXAMPLE
 from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.operator.common_columns import (
     NO_RANGE,
@@ -25,18 +27,26 @@ from gossipfl.operator.common_columns import (
     unhidden,
     with_optional,
 )
+from gossipfl.operator.continuing import is_row_model, with_used_columns
+from gossipfl.operator.deriving import Former, derive
 from gossipfl.operator.stated_ranges import ask_for_ranges, with_ranges, with_scales
 from gossipfl.protocol.groups.columns import CHANGES_MIN
 from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
-from gossipfl.tasks.conflicts import explained
-from gossipfl.tasks.draft_options import UNEQUAL, Declared, Options, specs_of
-from gossipfl.tasks.manifests import manifest_for, scale_hints, sums_statistics
-from gossipfl.tasks.registry import chosen_task, task_name
+from gossipfl.tasks.draft_options import (
+    NAMED_COLUMNS,
+    UNEQUAL,
+    Declared,
+    Options,
+    specs_of,
+    without_files,
+)
+from gossipfl.tasks.manifests import scale_hints, sums_statistics
+from gossipfl.tasks.registry import chosen_task
+from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 
-# A scale that is too narrow by this factor is worth a new model.
-OUTGROWN: Final = 10.0
-WIDENS: Final = "widens the range of "
+NOT_NAMED: Final = "--use-column adds it"
+_OF_ONE_COLUMN: Final = frozenset({"column", "without", "kind", "states", "range", "fill"})
 _UNITS: Final = ((86_400, "days"), (3600, "hours"), (60, "min"))
 
 
@@ -69,10 +79,12 @@ class Proposal:
         return self.manifest is not None and not self.waits
 
 
-def propose(name: str, offers: Offers, options: Options) -> Proposal:
+def propose(name: str, offers: Offers, options: Options, former: Former | None = None) -> Proposal:
     """The definition of the cluster with this name. Raises ConfigError for wrong options."""
     options = _respelt(options, offers)
-    spec, cluster = specs_of(options)
+    if former is not None:
+        options = _beside(former, options, offers)
+    spec, cluster = specs_of(options, has_rows=former is not None)
     offers = {key: _with_states(each, Declared.of(options).states) for key, each in offers.items()}
     choices = spec.choices()
     proposer_class = chosen_task(choices).outline_proposer
@@ -89,17 +101,22 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
     if not offers:
         return Proposal(waits=waits)
     columns: list[Compared] = []
+    needed = (*spec.target, *choices.known)
     is_protected = cluster.privacy or cluster.secure_aggregation
     try:
-        columns = compare(offers, choices, (*spec.target, *choices.known))
+        columns = compare(offers, choices, needed)
         if options.get(UNEQUAL) and not is_protected:
-            columns = with_optional(columns, offers, (*spec.target, *choices.known))
+            columns = with_optional(columns, offers, needed)
         columns = with_ranges(columns, Declared.of(options).range)
+        if former is not None:
+            columns = with_used_columns(columns, former.manifest.schema, former.named)
+        if former is not None and options.get(NAMED_COLUMNS):
+            columns = _only_named(columns, former.manifest.schema, (*choices.columns, *needed))
         used = {each.column.name: each.column for each in columns if not each.reason}
         if cluster.privacy:
             notes += ask_for_ranges(columns, spec.target)
         elif cluster.secure_aggregation:
-            waits += _unsummed(columns, (*spec.target, *choices.known))
+            waits += _unsummed(columns, needed)
         notes += unhidden(columns, offers) if cluster.secure_aggregation else ()
         _check_states(columns, options, is_bare=any(x.is_bare for x in offers.values()))
         if not used:
@@ -112,15 +129,10 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
         schema = proposer.schema()
         if optional := [each.column.name for each in columns if each.is_optional]:
             schema = proposer.optional_inputs().with_optional(schema, optional)
-        if cluster.privacy:
-            schema = with_scales(schema, used, spec, cluster)
-        elif sums_statistics(spec, cluster) and not schema.extractor:  # for blank inputs
-            ranged = with_scales(schema, used, evolve(spec, standardise=None), cluster)
-            schema = evolve(schema, input_scale=ranged.input_scale)
-        manifest = manifest_for(name, schema, spec, cluster)
+        if _needs_scales(spec, cluster, former) and not schema.extractor:
+            schema = with_scales(schema, used)
+        manifest = derive(name, schema, options, former)
         notes += (*scale_hints(spec, manifest),)
-        with explained():
-            manifest = evolve(manifest, show_predictions=bool(options.get("show_predictions")))
     except TooFewRows as error:
         return Proposal(columns=columns, waits=[*waits, Wait(str(error))])
     except (ConfigError, DataError) as error:
@@ -133,6 +145,36 @@ def propose(name: str, offers: Offers, options: Options) -> Proposal:
     ]
     found = (*notes, *remarks(columns, offers))
     return Proposal(columns=columns, manifest=manifest, waits=waits, remarks=found)
+
+
+def _needs_scales(spec: ModelSpec, cluster: ClusterSpec, former: Former | None) -> bool:
+    """Groups need them for blank inputs."""
+    is_example = spec.standardise == EXAMPLE
+    if former is not None and former.named.isdisjoint({"privacy", "standardise"}):
+        is_example |= former.manifest.standardise == EXAMPLE
+    is_private = bool(cluster.privacy) and spec.standardise is None
+    return is_example or is_private or sums_statistics(spec, cluster)
+
+
+def _beside(former: Former, options: Options, offers: Offers) -> Options:
+    """Without earlier options for columns that are gone, and with the kind of the same target."""
+    names = {each.name for offer in offers.values() for each in offer.columns}
+    found = without_files(options, former.named)
+    for key in found.keys() & _OF_ONE_COLUMN - former.named:
+        found[key] = tuple(x for x in found[key] if find_name(x.partition("=")[0], names))
+    old = former.manifest.schema
+    is_same = all(find_name(name, old.target) for name in options.get("target", ()))
+    if is_same and is_row_model(old) and not options.keys() & {"predict", *SELECTORS}:
+        found["predict"] = "class" if old.classes else "value"
+    return found
+
+
+def _only_named(columns: Sequence[Compared], old: Schema, named: Sequence[str]) -> list[Compared]:
+    wanted = (*old.row_columns, *old.target, *named)
+    return [
+        x if x.reason or find_name(x.column.name, wanted) else evolve(x, reason=NOT_NAMED)
+        for x in columns
+    ]
 
 
 def _respelt(options: Options, offers: Offers) -> Options:
@@ -237,47 +279,6 @@ def _waits(device: str, offer: Outline, task: type[OutlineProposer]) -> Iterator
         left_s = min(left_s, SETTLED_ROWS * step_s - newest.known_s)
         reason = f"{own} has just found {newest.name}, so more sensors may follow"
         yield Wait(reason, left_s, is_advice=True)
-
-
-def changes(old: Manifest, new: Manifest) -> list[str]:
-    """What a new definition changes for the user, without marks and small changes of scales."""
-    before = old.schema
-    after = new.schema
-    names, others = (
-        [*dict.fromkeys((*each.row_columns, *each.target))] for each in (before, after)
-    )
-    found = [f"adds {name}" for name in others if name not in names]
-    found += [f"drops {name}" for name in names if name not in others]
-    for name in (name for name in others if name in names):
-        was, now = (each.named_rules.get(name) for each in (before, after))
-        # While a machine stands still, its levels look like states and its meters like amounts.
-        # Schemas without `kinds` know only their totals.
-        old_kind = before.kind_of(name)
-        kind = after.kind_of(name)
-        is_known = (before.kinds and after.kinds) or "total" in (old_kind, kind)
-        if is_known and old_kind != kind and kind not in ("state", "amount"):
-            found.append(f"takes {name} for a {kind}")
-        if was is not None and now is not None:
-            if was.unit != now.unit:
-                found.append(f"has {name} in {now.unit or 'no unit'}")
-            if words := [word for word in now.values if word not in was.values]:
-                found.append(f"adds {join_names(words)} to {name}")
-    if optional := [name for name in after.optional if name in before.required_columns]:
-        found.append(f"lets machines do without {join_names(optional)}")
-    if classes := [each for each in after.classes if each not in before.classes]:
-        found.append(f"adds the classes {join_names(classes)}")
-    if task_name(before) != task_name(after):
-        found.append(f"is for {task_name(after).replace('_', ' ')}")
-    elif old.task_name != new.task_name:
-        found.append(f"predicts {join_names(after.target)}")
-    elif before.anomalies == after.anomalies:
-        scales = dict(zip(before.target, before.target_scale, strict=False))
-        for name, (_, deviation) in zip(after.target, after.target_scale, strict=False):
-            if name in scales and deviation > OUTGROWN * scales[name][1]:
-                found.append(f"{WIDENS}{name}")
-    if before.step_s != after.step_s and after.step_s:
-        found.append(f"has a row every {after.step_s:g} s")
-    return found
 
 
 def about(seconds: float) -> str:

@@ -13,16 +13,12 @@ from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import ColumnOutline, Range
-from gossipfl.data.transforms.pieces import measure_knots
+from gossipfl.data.transforms.pieces import SPREAD
 from gossipfl.data.transforms.targets import measure_scale
 from gossipfl.errors import ConfigError
 from gossipfl.operator.common_columns import NO_RANGE, Compared
-from gossipfl.tasks.manifests import default_pieces
-from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 
 NAMED_MAX: Final = 8
-# Readings that stand for a range. They are evenly spread over it.
-SPREAD: Final = 101
 
 
 def with_ranges(columns: Sequence[Compared], ranges: Mapping[str, Range]) -> list[Compared]:
@@ -71,12 +67,8 @@ def ask_for_ranges(columns: Sequence[Compared], targets: Sequence[str]) -> list[
     return [advice[0].upper() + advice[1:]]
 
 
-def with_scales(
-    schema: Schema, columns: Mapping[str, ColumnOutline], spec: ModelSpec, cluster: ClusterSpec
-) -> Schema:
-    """The schema with the scales and pieces that a private cluster otherwise gets from a file."""
-    if spec.standardise is not None:
-        return schema
+def with_scales(schema: Schema, columns: Mapping[str, ColumnOutline]) -> Schema:
+    """The schema with the scales that a protected cluster otherwise gets from a file."""
     rows = np.empty((SPREAD, schema.width), np.float32)
     for name, rule, places in zip(schema.row_columns, schema.rules, schema.places, strict=True):
         rows[:, places] = np.arange(SPREAD)[:, None] % 2  # flags, categories and marks
@@ -85,6 +77,4 @@ def with_scales(
             rows[:, places[0]] = np.linspace(low, high if high > low else low + 1, SPREAD)
         elif rule.kind == "clock":
             rows[:, places] = np.linspace(-1, 1, SPREAD)[:, None]
-    schema = evolve(schema, input_scale=measure_scale(rows))
-    pieces = default_pieces(schema, spec, cluster)
-    return evolve(schema, knots=measure_knots(rows, pieces)) if pieces else schema
+    return evolve(schema, input_scale=measure_scale(rows))

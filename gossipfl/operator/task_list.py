@@ -1,24 +1,32 @@
 """The tasks of a cluster: how a command changes them, and which of them need a new model."""
 
+import json
 import math
-import shlex
 from collections.abc import Iterator, Sequence
-from typing import Final
+from pathlib import Path
+from typing import Any, Final
 
 from attrs import evolve, frozen
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import TASKS_MAX, Definition, Draft
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.files import write_private
 from gossipfl.common.listing import join_names
+from gossipfl.common.options import flag_of, options_of
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import OptionError
+from gossipfl.operator.changes import changes
 from gossipfl.operator.common_columns import Compared, Offers
-from gossipfl.operator.directory import Operator
-from gossipfl.operator.proposing import Proposal, about, changes, propose
-from gossipfl.tasks.conflicts import check, refuse
+from gossipfl.operator.deriving import Former
+from gossipfl.operator.directory import CHOICES, Operator
+from gossipfl.operator.evidence import propose_task
+from gossipfl.operator.proposing import Proposal, about
+from gossipfl.operator.recovered import recovered_options
+from gossipfl.tasks.conflicts import check, features_of, refuse
 from gossipfl.tasks.draft_options import (
     ANOMALIES,
+    NAMED_COLUMNS,
     OF_TASK,
     Options,
     corrected,
@@ -26,12 +34,18 @@ from gossipfl.tasks.draft_options import (
     specs_of,
     split,
     suited,
+    without_files,
 )
 from gossipfl.tasks.registry import task_of
+from gossipfl.tasks.spec import ClusterSpec
 
 # These only matter to a task if its columns change.
 _OF_COLUMNS: Final = frozenset({"column", "without", "states"})
-_AGREED: Final = ("scheme", "keep_ratio", "trust", "show_predictions", "secure_aggregation")
+# All tasks of a cluster have these in common.
+OF_CLUSTER: Final = frozenset({*options_of(ClusterSpec), "show_predictions"})
+# A further task has its own examples.
+_OF_ROWS: Final = ("front_end", "every", "class_weights")
+_PROTECTIONS: Final = frozenset({"privacy", "secure_aggregation"})
 
 
 @frozen
@@ -39,13 +53,23 @@ class Task:
     """manifest: None while the task waits for its first definition.
 
     is_fixed: whether the manifest has to stay as it is.
-    is_corrected: whether the options ask for another model than the manifest has.
+    named: the options that have changed since the manifest was made.
     """
 
     options: Options
     manifest: Agreement | None = None
     is_fixed: bool = False
-    is_corrected: bool = False
+    named: frozenset[str] = frozenset()
+
+    @property
+    def is_corrected(self) -> bool:
+        """Whether the options ask for another model than the manifest has."""
+        return bool(self.named - _OF_COLUMNS)
+
+    @property
+    def former(self) -> Former | None:
+        """What its next manifest continues."""
+        return Former(self.manifest, self.named) if isinstance(self.manifest, Manifest) else None
 
     @property
     def name(self) -> str:
@@ -76,29 +100,43 @@ def tasks_of(operator: Operator) -> list[Task]:
     manifests = operator.manifests
     if isinstance(manifests[0], Draft):
         return [Task(each) for each in choices.values()]
-    first = manifests[0]
-    # The options of a task that was made from a file are not known, except for these.
-    agreed = {key: getattr(first, key, None) for key in _AGREED}
-    agreed["scheme"] = first.codec or first.scheme
-    if first.promises_privacy:
-        agreed["privacy"] = first.protection.privacy.text
     found = [
-        Task(choices.get(each.task_name, agreed), each, is_fixed=each.task_name not in choices)
+        Task(choices.get(each.task_name) or recovered_options(each), each, _is_fixed(each))
         for each in manifests
     ]
     names = {each.name for each in found}
     return [*found, *(Task(options) for name, options in choices.items() if name not in names)]
 
 
+def _is_fixed(manifest: Agreement) -> bool:
+    """Whether its form is in the user's code, or in weights that only the join files have."""
+    if not isinstance(manifest, Manifest):
+        return True
+    return bool(manifest.trains) or bool(manifest.schema.environment)
+
+
+def remember(operator: Operator, tasks: Sequence[Task]) -> None:
+    """Store the options from which the agreement in the join files was made."""
+    write_private(operator.path / CHOICES, json.dumps(_choices(tasks)).encode())
+
+
+def _choices(tasks: Sequence[Task]) -> dict[str, Options]:
+    return {each.name: each.options for each in tasks if each.options.keys() & OF_TASK}
+
+
 def define(operator: Operator, tasks: Sequence[Task]) -> Definition:
     """Sign the manifests of these tasks, and store their options. Raises ConfigError."""
     manifests = [each.manifest for each in tasks if each.manifest is not None]
-    choices = {each.name: each.options for each in tasks if each.options.keys() & OF_TASK}
-    return operator.define(manifests, choices)
+    return operator.define(manifests, _choices(tasks))
 
 
 def revised(
-    tasks: Sequence[Task], given: Options, *, add: bool = False, drop: Sequence[str] = ()
+    tasks: Sequence[Task],
+    given: Options,
+    *,
+    add: bool = False,
+    drop: Sequence[str] = (),
+    has_file: bool = False,
 ) -> list[Task]:
     """The tasks after `cluster define` with these options. Raises ConfigError."""
     found = list(tasks)
@@ -108,6 +146,10 @@ def revised(
     asked = [each for each in split(given) if each.keys() & OF_TASK]
     if add and not (asked and all(map(name_of, asked))):
         raise OptionError("--add needs a task: --anomalies, or --target COLUMN")
+    common = {key: each for key, each in given.items() if key in OF_CLUSTER}
+    if add and common:
+        flag = flag_of(min(common))
+        raise OptionError(f"{flag} concerns all tasks: change it without --add")
     if add or (drop and not given):
         found = [evolve(each, is_fixed=True) for each in found]
     else:
@@ -117,16 +159,27 @@ def revised(
         asked = [each for place, each in zip(places, asked, strict=True) if place is None]
         for place, task in enumerate(found):
             suiting = suited(shared, task.options) if len(found) > 1 else shared
-            found[place] = _corrected(task, own.get(place, suiting))
-    usual = {key: each for key, each in found[0].options.items() if key not in OF_TASK}
+            found[place] = _corrected(task, {**own.get(place, suiting), **common})
+    usual = usual_options(found[0])
     for each in asked:
         _check_new(found, name_of(each))
         # A label is often left out until it becomes a target.
         without = [x for x in usual.get("without", ()) if not find_name(x, each.get("target", ()))]
         found.append(Task(corrected(suited({**usual, "without": without}, each), each)))
     for task in (each for each in found if not each.is_fixed):
-        specs_of(task.options)
+        has_rows = has_file or task.manifest is not None
+        options = task.options if task.former is None else without_files(task.options, task.named)
+        _, cluster = specs_of(options, has_rows=has_rows)
+        if len(found) > 1:
+            check({"several tasks", *features_of(cluster)})
     return found
+
+
+def usual_options(first: Task) -> dict[str, Any]:
+    """Those that a further task takes over."""
+    if first.options.get(NAMED_COLUMNS):
+        return {key: each for key, each in first.options.items() if key in OF_CLUSTER}
+    return {key: each for key, each in first.options.items() if key not in {*OF_TASK, *_OF_ROWS}}
 
 
 def _to_drop(tasks: Sequence[Task], name: str) -> Task:
@@ -163,12 +216,14 @@ def _corrected(task: Task, given: Options) -> Task:
         return task
     if task.is_fixed:
         raise OptionError(
-            f"the task {task.name} was created with its columns, which cannot change: add a task "
-            "with --add, or create another cluster, without --like"
+            f"the task {task.name} has its model from your own code or from --train, so it cannot "
+            "change: create another cluster, and take the devices along with --devices-of"
         )
+    if any(map(given.get, _PROTECTIONS)):  # no protection lets predictions leave a device
+        given = {"show_predictions": False, **given}
     options = corrected(task.options, given)
     differ = {key for key in (*options, *task.options) if options.get(key) != task.options.get(key)}
-    return evolve(task, options=options, is_corrected=bool(differ - _OF_COLUMNS))
+    return evolve(task, options=options, named=frozenset(differ))
 
 
 def _check_new(tasks: Sequence[Task], name: str) -> None:
@@ -187,20 +242,23 @@ def _listed(tasks: Sequence[Task]) -> str:
     return join_names([each.name for each in tasks])
 
 
-def plan(name: str, offers: Offers, tasks: Sequence[Task], *, ignores: str = "") -> Plan:
+def plan(
+    name: str, offers: Offers, tasks: Sequence[Task], *, ignores: str = "", like: Path | None = None
+) -> Plan:
     """The next definition of the cluster with this name. Raises ConfigError for wrong options.
 
     A task keeps its manifest, and so its model, unless something changes for this task.
     ignores: the start of news that are no reason for a new model.
+    like: the file that the offers describe, if they are not from devices.
     """
-    labels = [_labels(name, offers, each) for each in tasks]
+    labels = [_labels(name, offers, each, like) for each in tasks] if len(tasks) > 1 else []
     planned = []
     renewed = []
     news = []
     proposals = []
     for place, task in enumerate(tasks):
         others = [label for at, own in enumerate(labels) if at != place for label in own]
-        found = _propose(name, offers, task, others)
+        found = _propose(name, offers, task, others, like)
         old = task.manifest
         new = found.manifest
         own = list[str]()
@@ -215,11 +273,11 @@ def plan(name: str, offers: Offers, tasks: Sequence[Task], *, ignores: str = "")
     return Plan(tuple(planned), tuple(renewed), tuple(news), _joined(planned, proposals))
 
 
-def _labels(name: str, offers: Offers, task: Task) -> Sequence[str]:
+def _labels(name: str, offers: Offers, task: Task, like: Path | None) -> Sequence[str]:
     """The columns with the classes of a task, also if it has seen only one class so far."""
     manifest = task.manifest
     if not task.is_fixed and not task.options.keys() & {ANOMALIES, "ahead"}:
-        found = propose(name, offers, task.options)
+        found = _propose(name, offers, task, (), like)
         manifest = found.manifest or manifest
         if manifest is None and not found.problem:
             return tuple(task.options["target"])
@@ -228,22 +286,21 @@ def _labels(name: str, offers: Offers, task: Task) -> Sequence[str]:
     )
 
 
-def _propose(name: str, offers: Offers, task: Task, labels: Sequence[str]) -> Proposal:
+def _propose(
+    name: str, offers: Offers, task: Task, labels: Sequence[str], like: Path | None
+) -> Proposal:
     """labels: those of other tasks. Most rows lack them, and they would give the answer away."""
-    old = task.manifest
-    if task.is_fixed:
-        inputs = old.schema.row_columns if isinstance(old, Manifest) else ()
-        read = [each for each in labels if find_name(each, inputs)]
-        if not read:
-            return Proposal()
-        if not task.options.keys() & OF_TASK:
-            return Proposal(
-                problem=f"{read[0]} is an input of the task {task.name}, which cannot change: "
-                f"create another cluster with --without {shlex.quote(read[0])}"
-            )
+    former = task.former
+    inputs = () if former is None else former.manifest.schema.row_columns
+    read = [each for each in labels if find_name(each, inputs)]
+    if task.is_fixed and not read:
+        return Proposal()
     known = {each.name for offer in offers.values() for each in offer.columns}
     without = [*task.options.get("without", ()), *(e for e in labels if find_name(e, known))]
-    return propose(name, offers, {**task.options, "without": tuple(without)})
+    options = {**task.options, "without": tuple(without)}
+    if former is not None and read:
+        former = evolve(former, named=former.named | {"without"})
+    return propose_task(name, offers, options, former, like)
 
 
 def _joined(tasks: Sequence[Task], proposals: Sequence[Proposal]) -> Proposal:

@@ -1,7 +1,7 @@
 """The options of the tasks of a cluster, from `create` to each definition."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from typing import Any, Final
 
 import attrs
@@ -21,13 +21,20 @@ ANOMALIES: Final = "anomalies"
 # Whether a model gets columns that only some machines have. Drafts of releases up to 0.5 lack this
 # option, because their nodes cannot read such a model.
 UNEQUAL: Final = "unequal_machines"
+# Whether a model gets a further column only by --use-column. Releases up to 0.6 did not store which
+# columns of a file the operator had left out.
+NAMED_COLUMNS: Final = "named_columns"
 DEFAULT_TASK: Final = {ANOMALIES: True}
 # A new task replaces all of these.
 OF_TASK: Final = frozenset({"target", "predict", "plugin", *options_of(*TASK_OPTIONS.values())})
 # New values are added to the earlier ones.
 _LISTS: Final = ("column", "without", "kind", "states", "range")
 # These need readings, which an offer lacks, or rows that a node does not record.
-_NEED_FILE: Final = ("pieces", "standardise=example", "every")
+_NEED_FILE: Final = ("standardise=example", "every")
+# These have gone into the manifest, and their files can be on another computer.
+_FROM_FILES: Final = ("model", "class_weights")
+# Each of these defines the layers, and replaces the others.
+_LAYERS: Final = frozenset({"hidden", "linear", "model"})
 _OF_ANOMALIES: Final = frozenset(options_of(TASK_OPTIONS[SELECTORS[ANOMALIES]]))
 # Options that are left to the other tasks of a cluster, by the option that selects a task.
 _UNSUITED: Final = {
@@ -82,6 +89,8 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
     if given.keys() & {"target", *SELECTORS} and not is_same:
         kept = {"target"} if given.keys() & SELECTORS.keys() - DEFAULT_TASK.keys() else set()
         found = {key: each for key, each in found.items() if key not in OF_TASK - kept}
+    if given.keys() & _LAYERS:
+        found = {key: each for key, each in found.items() if key not in _LAYERS}
     for one, other in (("column", "without"), ("without", "column")):
         found[one] = tuple(name for name in found.get(one, ()) if name not in given.get(other, ()))
     for key, value in given.items():
@@ -90,6 +99,11 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
     if not found.keys() & {"target", *SELECTORS}:
         found |= DEFAULT_TASK
     return given_only(found)
+
+
+def without_files(options: Options, named: Set[str]) -> dict[str, Any]:
+    """The options for a task that has a manifest.  named: those that have just been given."""
+    return {key: each for key, each in options.items() if key in named or key not in _FROM_FILES}
 
 
 def _read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:
@@ -145,18 +159,22 @@ def read_specs(options: Options) -> tuple[ModelSpec, ClusterSpec]:
     return read_options(ModelSpec, own(ModelSpec)), read_options(ClusterSpec, own(ClusterSpec))
 
 
-def specs_of(options: Options) -> tuple[ModelSpec, ClusterSpec]:
-    """Raises ConfigError for options that are wrong whatever the devices offer."""
+def specs_of(options: Options, *, has_rows: bool = False) -> tuple[ModelSpec, ClusterSpec]:
+    """Raises ConfigError for options that are wrong whatever the devices offer.
+
+    has_rows: whether a file gives the schema, or has given it.
+    """
     spec, cluster = read_specs(options)
-    features = features_of(spec, cluster)
     has_layers = spec.model is not None and spec.model.layers is not None
     facts = {"file layers": has_layers, "balanced": spec.class_weights == BALANCED}
     facts["feature extractor"] = spec.front_end in ("full", "small")
     facts["codec"] = bool(cluster.codec())
-    check(features | {"draft", *(name for name, holds in facts.items() if holds)})
-    for feature in (each for each in _NEED_FILE if each in features):
+    facts["like" if has_rows else "draft"] = True
+    features = features_of(spec, cluster) | {name for name, holds in facts.items() if holds}
+    check(features)
+    for feature in (each for each in _NEED_FILE if each in features and not has_rows):
         flag = flag_of(feature).replace("=", " ")
-        raise OptionError(f"{flag} needs a file of readings: create the cluster with --like FILE")
+        raise OptionError(f"{flag} needs a file of readings: name one with --like FILE")
     if "target" not in options and not options.keys() & DEFAULT_TASK.keys():
         raise OptionError("name the column to predict with --target")
     _ = spec.choices(), spec.windowing(), Declared.of(options)

@@ -1,6 +1,6 @@
 """Makes the manifest that a user's options describe."""
 
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Mapping, Set
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -35,7 +35,6 @@ from gossipfl.learning.settings import RIDGE_BATCH_MAX, TrainingSettings
 from gossipfl.learning.training_fields import VALUES_CLIP_NORM
 from gossipfl.protocol.groups.census import USUAL_ROWS, unsummable
 from gossipfl.tasks.conflicts import check, explained, features_of, refuse
-from gossipfl.tasks.draft_options import Options, read_specs
 from gossipfl.tasks.reading import propose_schema, read
 from gossipfl.tasks.registry import chosen_task, fitter_of, task_of, with_plugin
 from gossipfl.tasks.spec import BALANCED, ClusterSpec, ModelSpec
@@ -108,18 +107,6 @@ def make_manifest(
             "or only the number of its columns with --features N"
         )
     return manifest_for(name, schema, spec, cluster, like)
-
-
-def make_manifests(name: str, tasks: Sequence[Options], like: Path, show: Show) -> list[Manifest]:
-    """The manifests of the tasks from `split`, for one file. Raises ConfigError and DataError."""
-    found: list[Manifest] = []
-    for options in reversed(tasks):
-        # Most rows lack a label, so it is no input of another task.
-        labels = [name for each in found if each.schema.classes for name in each.schema.target]
-        spec, cluster = read_specs(options)
-        spec = attrs.evolve(spec, without=(*spec.without, *labels))
-        found.insert(0, make_manifest(name, spec, cluster, like=like, show=show))
-    return found
 
 
 def manifest_for(

@@ -11,11 +11,11 @@ import gossipfl
 from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.operator.first_file import make_manifests
 from gossipfl.tasks.draft_options import split
 from gossipfl.tasks.live.live_task import LiveTask
 from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.live.registry import maker_of
-from gossipfl.tasks.manifests import make_manifests
 from gossipfl.tasks.registry import task_name, task_of
 from gossipfl.tasks.task import Task
 from tests.plugins.test_checks import DIRECTION

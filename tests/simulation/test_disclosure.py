@@ -17,6 +17,7 @@ from gossipfl.data.datasets.cold_rooms import DOOR
 from gossipfl.errors import ConfigError
 from gossipfl.monitoring.disclosing import Choice, Overview
 from gossipfl.node.agent import Agent
+from gossipfl.operator.first_file import make_manifests
 from gossipfl.runtime.clock import DeviceClock
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.observer import Observer
@@ -24,7 +25,6 @@ from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import DISCLOSED, move
 from gossipfl.runtime.state.protections import Disclosures
 from gossipfl.runtime.status_socket import answer_with
-from gossipfl.tasks.manifests import make_manifests
 from tests.simulation import test_teaching, test_watched_machines
 from tests.simulation.cluster import MANIFEST
 from tests.simulation.drafted import Drafted

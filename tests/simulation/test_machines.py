@@ -17,11 +17,11 @@ from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.monitoring.own_fleet import OwnFleet
 from gossipfl.monitoring.page.sentence import describe_fleet
 from gossipfl.node.model_loading import answered_model
+from gossipfl.operator.first_file import make_manifests
 from gossipfl.runtime.clock import DeviceClock
 from gossipfl.runtime.state.reading import read_kept
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.anomaly_detection.online import condition
-from gossipfl.tasks.manifests import make_manifests
 from tests.equipment.cold_room import HEADINGS, START_S, write_rows
 from tests.fleet.statuses import status_of
 from tests.simulation.cluster import MANIFEST, until

@@ -18,13 +18,13 @@ from gossipfl.monitoring.alarms.hook import Hook
 from gossipfl.monitoring.page.messages import Request, Response
 from gossipfl.monitoring.page.server import PageServer
 from gossipfl.monitoring.pictures.store import FOLDER
+from gossipfl.operator.first_file import make_manifests
 from gossipfl.protocol.security.noise_session import Session
 from gossipfl.runtime.clock import DeviceClock
 from gossipfl.sources.live import listener
 from gossipfl.sources.live.driver import Driver, Sensor
 from gossipfl.sources.live.rows import time_text
 from gossipfl.sources.live.viewfinder import Viewfinder, crop
-from gossipfl.tasks.manifests import make_manifests
 from tests.monitoring.pictures.gate import VIEWS
 from tests.simulation.cluster import MANIFEST
 from tests.simulation.drafted import Drafted

@@ -11,14 +11,12 @@ import click
 from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.fleet_list import WIDTH
 from gossipfl.cli.output.terminal import make_console, make_table
-from gossipfl.common.listing import first_names, join
+from gossipfl.common.listing import first_names
 from gossipfl.config import NodeConfig
 from gossipfl.operator.common_columns import Compared, Offers
 from gossipfl.operator.directory import DEFINITION, Operator
 from gossipfl.operator.proposing import Proposal, about
-from gossipfl.operator.task_list import Plan, Task
 from gossipfl.operator.viewer.offers import Standing
-from gossipfl.tasks.registry import reporter_of
 
 # More devices share one column of the table.
 DEVICES_MAX: Final = 6
@@ -71,27 +69,6 @@ def _cell(compared: Compared, device: str, offers: Offers) -> str:
         return "not yet"
     unit = f", in {own.unit}" if own.unit not in ("", compared.column.unit) else ""
     return ("yes" if offers[device].is_bare else f"{100 * own.share:.0f} %") + unit
-
-
-def print_plan(former: Sequence[Task], plan: Plan) -> None:
-    """What the operator is asked to confirm."""
-    for each in plan.renewed:
-        click.echo(reporter_of(each.schema).describe())
-    if plan.news:
-        click.echo(f"The new definition {first_names(plan.news, LINES_MAX)}.")
-    before = {each.name: each.manifest for each in former if each.manifest is not None}
-    after = {each.name: each.manifest for each in plan.tasks if each.manifest is not None}
-    if before and len(former) == len(plan.tasks) == 1:
-        click.echo("The devices begin a new model, and train it on their recordings.")
-        return
-    groups = {
-        "keep the model of": [name for name in after if before.get(name) == after[name]],
-        "begin a new model for": [name for name in after if before.get(name) != after[name]],
-        "forget the model of": [name for name in before if name not in after],
-    }
-    for words, names in groups.items():
-        if before and names:
-            click.echo(f"The devices {words} {join(names)}.")
 
 
 def print_standings(

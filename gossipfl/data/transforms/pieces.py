@@ -39,6 +39,8 @@ PIECES_MAX: Final = 64
 KNOT_MAX: Final = 1_000_000
 # The outer pieces go on beyond their knots, by this multiple of their width.
 BEYOND: Final = 1.0
+# Readings that stand for a range. They are evenly spread over it.
+SPREAD: Final = 101
 
 
 def usual_pieces(width: int) -> int:
@@ -60,6 +62,20 @@ def measure_knots(features: Floats, pieces: int) -> Knots:
         knots = np.unique(np.clip(scaled, -KNOT_MAX, KNOT_MAX).round()).astype(int).tolist()
         found.append(tuple(knots) if len(knots) > 2 else ())
     return tuple(found)
+
+
+def even_knots(pieces: int) -> tuple[int, ...]:
+    """The knots of a column whose readings are evenly spread over their range."""
+    return measure_knots(np.linspace(0, 1, SPREAD, dtype=np.float32)[:, None], pieces)[0]
+
+
+def respaced(knots: tuple[int, ...], pieces: int) -> tuple[int, ...]:
+    """About the same quantiles, for another number of pieces."""
+    if not knots:
+        return ()
+    places = np.linspace(0, len(knots) - 1, pieces + 1)
+    found = np.unique(np.interp(places, np.arange(len(knots)), knots).round()).astype(int)
+    return tuple(found.tolist()) if len(found) > 2 else ()
 
 
 def check_knots(knots: Knots, width: int) -> None:

@@ -21,12 +21,12 @@ from gossipfl.lab.swarm.watched import (
     wait_for,
     write_registers,
 )
+from gossipfl.operator.first_file import make_manifests
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.sources.live.day import Day, Line
 from gossipfl.sources.live.rows import heading
 from gossipfl.tasks.anomaly_detection.online.phase import ROUNDS
 from gossipfl.tasks.draft_options import split
-from gossipfl.tasks.manifests import make_manifests
 
 DEVICES: Final = {"pi1": ("room1", "room2", "room3"), "pi2": ("room4", "room5")}
 ROOMS: Final = tuple(room for rooms in DEVICES.values() for room in rooms)

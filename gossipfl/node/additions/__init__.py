@@ -1,1 +1,1 @@
-"""Asks the first node of a cluster for the classes and columns that only this device has."""
+"""Asks the holders of the cluster's key for the classes and columns that only this device has."""

@@ -12,12 +12,15 @@ from attrs import field, frozen
 from gossipfl.cluster.additions import SEALED_MAX, Additions, seal_additions
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.schema_inference.outline import Outline
-from gossipfl.gossip.links.mesh import Mesh, Neighbour
+from gossipfl.gossip.links.mesh import Neighbour
+from gossipfl.gossip.links.peers import Peers
 from gossipfl.jobs.context import JobContext
 from gossipfl.node.additions.finding import CLASS_ROWS_MIN, Finder, takes_optional
 from gossipfl.protocol.membership.records import open_statement
+from gossipfl.protocol.security.authority import box_key_of
 from gossipfl.protocol.security.fields import sized, unpack, whole
 from gossipfl.protocol.wire.definitions import ADDITIONS_JOB, JobFrame
+from gossipfl.protocol.wire.generation import is_tagged
 from gossipfl.runtime.service import running
 
 if TYPE_CHECKING:
@@ -54,13 +57,15 @@ class Requests:
     A device whose rows suit the definition sends nothing.
     """
 
-    def __init__(self, context: JobContext, mesh: Mesh, definer: bytes) -> None:
-        """definer: the public key of the node that reads the requests."""
+    def __init__(self, context: JobContext, peers: Peers, definer: bytes) -> None:
+        """definer: the public key of the device that made the cluster."""
         assert context.definitions is not None
         self._context = context
         self._definitions = context.definitions
-        self._mesh = mesh
+        self._mesh = peers.mesh
+        self._members = peers.overlay.members
         self._definer = definer
+        self._own: tuple[int, Additions, bytes] | None = None  # with its definition and its reader
         self._by_author: dict[bytes, tuple[Request, bytes]] = {}
         self._known: WeakKeyDictionary[Neighbour, dict[bytes, Request]] = WeakKeyDictionary()
         self._unsent = trio.Event()
@@ -85,9 +90,8 @@ class Requests:
         self._take(message.frame, neighbour)
 
     async def _send_new(self, neighbour: Neighbour) -> None:
-        if self._context.own_key == self._definer:
-            return
         self._drop_outdated()
+        self._follow_reader()
         known = self._known.setdefault(neighbour, {})
         with neighbour.ended_by_errors():
             for author, (request, signed) in [*self._by_author.items()]:
@@ -111,8 +115,7 @@ class Requests:
         self._by_author[key] = request, signed
         if sender is not None:
             self._known.setdefault(sender, {})[key] = request
-        if self._context.own_key == self._definer:
-            self._definitions.note_request(key, request.sealed)
+        self._definitions.note_request(key, request.sealed)
         self._unsent.set()
 
     def _is_news(self, author: bytes, request: Request) -> bool:
@@ -149,6 +152,7 @@ class Requests:
                 due_s = trio.current_time() + pause_s
                 pause_s = min(2 * pause_s, READ_MAX_S)
             await trio.sleep(LOOK_S)
+            self._follow_reader()
 
     def _written(self) -> object:
         """A value that stays equal while the rows certainly do."""
@@ -193,9 +197,26 @@ class Requests:
                     await context.run_blocking(add_machine, name, own)
         return finder.additions()
 
+    def _reader(self) -> bytes:
+        """The key of all holders of the authority key. Release 0.6 reads only with its own."""
+        instances = [each.hello.instance for each in self._mesh if each.key == self._definer]
+        records = (each.record for each in self._members)
+        instances += [x.instance for x in records if x.certificate.public_key == self._definer]
+        if instances and not is_tagged(instances[0], self._definer):
+            return self._definer
+        return box_key_of(self._context.credentials.authority)
+
+    def _follow_reader(self) -> None:
+        if self._own is not None:
+            number, additions, reader = self._own
+            if number == self._definitions.number and reader != self._reader():
+                self._publish(number, additions)
+
     def _publish(self, number: int, additions: Additions) -> None:
+        reader = self._reader()
+        self._own = number, additions, reader
         edition = int(1000 * self._context.environment.wall_clock())
         if former := self._by_author.get(self._context.own_key):
             edition = max(edition, former[0].edition + 1)
-        request = Request(number, edition, seal_additions(additions, self._definer))
+        request = Request(number, edition, seal_additions(additions, reader))
         self._take(self._context.credentials.sign_statement(KIND, request))

@@ -8,13 +8,13 @@ from attrs import field, frozen
 from attrs.validators import deep_iterable, in_, optional
 
 from gossipfl.common.toml import build, check_keys, read_toml
-from gossipfl.config import KEYS, SOURCES
+from gossipfl.config import KEYS, MODEL_KEYS, SOURCES
 
 # Keys of the file that are no settings of a node.
 OWN_KEYS: Final = ("config", "events", "unsaved")
 # The place of the file gives the state directory, and consent holds for one start.
 NEVER_SAVED: Final = ("state", "allow_downgrade")
-TASK_KEYS: Final = ("anomalies", "target", "ahead")
+TASK_KEYS: Final = ("anomalies", "target", "ahead", *MODEL_KEYS)
 
 
 @frozen(kw_only=True)

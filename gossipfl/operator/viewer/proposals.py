@@ -2,19 +2,23 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from pathlib import Path
 
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.draft import CHIP_OFFER
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.offer import by_machine, decode_offer
 from gossipfl.common.listing import join_names
 from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.errors import ConfigError, RemoteProtocolError, StateError
 from gossipfl.operator.alone import describe_wait
+from gossipfl.operator.changes import WIDENS
+from gossipfl.operator.chips import chip_names, note_chips
 from gossipfl.operator.directory import ALONE, VIEWER, Operator, cluster_flag
 from gossipfl.operator.grouping import current_groups
-from gossipfl.operator.proposing import WIDENS, Wait
+from gossipfl.operator.proposing import Wait
 from gossipfl.operator.summed_ranges import with_sums
 from gossipfl.operator.task_list import Plan, Task, plan, tasks_of
 from gossipfl.operator.viewer.viewer import Viewer
@@ -28,7 +32,10 @@ def read_offers(
     operator: Operator, packed: Mapping[str, bytes]
 ) -> tuple[dict[str, Outline], list[str]]:
     """The valid offers of the devices that learn, by machine, and the other such devices."""
-    names = [each.name for each in operator.learners]
+    chips = [each for each in operator.learners if packed.get(each.name) == CHIP_OFFER]
+    note_chips(operator, (each.public_key for each in chips))
+    known = chip_names(operator)
+    names = [each.name for each in operator.learners if each.name not in known]
     offers = {}
     for name in names:
         with suppress(RemoteProtocolError):
@@ -39,10 +46,14 @@ def read_offers(
 
 
 def plan_for(
-    operator: Operator, offers: Mapping[str, Outline], absent: list[str], tasks: Sequence[Task]
+    operator: Operator,
+    offers: Mapping[str, Outline],
+    absent: list[str],
+    tasks: Sequence[Task],
+    like: Path | None = None,
 ) -> Plan:
-    """The next definition of this cluster. Raises ConfigError for wrong options."""
-    found = plan(operator.manifest.cluster, offers, tasks)
+    """The next definition of this cluster; see `plan`. Raises ConfigError for wrong options."""
+    found = plan(operator.manifest.cluster, offers, tasks, like=like)
     waits = [Wait(f"{join_names(absent)} did not answer", is_advice=True)] if absent else []
     if operator.manifest.has_groups and not current_groups(operator).groups:
         waits.append(Wait("the devices are in no groups yet"))

@@ -198,7 +198,7 @@ class Viewer:
 
     def _note_tasks(self, manifests: Sequence[Manifest]) -> None:
         found = {each.id[:TASK_BYTES]: live_task(each).targets for each in manifests}
-        unshown = explain_unshown(manifests[0], is_definition=self.context.is_drafted)
+        unshown = explain_unshown(manifests[0])
         self.roster.note_tasks({task: each for task, each in found.items() if each}, unshown)
 
     async def _watch(self, nursery: trio.Nursery) -> None:

@@ -4,11 +4,12 @@ import hashlib
 from collections.abc import Iterable
 
 import attrs
-from nacl.signing import SigningKey
+from nacl.signing import SigningKey, VerifyKey
 
 from gossipfl.common.records import frozen
 from gossipfl.protocol.security.certificates import CLUSTER_ID_BYTES, Certificate, issue
 from gossipfl.protocol.security.fields import check_size, check_whole
+from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.marks import new_secret
 from gossipfl.protocol.security.revocations import RevocationList, sign_revocations
 from gossipfl.protocol.security.signed import sign
@@ -21,6 +22,11 @@ _DAY_S = 86_400
 def cluster_id_of(authority: bytes) -> bytes:
     """A cluster's id of 16 bytes: the start of the BLAKE2b hash of its authority's public key."""
     return hashlib.blake2b(authority).digest()[:CLUSTER_ID_BYTES]
+
+
+def box_key_of(authority: bytes) -> bytes:
+    """The X25519 public key with which members encrypt for all holders of the authority key."""
+    return bytes(VerifyKey(authority).to_curve25519_public_key())
 
 
 @frozen
@@ -49,6 +55,11 @@ class Authority:
     def public(self) -> bytes:
         """The Ed25519 public key of 32 bytes, which all nodes know."""
         return bytes(self._signing_key.verify_key)
+
+    @property
+    def box_key(self) -> DeviceKey:
+        """The key pair that belongs to `box_key_of`."""
+        return DeviceKey(bytes(self._signing_key.to_curve25519_private_key()))
 
     @property
     def cluster_id(self) -> bytes:

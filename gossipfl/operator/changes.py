@@ -1,0 +1,72 @@
+"""Says what a new definition changes, as clauses that follow "The new definition"."""
+
+from typing import Final
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.protection import MEASURES
+from gossipfl.common.listing import join_names
+from gossipfl.data.cells.words import without_unit
+from gossipfl.data.schema import Schema
+from gossipfl.tasks.registry import task_name
+
+# A scale that is too narrow by this factor is worth a new model.
+OUTGROWN: Final = 10.0
+WIDENS: Final = "widens the range of "
+
+
+def changes(old: Manifest, new: Manifest) -> list[str]:
+    """Those that concern the user, without marks and small changes of scales."""
+    found = schema_changes(old.schema, new.schema)
+    if old.layers != new.layers or (not found and old.parameters != new.parameters):
+        found.append(f"has {new.parameters:,} parameters instead of {old.parameters:,}")
+    before = old.protection
+    after = new.protection
+    found += [f"switches {MEASURES[name]} on" for name in sorted(after.measures - before.measures)]
+    if lost := before.lost_in(after):
+        found.append(f"has {lost}")
+    if old.show_predictions != new.show_predictions:
+        found.append(f"{'shows' if new.show_predictions else 'hides'} the devices' predictions")
+    return found
+
+
+def schema_changes(before: Schema, after: Schema) -> list[str]:
+    """The same for columns, classes and task."""
+    names, others = (
+        [*dict.fromkeys((*each.row_columns, *each.target))] for each in (before, after)
+    )
+    found = [f"adds {name}" for name in others if name not in names]
+    found += [f"drops {name}" for name in names if name not in others]
+    for name in (name for name in others if name in names):
+        was, now = (each.named_rules.get(name) for each in (before, after))
+        # While a machine stands still, its levels look like states and its meters like amounts.
+        # Schemas without `kinds` know only their totals.
+        old_kind = before.kind_of(name)
+        kind = after.kind_of(name)
+        is_known = (before.kinds and after.kinds) or "total" in (old_kind, kind)
+        if is_known and old_kind != kind and kind not in ("state", "amount"):
+            found.append(f"takes {name} for a {kind}")
+        if was is not None and now is not None:
+            if was.unit != now.unit:
+                found.append(f"has {name} in {now.unit or 'no unit'}")
+            if words := [word for word in now.values if word not in was.values]:
+                found.append(f"adds {join_names(words)} to {name}")
+    if optional := [name for name in after.optional if name in before.required_columns]:
+        found.append(f"lets machines do without {join_names(optional)}")
+    if classes := [each for each in after.classes if each not in before.classes]:
+        found.append(f"adds the classes {join_names(classes)}")
+    if task_name(before) != task_name(after):
+        found.append(f"is for {task_name(after).replace('_', ' ')}")
+    elif not before.anomalies and _subject(before) != _subject(after):
+        found.append(f"predicts {join_names(after.target)}")
+    elif before.anomalies == after.anomalies:
+        scales = dict(zip(before.target, before.target_scale, strict=False))
+        for name, (_, deviation) in zip(after.target, after.target_scale, strict=False):
+            if name in scales and deviation > OUTGROWN * scales[name][1]:
+                found.append(f"{WIDENS}{name}")
+    if before.step_s != after.step_s and after.step_s:
+        found.append(f"has a row every {after.step_s:g} s")
+    return found
+
+
+def _subject(schema: Schema) -> list[str]:
+    return [without_unit(name) for name in schema.target]

@@ -1,0 +1,48 @@
+"""The microcontrollers of a cluster. Their firmware fixes the model, also while they are off."""
+
+import json
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.files import read_present, write_private
+from gossipfl.errors import StateError
+from gossipfl.operator.directory import Operator
+from gossipfl.operator.ledger import BYTES_MAX
+
+# File in the cluster's directory with the public keys of the members that a gateway has served.
+CHIPS: Final = "chips.json"
+
+
+def note_chips(operator: Operator, keys: Iterable[str]) -> None:
+    """Remember these members, by their hexadecimal keys. Raises StateError."""
+    known = _read(operator)
+    if (more := known.union(keys)) != known:
+        write_private(operator.path / CHIPS, json.dumps(sorted(more)).encode())
+
+
+def chip_names(operator: Operator) -> list[str]:
+    """Those that are not revoked. Raises StateError."""
+    known = _read(operator)
+    return [each.name for each in operator.devices if each.public_key in known]
+
+
+def outdated_chips(operator: Operator, old: Agreement | None, new: Agreement | None) -> list[str]:
+    """The names of the chips whose firmware for `old` cannot run `new`. Raises StateError."""
+    names = chip_names(operator)
+    if not (names and isinstance(old, Manifest) and isinstance(new, Manifest)):
+        return []
+    # Clusters without chips do without the gateway's code.
+    from gossipfl.microcontrollers.gateway.suitability import needs_new_firmware
+
+    return names if needs_new_firmware(old, new) else []
+
+
+def _read(operator: Operator) -> set[str]:
+    path = operator.path / CHIPS
+    try:
+        keys: Sequence[object] = json.loads(read_present(path, BYTES_MAX) or "[]")
+        return set(map(str, keys))
+    except (ValueError, TypeError, RecursionError):
+        raise StateError(f"{path} is damaged: delete it") from None

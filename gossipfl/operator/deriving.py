@@ -1,0 +1,151 @@
+"""Derives the manifest of a task from its options: for a first node, `create` and `define`."""
+
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import numpy as np
+from attrs import evolve, frozen
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.options import options_of
+from gossipfl.data.cells.words import find_name
+from gossipfl.data.format import FileFormat
+from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
+from gossipfl.operator.changes import schema_changes
+from gossipfl.operator.continuing import continued, is_row_model
+from gossipfl.tasks.conflicts import explained
+from gossipfl.tasks.draft_options import Options, read_specs, without_files
+from gossipfl.tasks.manifests import PERSONAL, TRAINING, default_pieces, manifest_for, schema_like
+from gossipfl.tasks.registry import task_name
+from gossipfl.tasks.spec import ClusterSpec, ModelSpec, ReadingSpec
+
+if TYPE_CHECKING:
+    from gossipfl.tasks.manifests import Show
+
+# The options that decide what a model reads.
+OF_SCHEMA: Final = frozenset({*options_of(ReadingSpec), "states", "range", "front_end"})
+_OF_LAYERS: Final = frozenset({"hidden", "linear", "model", "front_end", "privacy"})
+_OF_PIECES: Final = frozenset({"pieces", "linear", "model", "standardise", "basis", "window"})
+# The fields of a manifest, and the options that set each. `training` has one for each of its own.
+_SET_BY: Final = {
+    "layers": _OF_LAYERS,
+    "shape": _OF_LAYERS,
+    "first_scale": _OF_LAYERS | _OF_PIECES,
+    "standardise": {"standardise", "window", "front_end", "privacy", "trust", "secure_aggregation"},
+    "loss": {"loss_function"},
+    "personal": {*PERSONAL},
+    "keep_ratio": {"keep_ratio", "privacy"},
+    "codec": {"scheme"},
+    **{name: {name} for name in ("basis", "quantise", "seed", "exchange_basis", "scheme", "trust")},
+}
+
+
+@frozen
+class Former:
+    """The present manifest of a task.  named: the options that the operator has just given."""
+
+    manifest: Manifest
+    named: frozenset[str] = frozenset()
+
+
+def derive_from_file(
+    name: str,
+    options: Options,
+    like: Path,
+    former: Former | None = None,
+    *,
+    given: FileFormat | None = None,
+    classes: tuple[str, ...] = (),
+    show: "Show | None" = None,
+) -> Manifest:
+    """`derive` for the schema of a file. Raises ConfigError and DataError.
+
+    given: how the file is written, unless the options say it.  classes: those that it lacks.
+    """
+    spec, cluster = read_specs(options if former is None else without_files(options, former.named))
+    spec = evolve(spec, format=given or spec.format)
+    schema = schema_like(like, spec, cluster, show, more_classes=classes)
+    return derive(name, schema, options, former, like)
+
+
+def derive(
+    name: str,
+    schema: Schema,
+    options: Options,
+    former: Former | None = None,
+    like: Path | None = None,
+) -> Manifest:
+    """The manifest for a proposed schema. It keeps all of the former one that is not named.
+
+    name: of the cluster.  like: the file from which the schema is. Raises ConfigError.
+    """
+    spec, cluster = read_specs(options if former is None else without_files(options, former.named))
+    proposed = schema
+    if former is not None:
+        schema = evolve(_next_schema(former, schema), independent=False)
+    if is_row_model(schema):
+        schema = evolve(schema, knots=_knots(schema, proposed, former, spec, cluster))
+    fresh = manifest_for(name, schema, spec, cluster, like)
+    is_continued = former is not None and task_name(former.manifest.schema) == task_name(schema)
+    kept = _kept_fields(former, schema, spec) if former and is_continued else {}
+    with explained():
+        return evolve(fresh, show_predictions=bool(options.get("show_predictions")), **kept)
+
+
+def _next_schema(former: Former, new: Schema) -> Schema:
+    old = former.manifest.schema
+    if is_row_model(old) and is_row_model(new):
+        return continued(old, new, former.named)
+    is_asked = former.named & {*OF_SCHEMA, *_OF_PIECES, "privacy"}
+    return new if is_asked or schema_changes(old, new) else old
+
+
+def _knots(
+    schema: Schema, proposed: Schema, former: Former | None, spec: ModelSpec, cluster: ClusterSpec
+) -> list[tuple[int, ...]]:
+    """Each input keeps its knots. Without rows, those of a new one are evenly spaced."""
+    pieces = default_pieces(schema, spec, cluster) if spec.pieces is None else spec.pieces
+    known = dict(zip(proposed.row_names, proposed.knots, strict=False))
+    is_named = False
+    if former is not None and is_row_model(old := former.manifest.schema):
+        is_named = bool(former.named & _OF_PIECES)
+        if not is_named:
+            most = max(map(len, old.knots), default=0)
+            pieces = (most - 1 if most else usual_pieces(schema.width)) if old.knots else 0
+        # Knots count deviations, and a private model takes its deviations from ranges.
+        if former.manifest.privacy or not cluster.privacy:
+            known |= zip(old.row_names, old.knots, strict=False)
+    if not pieces:
+        return []
+    rules = schema.named_rules.items()
+    numbers = {name for name, rule in rules if rule.kind == "number"}
+    numbers |= {x for name, rule in rules if rule.kind == "clock" for x in rule.names(name)}
+
+    def knots_of(name: str) -> tuple[int, ...]:
+        if (spelt := name if name in known else find_name(name, known)) is None:
+            return even_knots(pieces) if name in numbers else ()
+        return respaced(known[spelt], pieces) if is_named else known[spelt]
+
+    return [knots_of(name) for name in schema.row_names]
+
+
+def _kept_fields(former: Former, schema: Schema, spec: ModelSpec) -> dict[str, Any]:
+    old = former.manifest
+    named = former.named
+    if "model" in named and spec.model is not None:
+        named |= spec.model.settings.keys() | spec.model.training.keys()
+    kept = {field: getattr(old, field) for field, keys in _SET_BY.items() if named.isdisjoint(keys)}
+    if named.isdisjoint({"privacy", "front_end", "optimizer", "class_weights"}):
+        weights = _class_weights(old, schema.classes)
+        chosen = spec.chosen(named.intersection(TRAINING))
+        kept["training"] = evolve(old.training, class_weights=weights, **chosen)
+    return kept
+
+
+def _class_weights(old: Manifest, classes: Sequence[str]) -> Collection[float]:
+    """A new class gets the mean weight."""
+    weights = old.training.class_weights
+    known = dict(zip(old.schema.classes, weights, strict=False))
+    return tuple(known.get(name, float(np.mean(weights))) for name in classes) if weights else ()

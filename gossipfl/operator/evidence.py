@@ -1,0 +1,65 @@
+"""Chooses what gives a task its schema: a file, the offers of devices, or its present manifest."""
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from attrs import evolve
+
+from gossipfl.common.options import flag_of
+from gossipfl.data.cells.words import find_name
+from gossipfl.data.schema import infer_classes
+from gossipfl.errors import ConfigError, DataError, TooFewRows
+from gossipfl.operator.common_columns import Offers
+from gossipfl.operator.continuing import is_outlined
+from gossipfl.operator.deriving import OF_SCHEMA, Former, derive, derive_from_file
+from gossipfl.operator.proposing import Proposal, propose
+from gossipfl.tasks.draft_options import Declared, Options
+from gossipfl.tasks.spec import SELECTORS
+
+# Offers say nothing about these, since they need the rows themselves.
+_OF_ROWS: Final = frozenset({"plugin", "every"})
+
+
+def propose_task(
+    name: str, offers: Offers, options: Options, former: Former | None, like: Path | None
+) -> Proposal:
+    """The next manifest of one task. Raises ConfigError for wrong options.
+
+    like: the file that the offers describe, if they are not from devices.
+    """
+    needs_rows = bool(options.keys() & _OF_ROWS) or options.get("front_end", "none") != "none"
+    needs_rows |= former is not None and not is_outlined(former.manifest.schema)
+    if like is not None and (needs_rows or not offers):
+        return Proposal(manifest=derive_from_file(name, options, like, former))
+    if former is not None and (needs_rows or not offers):
+        return _from_manifest(name, options, former, needs_rows=needs_rows)
+    found = propose(name, offers, options, former)
+    is_stated = options.keys() & {"range", "states", *SELECTORS}
+    if like is not None and found.manifest is not None and former is None and not is_stated:
+        with suppress(TooFewRows):  # its rows give better pieces and scales than their outline
+            manifest = derive_from_file(name, options, like)
+            # Live devices record at the step of the schema.
+            schema = evolve(manifest.schema, step_s=found.manifest.schema.step_s)
+            return evolve(found, manifest=evolve(manifest, schema=schema))
+    return found
+
+
+def _from_manifest(name: str, options: Options, former: Former, *, needs_rows: bool) -> Proposal:
+    """The columns stay. Layers, messages and the classes that the operator names can change."""
+    schema = former.manifest.schema
+    asked = former.named & OF_SCHEMA - {"states"}
+    if "privacy" in former.named and options.get("privacy") and not schema.input_scale:
+        asked |= {"privacy"}
+    if asked and needs_rows:
+        flag = flag_of(min(asked))
+        return Proposal(problem=f"{flag} needs a sample of this model's data: add --like FILE")
+    if asked:
+        return Proposal()
+    try:
+        for column, classes in Declared.of(options).states.items():
+            if schema.classes and find_name(column, schema.target):
+                schema = evolve(schema, classes=infer_classes({*schema.classes, *classes}, column))
+        return Proposal(manifest=derive(name, schema, options, former))
+    except (ConfigError, DataError) as error:
+        return Proposal(problem=str(error))
