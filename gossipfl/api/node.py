@@ -119,7 +119,7 @@ class Node:
         keep_kernels_in(self._config.state)
         if self._join is not None:
             join_cluster(self._config, read_join(self._join), lambda _: None)
-        if self._config.may_be_alone:
+        if self._config.may_be_alone or self._config.model_options:
             from gossipfl.operator.founding import open_alone  # other members do not need it
 
             open_alone(self._config)

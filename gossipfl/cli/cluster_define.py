@@ -13,6 +13,7 @@ from gossipfl.cli.options.headings import LEARNING_SECTIONS
 from gossipfl.cli.options.renamed import RenamedOption
 from gossipfl.cli.options.shared import CLUSTER, path_option, together
 from gossipfl.cli.support.addressed import SectionedAddressed
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import write_private
 from gossipfl.common.options import options_of
 from gossipfl.config import FORMAT_KEYS
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from gossipfl.data.schema_inference.outline import Outline
     from gossipfl.operator.task_list import Plan, Task
 
-# The options of `cluster create` that a definition can change. A trained model is too large for one.
+# The options of `cluster create` that a definition can change. No trained model fits into one.
 OPTIONS: Final = {
     name: field
     for name, field in options_of(ModelSpec, ClusterSpec).items()
@@ -243,7 +244,9 @@ def _confirm(
             click.echo("Nothing changes.")
         return False
     print_plan(operator, former, plan)
-    is_early = bool(found.waits) and not now
+    schemas = [each.manifest.schema for each in former if isinstance(each.manifest, Manifest)]
+    has_new_columns = any(each.schema not in schemas for each in plan.renewed)
+    is_early = bool(found.waits) and has_new_columns and not now
     if yes and is_early:
         raise ConfigError("too little is known yet: run this again later, or add --now")
     if not yes:

@@ -5,15 +5,23 @@ the others. So no prediction changes before they are learnt (Net2Net, arXiv:1511
 """
 
 from collections.abc import Hashable, Sequence
+from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import asdict
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Floats, Indices
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.statistics import EXAMPLE
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import perceptron
+
+# The fields of a schema that do not change its task. Each device standardises its inputs anew.
+_MAY_DIFFER: Final = frozenset(
+    {"columns", "recipe", "knots", "optional", "increases", "kinds", "step_s", "independent"}
+    | {"classes", "empty_class", "target_scale", "input_scale", "target_units", "rare", "errors"}
+)
 
 
 def continues(old: Manifest, new: Manifest) -> bool:
@@ -51,20 +59,17 @@ def carry_over(old: Manifest, new: Manifest, parameters: Floats) -> Floats | Non
     return np.concatenate([*layers, _last_layer(old, new, rows)])
 
 
-def _task(schema: Schema) -> Hashable:
+def _task(schema: Schema) -> list[object]:
     """What the outputs mean."""
-    if schema.anomalies or schema.ahead or schema.window_anomalies or schema.plugin:
-        recipe = [evolve(rule, fill=0.0) for rule in schema.named_rules.values()]
-        return evolve(schema, recipe=recipe, optional=(), independent=False)
+    fields = asdict(schema, recurse=False, filter=lambda field, _: field.name not in _MAY_DIFFER)
     increases = {*schema.target} & {*schema.increases}
-    meaning = schema.target, schema.units, schema.values, frozenset(increases)
-    form = schema.windowing, schema.extractor, schema.pictures, schema.chip_forecast
-    return meaning, form, bool(schema.classes), bool(schema.target_scale)
+    return [fields, increases, schema.units, bool(schema.classes), bool(schema.target_scale)]
 
 
 def _has_same_form(old: Manifest, new: Manifest) -> bool:
     has_same_inputs = _input_names(old) == _input_names(new)
-    return has_same_inputs and (old.layers, old.shape) == (new.layers, new.shape)
+    has_same_scale = new.standardise != EXAMPLE or old.schema.input_scale == new.schema.input_scale
+    return has_same_inputs and has_same_scale and (old.layers, old.shape) == (new.layers, new.shape)
 
 
 def _is_wider(old: Manifest, new: Manifest) -> bool:
@@ -78,7 +83,7 @@ def _is_wider(old: Manifest, new: Manifest) -> bool:
     common = [(knots[name], own) for name, own in pairs if name in knots]
     keeps_pieces = all(was in ((), now) for was, now in common)
     grows = all(was <= now for was, now in zip(before, after, strict=True))
-    return bool(common) and keeps_pieces and grows and not new.schema.input_scale
+    return bool(common) and keeps_pieces and grows and new.standardise != EXAMPLE
 
 
 def _widths(manifest: Manifest) -> list[int] | None:

@@ -58,14 +58,16 @@ def find_model(
     shared: the cluster's model, and not the node's own.
     Raises StateError if there is no readable model, and ConfigError if it was not trained for int8.
     """
-    if shared and (best or file is not None):
-        refuse("shared", "best" if best else "trained model")
+    if shared and best:
+        refuse("shared", "best")
     if file is None:
         model: UsableModel = _model_of_node(expand(state), task, machine, best, shared)
     elif best or task is not None:
         refuse("best" if best else "task", "trained model")
     else:
         model = read_model_file(file)
+        if shared and isinstance(model, TrainedModel):
+            model = model.as_shared()
     return model.integers() if int8 else model
 
 

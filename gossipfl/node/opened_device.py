@@ -82,6 +82,7 @@ class OpenedDevice:
         that no reading is missed meanwhile.
     """
 
+    job: Job
     recorders: Mapping[str, "Recorder"] = NO_RECORDERS
     is_pending = False
 

@@ -5,9 +5,8 @@ from typing import Final
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join_names
-from gossipfl.data.cells.words import without_unit
 from gossipfl.data.schema import Schema
-from gossipfl.tasks.registry import task_name
+from gossipfl.tasks.registry import task_name, task_of
 
 # A scale that is too narrow by this factor is worth a new model.
 OUTGROWN: Final = 10.0
@@ -54,11 +53,12 @@ def schema_changes(before: Schema, after: Schema) -> list[str]:
         found.append(f"lets machines do without {join_names(optional)}")
     if classes := [each for each in after.classes if each not in before.classes]:
         found.append(f"adds the classes {join_names(classes)}")
+    was_asked, is_asked = (task_of(x).outline_proposer.options_for(x) for x in (before, after))
     if task_name(before) != task_name(after):
         found.append(f"is for {task_name(after).replace('_', ' ')}")
-    elif not before.anomalies and _subject(before) != _subject(after):
+    elif was_asked.get("target") != is_asked.get("target"):
         found.append(f"predicts {join_names(after.target)}")
-    elif before.anomalies == after.anomalies:
+    elif was_asked.get("judge") == is_asked.get("judge"):
         scales = dict(zip(before.target, before.target_scale, strict=False))
         for name, (_, deviation) in zip(after.target, after.target_scale, strict=False):
             if name in scales and deviation > OUTGROWN * scales[name][1]:
@@ -66,7 +66,3 @@ def schema_changes(before: Schema, after: Schema) -> list[str]:
     if before.step_s != after.step_s and after.step_s:
         found.append(f"has a row every {after.step_s:g} s")
     return found
-
-
-def _subject(schema: Schema) -> list[str]:
-    return [without_unit(name) for name in schema.target]

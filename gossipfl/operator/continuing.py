@@ -12,6 +12,7 @@ from gossipfl.data.schema import Schema, infer_classes
 from gossipfl.data.schema_inference.outline import ColumnOutline
 from gossipfl.operator.changes import OUTGROWN
 from gossipfl.operator.common_columns import NO_RANGE, NO_STATES, Compared
+from gossipfl.tasks.registry import task_of
 
 # Reasons for leaving a column out that do not apply once a model uses it.
 _OF_NEW_COLUMNS: Final = (NO_RANGE, NO_STATES, "text", "counts or names things", "too new on ")
@@ -26,7 +27,7 @@ def is_outlined(schema: Schema) -> bool:
 
 def is_row_model(schema: Schema) -> bool:
     """Whether the model predicts classes or values from the columns of a log."""
-    return is_outlined(schema) and not (schema.anomalies or schema.ahead)
+    return is_outlined(schema) and task_of(schema).outline_proposer.has_separate_inputs
 
 
 def with_used_columns(columns: Sequence[Compared], old: Schema, named: Set[str]) -> list[Compared]:

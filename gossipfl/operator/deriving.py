@@ -137,6 +137,8 @@ def _kept_fields(former: Former, schema: Schema, spec: ModelSpec) -> dict[str, A
     if "model" in named and spec.model is not None:
         named |= spec.model.settings.keys() | spec.model.training.keys()
     kept = {field: getattr(old, field) for field, keys in _SET_BY.items() if named.isdisjoint(keys)}
+    if "channel:" in old.standardise and old.schema.width != schema.width:
+        kept.pop("standardise", None)
     if named.isdisjoint({"privacy", "front_end", "optimizer", "class_weights"}):
         weights = _class_weights(old, schema.classes)
         chosen = spec.chosen(named.intersection(TRAINING))

@@ -6,6 +6,7 @@ from typing import Final
 
 from attrs import evolve
 
+from gossipfl.cluster.offer import COLUMNS_MAX
 from gossipfl.common.options import flag_of
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import infer_classes
@@ -29,7 +30,11 @@ def propose_task(
     like: the file that the offers describe, if they are not from devices.
     """
     needs_rows = bool(options.keys() & _OF_ROWS) or options.get("front_end", "none") != "none"
-    needs_rows |= former is not None and not is_outlined(former.manifest.schema)
+    if former is not None:
+        schema = former.manifest.schema
+        fits_offer = len({*schema.row_columns, *schema.target}) < COLUMNS_MAX
+        is_cut = any(len(each.columns) >= COLUMNS_MAX for each in offers.values())
+        needs_rows |= not is_outlined(schema) or not fits_offer or (is_cut and schema.is_tabular)
     if like is not None and (needs_rows or not offers):
         return Proposal(manifest=derive_from_file(name, options, like, former))
     if former is not None and (needs_rows or not offers):

@@ -12,6 +12,7 @@ from gossipfl.cluster.draft import DEFINER, Draft
 from gossipfl.cluster.manifest import open_agreement
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.files import read_present, write_private
+from gossipfl.common.options import flag_of
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
 from gossipfl.data.readers.faults import file_errors
@@ -25,6 +26,7 @@ from gossipfl.operator.directory import (
     IN_STATE,
     PEER,
     Operator,
+    cluster_flag,
     suits_usual_place,
 )
 from gossipfl.operator.first_file import with_models
@@ -47,6 +49,10 @@ from gossipfl.tasks.draft_options import (
 )
 
 PATH_BYTES_MAX: Final = 4096
+FROM_FIRST_ROWS: Final = (
+    "the model's classes and scales follow from this device's rows, and all members get them "
+    "without protection. `gossipfl cluster create --like FILE` takes them from other rows"
+)
 
 
 def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) -> None:
@@ -58,7 +64,7 @@ def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) 
     home = Home(config.state)
     asked = config.task_options
     for each in split(asked) if asked else ():
-        specs_of(corrected({}, each))
+        specs_of(corrected({}, {**each, **config.model_options}), has_rows=has_example(config))
     if not home.admission.exists():
         if config.data is None or not config.may_be_alone:
             return
@@ -66,12 +72,29 @@ def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) 
             _check_succession(home, config, vacant)
             succeed(home, config, vacant, say)
         else:
-            _create(home, config)
+            _create(home, config, say)
     if asked and own_operator(home) is None and not _has_tasks(home, asked):
         raise OptionError(
             f"--{next(iter(asked))} is only for a device in a cluster of its own. Here the "
             "operator chooses the task: leave it out"
         )
+    _check_model_options(home, config)
+
+
+def _check_model_options(home: Home, config: NodeConfig) -> None:
+    """Raises OptionError for one that the device's cluster did not begin with."""
+    admission = _admission(home)
+    if admission is None:
+        return
+    joined = open_agreement(admission)
+    first = joined.options if isinstance(joined, Draft) else {}
+    for key, value in config.model_options.items():
+        if first.get(key) != value:
+            flag = flag_of(key)
+            raise OptionError(
+                f"{flag} is only for a new cluster, and this device is in {joined.cluster}: leave "
+                f"it out, and run `gossipfl cluster define {flag}` where the cluster's key is"
+            )
 
 
 def _check_succession(home: Home, config: NodeConfig, vacant: Operator) -> None:
@@ -84,15 +107,16 @@ def _check_succession(home: Home, config: NodeConfig, vacant: Operator) -> None:
         raise ConfigError(describe_refusal(vacant, home))
 
 
-def _create(home: Home, config: NodeConfig) -> None:
+def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
     """Continues an attempt that a power cut has interrupted."""
     home.lock()
     try:
         name = default_name(config)
         key = home.device_key().public
         # The owner of the first device is also the operator, who wants to see its predictions.
-        usual = {"show_predictions": True, UNEQUAL: True, DEFINER: encode_public(key)}
-        options = corrected(usual, config.task_options)
+        is_protected = bool(config.privacy or config.secure_aggregation)
+        usual = {"show_predictions": not is_protected, UNEQUAL: True, DEFINER: encode_public(key)}
+        options = corrected(usual, {**config.task_options, **config.model_options})
         tasks = _try_out(home, config, Draft.of(name, options))
         path = _noted_path(home)
         if path is None or not (path / "authority.key").exists():
@@ -104,6 +128,11 @@ def _create(home: Home, config: NodeConfig) -> None:
         if tasks:
             define(operator, [_of_cluster(each, operator.manifest.cluster) for each in tasks])
         take_admission(home, operator.admit(name, key, (PEER,)))
+        if is_protected:
+            say(FROM_FIRST_ROWS)
+        for release in operator.manifest.first_releases.values():
+            command = f"gossipfl release {release}{cluster_flag(path)}"
+            say(f"training begins when the other devices have joined, and after `{command}`")
     finally:
         home.unlock()
 

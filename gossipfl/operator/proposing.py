@@ -27,7 +27,7 @@ from gossipfl.operator.common_columns import (
     unhidden,
     with_optional,
 )
-from gossipfl.operator.continuing import is_row_model, with_used_columns
+from gossipfl.operator.continuing import with_used_columns
 from gossipfl.operator.deriving import Former, derive
 from gossipfl.operator.stated_ranges import ask_for_ranges, with_ranges, with_scales
 from gossipfl.protocol.groups.columns import CHANGES_MIN
@@ -38,11 +38,12 @@ from gossipfl.tasks.draft_options import (
     UNEQUAL,
     Declared,
     Options,
+    name_of,
     specs_of,
     without_files,
 )
 from gossipfl.tasks.manifests import scale_hints, sums_statistics
-from gossipfl.tasks.registry import chosen_task
+from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 
 NOT_NAMED: Final = "--use-column adds it"
@@ -163,9 +164,10 @@ def _beside(former: Former, options: Options, offers: Offers) -> Options:
     for key in found.keys() & _OF_ONE_COLUMN - former.named:
         found[key] = tuple(x for x in found[key] if find_name(x.partition("=")[0], names))
     old = former.manifest.schema
-    is_same = all(find_name(name, old.target) for name in options.get("target", ()))
-    if is_same and is_row_model(old) and not options.keys() & {"predict", *SELECTORS}:
-        found["predict"] = "class" if old.classes else "value"
+    usual = task_of(old).outline_proposer.options_for(old)
+    if name_of(usual) == name_of(options) and usual.keys() & SELECTORS == found.keys() & SELECTORS:
+        for key in usual.keys() & {"predict", "judge"}:
+            found.setdefault(key, usual[key])
     return found
 
 

@@ -185,7 +185,7 @@ CONFLICTS: Final = (
     Conflict("false_events", "other task", IMPOSSIBLE, "it sets the thresholds of that task",
              "leave --false-events out"),
     Conflict("role", "other task", IMPOSSIBLE, "only that task blames columns", "leave --role out"),
-    Conflict("shared", ("best", "trained model"), IMPOSSIBLE, "it is for a node's newest model"),
+    Conflict("shared", "best", IMPOSSIBLE, "it is for a node's newest model"),
     Conflict("task", "trained model", IMPOSSIBLE, "a model file holds one model",
              "use one of them"),
     Conflict("best", "trained model", IMPOSSIBLE, "a model file holds one model",

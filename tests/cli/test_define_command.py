@@ -17,8 +17,8 @@ def test_a_draft_remembers_its_options_and_each_correction(ok, refused, tmp_path
     assert "needs --yes" in refused(*like)
     assert "left out: --without" in ok(*like, "--without", "door", "--yes", "--output", "signed")
     operator = Operator(find_cluster(None))
-    assert operator.manifest.schema.row_columns == ("air", "coil")
-    assert operator.manifest.parameters == 3 * 7 + 8
+    assert operator.manifest.schema.row_columns == ("air [°C]", "coil [°C]")
+    assert operator.manifest.layers[0].units == 7
     assert (tmp_path / "signed").read_bytes() == operator.definition.signed
 
     assert "Nothing changes" in ok(*like, "--yes")
@@ -32,8 +32,3 @@ def test_yes_does_not_confirm_too_early(ok, refused, tmp_path):
     like = *DEFINE, "--like", str(write_rows(tmp_path / "room.csv", cold_room(20))), "--yes"
     assert "add --now" in refused(*like)
     assert "20 of 60 rows (up to 40 min)" in ok(*like, "--now")
-
-
-def test_a_cluster_with_a_file_has_no_definitions(ok, refused):
-    ok("cluster", "create", "home", "--features", "3")
-    assert "created with its columns" in refused(*DEFINE)

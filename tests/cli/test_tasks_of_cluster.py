@@ -87,7 +87,7 @@ def test_a_mistyped_target_is_corrected(ok, refused, tmp_path):
     assert list(bodies()) == ["anomalies", "power"]
 
 
-def test_join_files_have_a_definition_only_with_several_tasks(ok, refused, tmp_path):
+def test_join_files_have_a_definition_only_if_it_changes_their_manifest(ok, refused, tmp_path):
     file, key = write(tmp_path / "room.csv", 300), DeviceKey.generate()
     ok("cluster", "create", "cold", "--like", file, "--anomalies", "--target", "state")
     operator = Operator(find_cluster(None))
@@ -99,21 +99,19 @@ def test_join_files_have_a_definition_only_with_several_tasks(ok, refused, tmp_p
     )
 
     define = *defining(file), "--add"
-    assert "cannot change" in refused(*define[:-1], "--without", "coil")
     ok(*define, "--target", "power", "--ahead", "24")
     assert admission.manifest.endswith(bodies()["anomalies"])
     ok(*define[:-1], "--drop", "power", "--drop", "state")
     assert not open_with(key, operator.admit("laptop", key.public, ("viewer",))).definition
+    assert "drops coil" in ok(*define[:-1], "--without", "coil")
+    assert open_with(key, operator.admit("laptop", key.public, ("viewer",))).definition
 
 
-@pytest.mark.parametrize(
-    ("options", "words"),
-    [(each, "is an input of the task power") for each in (("--privacy", "epsilon=3"), ())],
-)
-def test_what_cannot_be_added_is_explained(ok, refused, tmp_path, options, words):
+@pytest.mark.parametrize("options", [("--privacy", "epsilon=3"), ()])
+def test_a_new_target_is_no_longer_an_input_of_a_task_from_a_file(ok, tmp_path, options):
     file = write(tmp_path / "room.csv", 100)
     ok("cluster", "create", "cold", "--like", file, "--target", "power", *options)
-    assert words in refused(*defining(file), "--add", "--target", "state")
+    assert "drops state (power)" in ok(*defining(file), "--add", "--target", "state")
 
 
 def test_a_task_that_is_added_to_a_private_cluster_has_its_promise(ok, tmp_path):

@@ -101,12 +101,12 @@ def test_a_misspelt_sensor_and_a_foreign_file_are_refused(task, name):
         extended([task], Additions(lacking=task.manifest.schema.columns), {})
 
 
-def test_only_a_model_with_the_same_inputs_continues(task):
+def test_a_model_continues_with_more_classes_and_inputs_but_not_with_fewer_classes(task):
     old = task.manifest
     more = extended([task], evolve(JAMMED, lacking=("ampere",)), {})[0].manifest
     wider = extended([task], Additions(columns=(DUST,)), {})[0].manifest
     assert len(carry_over(old, more, old.initial())) == more.parameters
-    assert carry_over(old, wider, old.initial()) is None
+    assert len(carry_over(old, wider, old.initial())) == wider.parameters
     assert carry_over(more, old, more.initial()) is None
 
 

@@ -102,7 +102,7 @@ def run_device(
         home = Home(settings.state)
         # Other members do without the operator's code, which takes 2 MB.
         makes_cluster = settings.may_be_alone and not home.admission.exists()
-        if is_node and (settings.task_options or makes_cluster):
+        if is_node and (settings.task_options or settings.model_options or makes_cluster):
             from gossipfl.operator.founding import open_alone
 
             open_alone(settings, say)

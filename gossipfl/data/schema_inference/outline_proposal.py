@@ -5,7 +5,7 @@ from typing import ClassVar, Final
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.words import find_name
+from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema, infer_classes
@@ -32,6 +32,8 @@ class OutlineProposer:
     rows_min: ClassVar[int] = 60
     # Seconds that they have to cover.
     span_min_s: ClassVar[float] = 0.0
+    # Whether the encoding of each column is independent of the others, and so can outlast them.
+    has_separate_inputs: ClassVar[bool] = True
 
     def __init__(
         self,
@@ -49,6 +51,22 @@ class OutlineProposer:
     def optional_inputs(cls) -> OptionalInputs:
         """The rules for inputs that only some machines have."""
         return OptionalInputs(default_rule)
+
+    @classmethod
+    def options_for(cls, schema: Schema) -> dict[str, object]:
+        """The options of `cluster create` that select the task of this schema. None: not given."""
+        windowing = schema.windowing
+        is_window = windowing.length > 1
+        return {
+            "target": tuple(map(without_unit, schema.target)),
+            "predict": "class" if schema.classes else "value",
+            "plugin": schema.plugin or None,
+            "clock": tuple(rule.unit for rule in schema.recipe if rule.kind == "clock"),
+            "horizon": windowing.horizon or None,
+            "window": windowing.length if is_window else None,
+            "stride": windowing.stride if is_window else None,
+            "window_label": "majority" if windowing.label == "majority" else None,
+        }
 
     def find(self, names: Iterable[str], flag: str) -> tuple[ColumnOutline, ...]:
         """The columns that the user has named. Raises DataError."""

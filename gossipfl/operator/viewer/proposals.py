@@ -55,7 +55,8 @@ def plan_for(
     """The next definition of this cluster; see `plan`. Raises ConfigError for wrong options."""
     found = plan(operator.manifest.cluster, offers, tasks, like=like)
     waits = [Wait(f"{join_names(absent)} did not answer", is_advice=True)] if absent else []
-    if operator.manifest.has_groups and not current_groups(operator).groups:
+    stays_grouped = operator.manifest.has_groups and tasks[0].options.get("secure_aggregation")
+    if stays_grouped and not current_groups(operator).groups:
         waits.append(Wait("the devices are in no groups yet"))
     return evolve(found, proposal=evolve(found.proposal, waits=[*waits, *found.proposal.waits]))
 

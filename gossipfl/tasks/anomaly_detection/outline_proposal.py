@@ -23,6 +23,12 @@ RECURS_S: Final = 7 * 86_400
 class AnomalyOutlineProposer(OutlineProposer):
     """All measurements are targets, also those that have not changed yet."""
 
+    has_separate_inputs = False
+
+    @classmethod
+    def options_for(cls, schema: Schema) -> dict[str, object]:
+        return {"anomalies": True, "judge": schema.anomalies, "rare": schema.rare or None}
+
     def targets(self) -> tuple[ColumnOutline, ...]:
         numbers = tuple(each for each in self.outline.columns if each.form == "number")
         found = tuple(each for each in numbers if each.kind != "state")

@@ -6,6 +6,7 @@ import attrs
 import numpy as np
 
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.cells.words import without_unit
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
@@ -21,6 +22,16 @@ class ForecastOutlineProposer(OutlineProposer):
     """The inputs are the target's past, and covariates that are known in advance."""
 
     span_min_s = DAYS_MIN * DAY_S
+    has_separate_inputs = False
+
+    @classmethod
+    def options_for(cls, schema: Schema) -> dict[str, object]:
+        known = (name for name in schema.row_columns if name not in schema.target)
+        return {
+            "target": tuple(map(without_unit, schema.target)),
+            "ahead": max(1, round(schema.ahead * schema.step_s / 3600)),
+            "known": tuple(map(without_unit, known)),
+        }
 
     def targets(self) -> tuple[ColumnOutline, ...]:
         if len(self.named) != 1:

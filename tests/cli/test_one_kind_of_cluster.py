@@ -1,0 +1,206 @@
+"""However a cluster began, it has the same model, and `cluster define` changes what is named."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from attrs import evolve
+
+from gossipfl.cluster.carrying import carry_over
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.trained import TrainedModel
+from gossipfl.config import build_config
+from gossipfl.data.transforms.statistics import Scale
+from gossipfl.errors import OptionError
+from gossipfl.operator.chips import note_chips
+from gossipfl.operator.directory import CHOICES, Operator, find_cluster
+from gossipfl.operator.founding import open_alone
+from gossipfl.protocol.security.identity import DeviceKey
+
+WAYS = ("node", "like", "draft", "release 0.6")
+DEFINE = "cluster", "define", "--no-mdns", "--yes"
+
+
+def write(name: str, columns: str = "air,wet", states: str = "", scale: float = 1.0) -> str:
+    rng = np.random.default_rng(1)
+    lines = [f"time,{columns},watts\n"]
+    for row in range(300):
+        readings = rng.gamma(2, 5, columns.count(",") + 1)
+        target = rng.choice(states.split()) if states else f"{scale * 9 * readings[0]:.1f}"
+        when = np.datetime64("2026-01-01T00:00") + np.timedelta64(10 * row, "m")
+        lines.append(",".join([str(when), *(f"{x:.2f}" for x in readings), target]) + "\n")
+    Path(name).write_text("".join(lines))
+    return name
+
+
+def node_settings(**more):
+    return build_config({"state": "first", "data": "rows.csv", "target": "watts", **more}, "test")
+
+
+def begin(ok, way: str, **rows) -> Operator:
+    like = write("rows.csv", **rows)
+    if way == "node":
+        open_alone(node_settings())
+    elif way == "draft":
+        ok("cluster", "create", "home", "--target", "watts")
+        ok(*DEFINE, "--like", like)
+    else:
+        ok("cluster", "create", "home", "--target", "watts", "--like", like)
+    operator = Operator(find_cluster(None))
+    if way == "release 0.6":
+        (operator.path / CHOICES).unlink()
+    return operator
+
+
+@pytest.fixture(autouse=True)
+def without_devices(monkeypatch):
+    monkeypatch.setattr("gossipfl.cli.support.devices.Devices.offers", lambda _: {})
+    monkeypatch.setattr("gossipfl.cli.support.devices.Devices.deliver", lambda *_: [])
+
+
+def admit(operator: Operator, *names: str) -> None:
+    for name in names:
+        operator.admit(name, DeviceKey.generate().public, ("peer",))
+
+
+def answers(manifest: Manifest, parameters: np.ndarray) -> np.ndarray:
+    """For the same readings of the first two columns."""
+    width = manifest.schema.inputs
+    rows = np.random.default_rng(2).normal(size=(width, 20)).T.astype(np.float32)
+    scale = Scale(mean=np.zeros(width, "f4"), inverse_deviation=np.ones(width, "f4"))
+    return TrainedModel(manifest, parameters, scale).outputs(rows)
+
+
+def trained(manifest: Manifest) -> np.ndarray:
+    return np.random.default_rng(3).normal(0, 0.3, manifest.parameters).astype(np.float32)
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_each_beginning_has_the_model_of_the_file_and_keeps_it(ok, way):
+    operator = begin(ok, way)
+    first = operator.manifest
+    ok("cluster", "create", "other", "--target", "watts", "--like", "rows.csv", "--directory", "o")
+    expected = Operator(Path("o")).manifest
+    same = evolve(first, cluster="other", show_predictions=False)
+    assert evolve(same, schema=evolve(first.schema, step_s=0.0)) == expected
+    assert "Nothing changes" in ok(*DEFINE, "--like", "rows.csv")
+    assert operator.manifest == first
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_more_units_and_a_column_change_no_answer(ok, way):
+    operator = begin(ok, way)
+    old = operator.manifest
+    more = "--like", write("more.csv", "air,wet,dust"), "--use-column", "dust", "--hidden", "50"
+    said = ok(*DEFINE, *more)
+    new = operator.manifest
+    assert "adds dust" in said
+    assert "keep what the model has learnt" in said
+    assert (new.layers[0].units, new.training) == (50, old.training)
+    assert new.schema.knots[:2] == old.schema.knots
+    assert len(new.schema.knots[2]) == len(old.schema.knots[0])
+    carried = carry_over(old, new, trained(old))
+    assert answers(new, carried) == pytest.approx(answers(old, trained(old)), abs=1e-2)
+    assert "begin a new model" in ok(*DEFINE, "--hidden", "8", "--hidden", "8")
+    assert operator.manifest.schema == new.schema
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_class_is_added_and_none_is_lost(ok, way):
+    operator = begin(ok, way, states="low mid")
+    assert "adds the classes top" in ok(*DEFINE, "--like", write("new.csv", states="low top"))
+    assert operator.manifest.schema.classes == ("low", "mid", "top")
+
+
+def test_a_wider_range_of_the_target_changes_no_answer(ok):
+    operator = begin(ok, "node")
+    old = operator.manifest
+    assert "widens the range of watts" in ok(*DEFINE, "--like", write("large.csv", scale=100))
+    new = operator.manifest
+    carried = carry_over(old, new, trained(old))
+    assert answers(new, carried) == pytest.approx(answers(old, trained(old)), abs=0.1)
+
+
+def test_a_renamed_column_and_another_target_keep_the_pieces(ok):
+    operator = begin(ok, "node")
+    knots = operator.manifest.schema.knots
+    renamed = "--like", write("new.csv", "air,humidity")
+    assert "adds humidity, drops wet" in ok(*DEFINE, *renamed).replace(" and ", ", ")
+    assert "begin a new model" in ok(*DEFINE, *renamed, "--target", "humidity")
+    schema = operator.manifest.schema
+    assert (schema.row_columns, schema.knots[0]) == (("air", "watts"), knots[0])
+    assert all(schema.knots)
+
+
+def test_a_cluster_of_an_earlier_release_keeps_its_settings_and_what_it_left_out(ok):
+    chosen = "--without", "wet", "--learning-rate", "0.02", "--pieces", "5", "--keep-ratio", "0.3"
+    ok("cluster", "create", "home", "--target", "watts", "--like", write("rows.csv"), *chosen)
+    operator = Operator(find_cluster(None))
+    (operator.path / CHOICES).unlink()
+    old = operator.manifest
+    assert "--use-column adds it" in ok(*DEFINE, "--like", "rows.csv", "--batch-size", "8")
+    assert operator.manifest == evolve(old, training=evolve(old.training, batch_size=8))
+
+
+def test_a_model_without_named_columns_can_change_its_layers_only(ok, refused):
+    ok("cluster", "create", "home", "--features", "3", "--classes", "2")
+    assert "Nothing changes" in ok(*DEFINE)
+    assert "add --like FILE" in refused(*DEFINE, "--window", "4")
+    assert "parameters instead of" in ok(*DEFINE, "--hidden", "5")
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_each_cluster_takes_both_protections_and_says_what_has_left(ok, refused, way):
+    operator = begin(ok, way)
+    old = operator.manifest
+    admit(operator, "a")
+    assert "needs 3 devices" in refused(*DEFINE, "--secure-aggregation")
+    admit(operator, "b", "c")
+    said = ok(*DEFINE, "--like", "rows.csv", "--secure-aggregation")
+    assert "may already have each device's updates" in said
+    assert "gossipfl release groups" in said
+    new = operator.manifest
+    assert new.has_groups
+    assert not new.show_predictions
+    assert (new.parameters, new.schema.knots) == (old.parameters, old.schema.knots)
+    assert carry_over(old, new, old.initial()) is None
+
+    assert "--allow-downgrade" in ok(*DEFINE, "--no-secure-aggregation")
+    assert "release course" in ok(*DEFINE, "--like", "rows.csv", "--privacy", "epsilon=3")
+    assert operator.manifest.privacy.epsilon == 3
+    assert "--allow-downgrade" not in ok(*DEFINE, "--privacy", "epsilon=2")
+    assert "--allow-downgrade" in ok(*DEFINE, "--privacy", "epsilon=2.5")
+    assert "--allow-downgrade" in ok(*DEFINE, "--privacy", "off")
+    assert operator.manifest.parameters == old.parameters
+
+
+def test_two_devices_are_not_sent_into_secure_aggregation(ok, refused):
+    admit(begin(ok, "like"), "a", "b")
+    create = "cluster", "create", "safe", "--secure-aggregation", "--devices-of", "home"
+    assert "needs 3 devices" in refused(*create)
+    assert "safe" not in ok("cluster", "list")
+
+
+def test_a_definition_names_the_chips_that_need_new_firmware_first(ok):
+    operator = begin(ok, "node")
+    admit(operator, "lamp")
+    note_chips(operator, [operator.members[-1].public_key])
+    assert "firmware" not in ok(*DEFINE, "--hide-predictions")
+    first_line = ok(*DEFINE, "--hidden", "8").splitlines()[0]
+    assert "need new firmware" in first_line
+    assert "lamp" in first_line
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"privacy": "epsilon=3"}, {"secure_aggregation": True}, {"hidden": [7], "without": ["wet"]}],
+)
+def test_a_first_node_takes_options_of_create_only_for_a_new_cluster(ok, options):
+    write("rows.csv")
+    for _ in range(2):
+        open_alone(node_settings(**options))
+    made = Operator(find_cluster(None)).manifest
+    assert made.protection.features == options.keys() - {"hidden", "without"}
+    assert ("wet" in made.schema.columns) != ("without" in options)
+    with pytest.raises(OptionError, match="gossipfl cluster define --hidden"):
+        open_alone(node_settings(hidden=[9]))
