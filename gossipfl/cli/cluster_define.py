@@ -245,7 +245,7 @@ def _confirm(
         return False
     print_plan(operator, former, plan)
     schemas = [each.manifest.schema for each in former if isinstance(each.manifest, Manifest)]
-    has_new_columns = any(each.schema not in schemas for each in plan.renewed)
+    has_new_columns = has_answers and any(each.schema not in schemas for each in plan.renewed)
     is_early = bool(found.waits) and has_new_columns and not now
     if yes and is_early:
         raise ConfigError("too little is known yet: run this again later, or add --now")

@@ -186,9 +186,8 @@ def test_a_definition_names_the_chips_that_need_new_firmware_first(ok):
     admit(operator, "lamp")
     note_chips(operator, [operator.members[-1].public_key])
     assert "firmware" not in ok(*DEFINE, "--hide-predictions")
-    first_line = ok(*DEFINE, "--hidden", "8").splitlines()[0]
-    assert "need new firmware" in first_line
-    assert "lamp" in first_line
+    before_plan, _ = ok(*DEFINE, "--like", write("more.csv", "air,wet,dust")).split("The new def")
+    assert "need new firmware, and stop learning until then: lamp." in before_plan
 
 
 @pytest.mark.parametrize(
