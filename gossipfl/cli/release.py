@@ -210,7 +210,7 @@ def course(steps: int, new_rows: bool, output: Path, via: Path | None, cluster: 
 
     Copy the written file to a device as for `gossipfl release publish`.
     """
-    from gossipfl.operator.publishing import deliver, release_course
+    from gossipfl.operator.publishing import release_course
 
     operator = Operator(find_cluster(cluster))
     file, begun = release_course(operator, steps, has_new_rows=new_rows)
@@ -218,8 +218,21 @@ def course(steps: int, new_rows: bool, output: Path, via: Path | None, cluster: 
     assert newest is not None
     click.echo(f"Course {newest.number} with {len(begun.members)} devices, {steps} steps each")
     click.echo(describe_conspiracy(len(begun.members), begun.betrayed_epsilon))
-    _tell_where(deliver(file, output, via), via, operator, f"`gossipfl status --state {via}`")
+    _start_training(operator, file, output, via, "release")
     _tell_lacking(operator)
+
+
+def _start_training(
+    operator: Operator, file: bytes, output: Path, via: Path | None, name: str
+) -> None:
+    """Hand groups or a course to a node: that of --via, or else one that runs beside the key."""
+    from gossipfl.operator.beside import running_member
+    from gossipfl.operator.publishing import deliver
+
+    path = deliver(file, output, via, name)
+    if via is None and (via := running_member(operator)) is not None:
+        deliver(file, output, via, name)
+    _tell_where(path, via, operator, f"`gossipfl status --state {via}`", name)
 
 
 def _tell_lacking(operator: Operator) -> None:
@@ -284,7 +297,6 @@ def groups(
     of its --state. The device reads the file within seconds and sends it on to all others.
     """
     from gossipfl.operator import grouping
-    from gossipfl.operator.publishing import deliver
 
     operator = Operator(find_cluster(cluster))
     chosen = [[name.strip() for name in each.split(",")] for each in group]
@@ -304,8 +316,7 @@ def groups(
         click.echo(grouping.RESTORED)
     elif not plan.is_new:
         click.echo("Nothing changes.")
-    path = deliver(grouping.release_groups(operator, plan), output, via, "groups")
-    _tell_where(path, via, operator, f"`gossipfl status --state {via}`", "groups")
+    _start_training(operator, grouping.release_groups(operator, plan), output, via, "groups")
     _tell_lacking(operator)
 
 

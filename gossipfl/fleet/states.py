@@ -15,12 +15,10 @@ from gossipfl.fleet.words import name_sensors
 
 DAY_S: Final = 86_400.0
 UNKNOWN_ADVICE: Final = (
-    "If a node has made the cluster, it adds a class of 5 rows or more while it runs. In other "
-    "clusters without --like, the operator adds it with `gossipfl cluster define`. With --like, "
-    "the classes are fixed, and a new cluster needs a file or folder that has all "
-    "classes: gossipfl cluster create NEW --devices-of OLD --like FILE --target COLUMN. If it is "
-    "another name for a known class, start this device with --labels WORD=CLASS, or with --labels "
-    "WORD= to ignore its rows. `gossipfl label` teaches a fault without a new cluster"
+    "If a node has made the cluster, a node with its key adds a class of 5 rows or more by itself. "
+    "Otherwise the operator adds it with `gossipfl cluster define`. If it is another name for a "
+    "known class, start this device with --labels WORD=CLASS, or with --labels WORD= to ignore its "
+    "rows. `gossipfl label` teaches a fault without a new class"
 )
 # A certificate that ends within these days is a problem.
 RENEW_DAYS: Final = 30

@@ -263,7 +263,7 @@ class OpenedDevice:
         agreement = self.definitions.starting
         if self._has_readings:
             check_protections(self.config, self.home, agreement)
-            schema = agreement.schema if isinstance(agreement, Manifest) else None
+            schema = next((each.schema for each in self.definitions.manifests()), None)
             self.recorders = open_recorders(self.config, self._name, self.observer, schema)
             self._opener = partial(open_job, recorders=self.recorders)
         self.job = open_(agreement, self.observer)

@@ -7,7 +7,7 @@ from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.operator.directory import IN_STATE, Operator
-from gossipfl.operator.places import NODES, read_path
+from gossipfl.operator.places import NODES, listed_states, read_path
 from gossipfl.runtime.state.home import is_locked
 from gossipfl.runtime.status_socket import ask
 
@@ -20,6 +20,12 @@ def running_states(operator: Operator) -> list[Path]:
     with suppress(ConfigError):  # a folder that was copied here lists no node of this computer
         states.append(expand(NodeConfig().state))
     return [each for each in dict.fromkeys(states) if is_locked(each)]
+
+
+def running_member(operator: Operator) -> Path | None:
+    """The first of these that is known to belong to the cluster."""
+    listed = [state.absolute() for state in listed_states(operator.path)]
+    return next((each for each in running_states(operator) if each.absolute() in listed), None)
 
 
 async def local_addresses(operator: Operator) -> tuple[str, ...]:

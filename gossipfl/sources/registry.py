@@ -78,8 +78,8 @@ def open_source(
         return StreamSource(config, schema, address, machine)
     if schema.rate_hz * STEP_MAX_S > 1:
         raise ConfigError(
-            "a cluster that began without a file records rows, and reads no fast stream. Create "
-            "one with `gossipfl cluster create NAME --like RECORDING`"
+            "this model needs a fast stream, and the node records rows: give --data the address of "
+            "the stream, and start the node again"
         )
     from gossipfl.sources.live.source import LiveSource
 
