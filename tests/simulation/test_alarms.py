@@ -13,7 +13,7 @@ from gossipfl.fleet.metrics import write_metrics
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.monitoring.page.sentence import describe_fleet
 from tests.simulation import test_anomalies
-from tests.simulation.cluster import SteadyCluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import START_S, Device
 from tests.simulation.readings import skewed
 from tests.simulation.test_predictions import SHOWN, SIDES, watched, write
@@ -87,7 +87,7 @@ async def test_an_alarm_ends_when_its_owner_removes_it(autojump_clock, tmp_path,
 
 
 async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN)
     first, second, _ = cluster.devices
     async with watched(cluster, tmp_path):
         await trio.sleep(2 * MINUTE_S)
@@ -201,7 +201,7 @@ async def test_the_message_about_unusual_readings_names_the_column(
 
 
 async def test_a_state_that_a_column_has_never_had_is_reported(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 1), **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 1))
     (device,), path = cluster.devices, tmp_path / "log.csv"
     path.write_text("x,y,lock\n" + "1,2,locked\n2,1,unlocked\n" * 9)
     alarms = "lock is unlokced", "lock is Unlocked", "lock != locked"

@@ -10,7 +10,7 @@ import trio
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from tests.equipment.pump_days import DAYS, PUMP, RISEN, write_day
-from tests.simulation.cluster import MANIFEST, SteadyCluster
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster
 
 COLUMNS = ("pressure", "flow", "current")
 PUMPS = attrs.evolve(
@@ -65,7 +65,7 @@ async def test_a_new_sensor_is_reported_and_then_corrected(
         features=readings.astype("f4"), targets=states, columns=PUMP.row_columns, source="earlier"
     )
     manifest = attrs.evolve(PUMPS, schema=PUMP)
-    cluster = SteadyCluster(tmp_path, [known], manifest=manifest, folder_interval_s=1.0)
+    cluster = Cluster(tmp_path, [known], manifest=manifest, folder_interval_s=1.0)
     (device,) = cluster.devices
     device.folder = tmp_path / "days"
     device.folder.mkdir()

@@ -89,7 +89,7 @@ async def test_an_appended_log_is_read_with_few_events(autojump_clock, cluster, 
 
 
 async def test_few_new_readings_leave_the_validation_rows_unchanged(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, [clouds(rng, 300)], manifest=MANIFEST, validation=0.2)
+    cluster = Cluster(tmp_path, [clouds(rng, 300)], manifest=MANIFEST, validation=0.2)
     (device,) = cluster.devices
     device.folder = tmp_path / "folder"
     device.folder.mkdir()
@@ -112,7 +112,7 @@ async def test_a_device_that_follows_new_habits_is_judged_by_new_rows(
 ):
     rows = clouds(rng, 1000)
     rows.targets[600:] = 1 - rows.targets[600:]  # the same readings have another answer now
-    cluster = SteadyCluster(tmp_path, [rows], validation=0.1, newest_rows=400)
+    cluster = Cluster(tmp_path, [rows], newest_rows=400)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(200)

@@ -7,7 +7,7 @@ import trio
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.runtime.state.opening import open_store
-from tests.simulation.cluster import SteadyCluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.test_values import NOISE_W, agreed, error_w, load
 
@@ -48,7 +48,7 @@ async def test_a_node_with_a_damaged_model_recovers_and_damages_no_other(
 async def test_a_sound_model_survives_a_restart(autojump_clock, tmp_path, rng):
     """Before the node hears from others, it judges the stored model on rows that are scaled."""
     manifest = attrs.evolve(agreed(scaled=True), standardise="feature")
-    cluster = SteadyCluster(tmp_path, [far_from_zero(rng)], manifest=manifest)
+    cluster = Cluster(tmp_path, [far_from_zero(rng)], manifest=manifest)
     (device,) = cluster.devices
     async with cluster.open():
         await cluster.start()

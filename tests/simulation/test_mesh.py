@@ -139,7 +139,7 @@ def wide(rng: np.random.Generator, columns: int) -> Dataset:
 
 
 async def test_a_lone_node_starts_training_after_a_short_wait(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, [clouds(rng, 40)], manifest=STANDARDISED)
+    cluster = Cluster(tmp_path, [clouds(rng, 40)], manifest=STANDARDISED)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(20)
@@ -149,7 +149,7 @@ async def test_a_lone_node_starts_training_after_a_short_wait(autojump_clock, tm
 
 
 async def test_a_node_stops_after_the_configured_rounds(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 3), rounds=7)
+    cluster = Cluster(tmp_path, skewed(rng, 3), rounds=7)
     async with cluster.open():
         await cluster.start()
         for device in cluster.devices:

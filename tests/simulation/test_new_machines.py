@@ -13,7 +13,7 @@ from gossipfl.jobs.opening import open_job
 from gossipfl.runtime.observer import Observer
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.spec import ModelSpec
-from tests.simulation.cluster import SteadyCluster
+from tests.simulation.cluster import Cluster
 from tests.simulation.device import START_S
 
 HOUR = 3600 // STEP_S  # rows
@@ -36,9 +36,7 @@ async def test_a_new_room_reports_a_gross_fault_after_four_hours(autojump_clock,
     write(logs[0], [old_room.step() for _ in range(66 * HOUR)], START_S)
     write(logs[1], [room.step() for _ in range(4 * HOUR)], START_S - 3600)
     manifest = make_manifest("rooms", read_options(ModelSpec, {"anomalies": True}), like=logs[0])
-    cluster = SteadyCluster(
-        tmp_path, [None, None], manifest=manifest, validation=0.1, interval_s=5.0
-    )
+    cluster = Cluster(tmp_path, [None, None], manifest=manifest)
     old, new = cluster.devices
     for device, log in zip(cluster.devices, logs, strict=True):
         device.clock_off_s = -START_S

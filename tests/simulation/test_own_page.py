@@ -6,7 +6,7 @@ import trio
 
 from gossipfl.fleet.view import Condition
 from gossipfl.monitoring.own_fleet import OwnFleet
-from tests.simulation.cluster import SteadyCluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.readings import clouds
 
 
@@ -34,7 +34,7 @@ async def test_a_node_shows_its_state_links_trend_and_journal(autojump_clock, tm
 
 
 async def test_a_node_that_lost_its_neighbours_says_so(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, [clouds(rng, 80) for _ in range(3)])
+    cluster = Cluster(tmp_path, [clouds(rng, 80) for _ in range(3)])
     first, *others = cluster.devices
     async with cluster.open(), trio.open_nursery() as nursery:
         await cluster.start()

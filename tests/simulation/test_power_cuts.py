@@ -13,7 +13,7 @@ from gossipfl.gossip.mixing.checkpoints import SAVE_S, next_save_s
 from gossipfl.jobs.predictions import KEPT as PREDICTIONS
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from tests.simulation.checks import assert_links_agree
-from tests.simulation.cluster import SteadyCluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.test_private import PRIVATE
@@ -99,7 +99,7 @@ async def test_a_power_cut_loses_no_private_step(autojump_clock, tmp_path, rng):
 async def test_a_power_cut_after_a_minute_keeps_members_and_predictions(
     autojump_clock, tmp_path, rng
 ):
-    cluster = SteadyCluster(tmp_path / "nodes", skewed(rng, 2))
+    cluster = Cluster(tmp_path / "nodes", skewed(rng, 2))
     device, log = cluster.devices[0], tmp_path / "log.csv"
     log.write_text("x,y\n1,2\n")
     device.config = attrs.evolve(device.config, data=log)

@@ -58,7 +58,7 @@ async def watched(cluster: Cluster, folder: Path) -> AsyncIterator[Viewer]:
 
 
 async def test_a_change_is_shown_soon_unless_the_owner_refuses(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=SHOWN, **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN)
     first, second, refuses = cluster.devices
     refuses.config = evolve(refuses.config, hide_predictions=True)
     async with watched(cluster, tmp_path) as viewer:
@@ -79,7 +79,7 @@ async def test_a_change_is_shown_soon_unless_the_owner_refuses(autojump_clock, t
 
 
 async def test_by_default_nothing_is_read_or_sent(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 2))
     async with watched(cluster, tmp_path) as viewer:
         await trio.sleep(120)
         for device in cluster.devices:
@@ -103,7 +103,7 @@ async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng):
 
 
 async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 2))
     device = cluster.devices[0]
     log = tmp_path / "log.csv"
     log.write_text("x,y\n-2,-1.2\n")  # without times
@@ -161,9 +161,7 @@ async def test_the_status_does_not_wait_for_a_slow_disk(autojump_clock, tmp_path
 
 
 async def test_seeds_and_nodes_without_files_predict_nothing(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(
-        tmp_path, [*skewed(rng, 2), CoordinatorSettings()], manifest=SHOWN, **USUAL
-    )
+    cluster = Cluster(tmp_path, [*skewed(rng, 2), CoordinatorSettings()], manifest=SHOWN)
     async with cluster.open():
         await cluster.start()
         await until(lambda: cluster.devices[0].status()["rounds"] > 5, within_s=60)

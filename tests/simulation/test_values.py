@@ -13,7 +13,7 @@ from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.execution import predict
 from gossipfl.runtime.state.opening import open_store
-from tests.simulation.cluster import SteadyCluster
+from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import Device
 
 HOMES = 3
@@ -65,7 +65,7 @@ def test_rows(rng) -> Dataset:
 @pytest.mark.smoke
 async def test_default_settings_learn_a_load_in_watts(autojump_clock, tmp_path, rng, test_rows):
     homes = [load(rng, home) for home in range(HOMES)]
-    cluster = SteadyCluster(tmp_path, homes, manifest=agreed(scaled=True), validation=0.1)
+    cluster = Cluster(tmp_path, homes, manifest=agreed(scaled=True))
     async with cluster.open():
         await cluster.start()
         await trio.sleep(80)
@@ -117,7 +117,7 @@ async def test_a_lowered_learning_rate_survives_a_restart(autojump_clock, tmp_pa
 
 
 async def test_a_diverged_stored_model_is_replaced(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, [load(rng, 0)], manifest=agreed(scaled=False))
+    cluster = Cluster(tmp_path, [load(rng, 0)], manifest=agreed(scaled=False))
     (device,) = cluster.devices
     with np.errstate(all="ignore"):
         async with cluster.open():

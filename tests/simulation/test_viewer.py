@@ -111,7 +111,7 @@ async def test_devices_behind_a_seed_are_shown(autojump_clock, tmp_path, rng):
 
 
 async def test_private_devices_report_nothing_about_their_rows(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 3), manifest=PRIVATE, **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=PRIVATE)
     async with cluster.open():
         await cluster.start()
         async with cluster.watch(cluster.devices[0]) as viewer:
@@ -123,7 +123,7 @@ async def test_private_devices_report_nothing_about_their_rows(autojump_clock, t
 
 
 async def test_a_revoked_device_is_excluded_by_the_viewer(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 4), **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, 4))
     gone = cluster.devices[2]
     async with cluster.open():
         await cluster.start()
@@ -136,7 +136,7 @@ async def test_a_revoked_device_is_excluded_by_the_viewer(autojump_clock, tmp_pa
 
 @pytest.mark.parametrize("count", [1, 2])
 async def test_the_last_devices_of_a_cluster_are_watched_too(autojump_clock, tmp_path, rng, count):
-    cluster = SteadyCluster(tmp_path, skewed(rng, count), **USUAL)
+    cluster = Cluster(tmp_path, skewed(rng, count))
     async with cluster.open():
         await cluster.start()
         async with cluster.watch(cluster.devices[0]) as viewer:
