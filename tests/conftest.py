@@ -19,12 +19,16 @@ pytest_plugins = ["tests.chance", "tests.durations", "tests.quick", "tests.skipp
 __all__ = ["ok", "refused", "run"]  # fixtures
 CLUSTERS = "tests/simulation/", "tests/loopback/"
 OWN_STEP = "smoke", "soak"
-# These files wait for the real clock for minutes. They start first, and run beside the others.
+# These files wait for the real clock for minutes. `.ci/run` runs them beside all other steps.
 WAITING = (
     "tests/examples/test_tutorial.py",
     "tests/examples/test_secure_tutorial.py",
     "tests/transports/web/test_servers.py",
 )
+# One worker runs each of these folders alone. Begun late, it would work while the others are done.
+WHOLE = "tests/loopback/", "tests/firmware/"
+# So would one with a slow file of whole clusters.
+FIRST = *WAITING, *WHOLE, "tests/simulation/"
 
 # Containers often set this variable. Then each process that a test starts compiles all modules.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -33,6 +37,8 @@ sys.dont_write_bytecode = False
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 # Also where a test or another package imports ONNX Runtime itself.
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"
+# As in a node. With Python's default, a twentieth of the time goes to searching for cycles.
+gc.set_threshold(10_000)
 
 settings.register_profile("same", deadline=None, derandomize=True, max_examples=50)
 settings.register_profile("few", settings.get_profile("same"), max_examples=10)
@@ -67,7 +73,10 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    items.sort(key=lambda item: not item.nodeid.startswith(WAITING))
+    def rank(item: pytest.Item) -> int:
+        return next((n for n, name in enumerate(FIRST) if item.nodeid.startswith(name)), len(FIRST))
+
+    items.sort(key=rank)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -94,14 +103,14 @@ def unfrozen() -> Iterator[None]:
 
 
 class ByFolder(LoadScopeScheduling):
-    """How workers share tests out: by file, and these folders whole.
+    """How workers share tests out: by file, and the folders of WHOLE in one piece.
 
     Real processes of two tests at once would wait for each other, and firmware is built once.
     """
 
     def _split_scope(self, nodeid: str) -> str:
         path = nodeid.partition("::")[0]
-        return next((f for f in ("loopback", "firmware") if f"/{f}/" in path), path)
+        return next((folder for folder in WHOLE if path.startswith(folder)), path)
 
 
 def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> ByFolder:

@@ -1,4 +1,4 @@
-"""`--name-long` names slow tests, unless they are marked."""
+"""`--name-long` names slow tests, unless they are marked. `--time-folders` counts all."""
 
 import subprocess
 import sys
@@ -31,17 +31,24 @@ def test_smoke(): spent[0] += 2
 
 
 @pytest.mark.long
-def test_slow_tests_without_a_mark_are_named(tmp_path):
-    (tmp_path / "test_sample.py").write_text(SAMPLE)
-    options = "-p", "tests.durations", "-n", "1", "--name-long", "--rootdir", str(tmp_path)
+def test_slow_tests_without_a_mark_are_named_and_all_count_for_their_folder(tmp_path):
+    (tmp_path / "tests/data/deep").mkdir(parents=True)
+    (tmp_path / "tests/data/deep/test_sample.py").write_text(SAMPLE)
+    options = "-p", "tests.durations", "-n", "1", "--name-long", "--time-folders"
     output = subprocess.check_output(
-        [sys.executable, "-m", "pytest", *options, tmp_path],
+        [sys.executable, "-m", "pytest", *options, "--rootdir", tmp_path, tmp_path],
         cwd=Path(__file__).parents[1],
         text=True,
     )
-    named = [line.split() for line in output.splitlines() if " s  test_sample" in line]
+    named = [
+        line.split()
+        for line in output.splitlines()
+        if "test_sample.py::" in line and " s  " in line
+    ]
     assert [(seconds, name.partition("::")[2]) for seconds, _, name in named] == [
         ("5.0", "test_many"),
         ("2.0", "test_slow"),
         ("2.0", "test_slow_child"),
     ]
+    (folder,) = (line.split() for line in output.splitlines() if line.endswith(" tests/data/"))
+    assert folder[0] == "14.0"
