@@ -42,6 +42,7 @@ SECTIONS: Final = {
         *("privacy", "add", "drop", "like", "peer"),
     ),
     **LEARNING_SECTIONS,
+    "Model": ("model", *LEARNING_SECTIONS["Model"]),
     "Columns of protected clusters": ("range", "states"),
     "Messages": (*options_of(ClusterSpec), "show_predictions", "seed"),
 }

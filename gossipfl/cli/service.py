@@ -84,7 +84,7 @@ def command() -> None:
     """
 
 
-@command.group()
+@command.group(cls=Group)
 def install() -> None:
     """Start a program now, and again after a failure or a restart of the device.
 

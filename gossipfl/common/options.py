@@ -23,8 +23,14 @@ Field = Any  # attrs.Attribute of any type
 Pairs = tuple[tuple[str, str], ...]
 PARTS: Final = "parts"
 # Options whose flags were easy to confuse with others: --columns, --state, and --model for a
-# trained model. The names stay in files and in Python, and commands still take the former flags.
-NEW_FLAGS: Final = {"column": "--use-column", "states": "--categories", "model": "--architecture"}
+# trained model. Own models were once only offsets. The names stay in files and in Python, and
+# commands still take the former flags.
+NEW_FLAGS: Final = {
+    "column": "--use-column",
+    "states": "--categories",
+    "model": "--architecture",
+    "own_offsets": "--own-models",
+}
 
 
 @frozen(kw_only=True)

@@ -17,6 +17,7 @@ from gossipfl.cli import main as cli
 from gossipfl.cli import node
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.common.options import flag_of
 from gossipfl.config import KEYS, NodeConfig
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.node.settings import given_config
@@ -203,7 +204,7 @@ def test_limits_of_training_settings_name_the_flag(run):
 def test_every_key_is_a_flag_with_help():
     shown = CliRunner().invoke(node.command, ["--help"]).output
     for attribute in attrs.fields(NodeConfig):
-        assert f"--{attribute.name.replace('_', '-')}" in shown
+        assert flag_of(attribute.name) in shown
         assert " ".join(attribute.metadata["help"].split()[:3]) in re.sub(r"\s+", " ", shown)
 
 
@@ -247,6 +248,10 @@ def test_every_flag_reaches_its_setting(key):
         "page_password_file": ("secret", Path("secret")),
         "anomalies": ("", True),
         "target": ("power", "power"),
+        "without": ("door", ("door",)),
+        "hidden": ("64", (64,)),
+        "privacy": ("epsilon=3", "epsilon=3"),
+        "secure_aggregation": ("", True),
         "machine": ("room2", ("room2",)),
         "preset": ("wan", "wan"),
         "require": ("privacy", ("privacy",)),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gossipfl.cli import cluster_define, train
+from gossipfl.cli import cluster_define, node, train
 from gossipfl.common.options import keywords_in_errors
 from gossipfl.errors import OptionError
 
@@ -24,3 +24,8 @@ def test_both_flags_work_and_help_shows_the_new_one(command, name, flag):
     assert not {f"--{name}", f"--{name},"} & set(shown.split("ptions:", 1)[1].split())
     with pytest.raises(OptionError, match=f"^give {name}$"), keywords_in_errors():
         raise OptionError(f"give {flag}")
+
+
+@pytest.mark.parametrize("flag", ["--no-own-models", "--no-own-offsets"])
+def test_both_flags_disable_own_models(flag):
+    assert node.command.make_context("node", [flag]).params["own_offsets"] is False

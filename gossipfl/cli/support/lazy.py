@@ -2,11 +2,14 @@
 
 import importlib
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from contextlib import suppress
+from typing import Any, Final, NoReturn
 
 import click
 
 SENTENCE_MAX: Final = 200
+# Unlike --help, it prints one screen at most.
+SUMMARY: Final = "-h"
 
 
 class Group(click.Group):
@@ -15,10 +18,21 @@ class Group(click.Group):
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.write_commands(ctx, formatter, "Commands", self.list_commands(ctx))
 
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if args[:1] == [SUMMARY] and not ctx.resilient_parsing:
+            _print_summary(ctx)
+        return super().parse_args(ctx, args)
+
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         name, command, rest = super().resolve_command(ctx, args)
+        if command is not None and SUMMARY in rest and not ctx.resilient_parsing:
+            own = click.Context(command, ctx, name)
+            with suppress(click.UsageError):  # click reports it when it parses them again
+                *_, given = command.make_parser(own).parse_args(list(rest))
+                if any(SUMMARY in each.opts for each in given):
+                    _print_summary(own)
         if command is not None and len(rest) > 1 and not ctx.resilient_parsing:
             from gossipfl.cli.support.repeated import warn_of_repeated
 
@@ -45,6 +59,13 @@ class Group(click.Group):
             )
 
 
+def _print_summary(ctx: click.Context) -> NoReturn:
+    from gossipfl.cli.support.summary import summarise
+
+    click.echo(summarise(ctx), color=ctx.color)
+    ctx.exit()
+
+
 class LazyGroup(Group):
     """Imports the module of a command only when it is used.
 
@@ -60,11 +81,11 @@ class LazyGroup(Group):
     ) -> None:
         super().__init__(*args, **settings)
         self._modules = modules
-        self._sections = sections or {"Commands": tuple(modules)}
+        self.sections = sections or {"Commands": tuple(modules)}
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the commands below their headings."""
-        for heading, names in self._sections.items():
+        for heading, names in self.sections.items():
             self.write_commands(ctx, formatter, heading, names)
 
     def resolve_command(
