@@ -32,6 +32,7 @@ SECTIONS: Final = {
         "doctor",
         "service",
         "audit",
+        "leave",
     ),
     "For all devices, on your computer": ("cluster", "watch", "release", "scan"),
     "Servers and microcontrollers": ("seed", "gateway", "device"),

@@ -88,6 +88,7 @@ def command(config: Path | None, join: Path | None, events: str, save: bool, **f
     from gossipfl.node.saved_settings.writing import check_savable
 
     start = read_start(config, flags).without_former_task(joins=join is not None)
+    start = start.after_leaving(join)
     chosen_events = events if "events" in given_options() else start.saved.events
     on_open = None
     if save:

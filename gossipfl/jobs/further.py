@@ -13,6 +13,7 @@ from gossipfl.errors import ConfigError, DataError, GossipFLError, Untrusted
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
 from gossipfl.runtime.observer import Observer
+from gossipfl.runtime.state.carried import carry_model
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.memory_folder import remove_folder
 from gossipfl.runtime.state.opening import open_store, report_store
@@ -67,6 +68,7 @@ class FurtherJobs:
                 self._may_heal += [task] if isinstance(error, DataError) else []
             else:
                 report_store(store, aside, own)
+                saved = carry_model(self._home, store, saved, job.manifest)
                 self.opened.append(FurtherJob(task, job, store, saved))
         self._remove_dropped()
 

@@ -121,7 +121,7 @@ class Predictions:
         self._inputs.find_excluded[self._context.machine] = predictor.find_excluded
         self._note_rows(is_paused=self.source is not None and not self.source.is_live)
         return_large_blocks()  # training rows are chosen again and again
-        if self._context.saved.model is not None:
+        if self._context.saved.model or self._context.saved.carried:
             vector, scale = self._model.to_predict_with(None)
             with suppress(StateError):  # training has diverged
                 predictor.resume(TrainedModel(predictor.manifest, vector, scale))

@@ -12,7 +12,6 @@ import trio
 
 from gossipfl.cluster.draft import CHIP_OFFER, Draft
 from gossipfl.cluster.releases.envelope import FILE_MAX
-from gossipfl.common.arrays import Floats
 from gossipfl.config import USUAL_INTERVAL_S, NodeConfig
 from gossipfl.errors import ConfigError, GossipFLError, Untrusted
 from gossipfl.jobs import defined
@@ -37,10 +36,12 @@ from gossipfl.runtime.memory import return_unused
 from gossipfl.runtime.observer import Observer, Sink, observer_for_threads
 from gossipfl.runtime.service import Service, running
 from gossipfl.runtime.signals import cancel_on_signal
+from gossipfl.runtime.state.carried import carry_alarms, carry_model
 from gossipfl.runtime.state.definition import is_lasting
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import noted_inviter, take_admission
 from gossipfl.runtime.state.saved import Saved
+from gossipfl.runtime.state.store import Store
 from gossipfl.runtime.status_socket import Answer, Query, start_status
 from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.base import LINKS_MAX, Link
@@ -106,7 +107,6 @@ class Device(OpenedDevice):
         self._links_max = links_max
         self._listen = config.listen
         self._has_started = False
-        self._carried: dict[bytes, tuple[Floats, int]] = {}
         self._page = open_page(config)
         self._home_assistant = open_home_assistant(config)
         super().__init__(
@@ -203,21 +203,15 @@ class Device(OpenedDevice):
         await self.run_blocking(self._close_stores)
         await self.run_blocking(self._open_job_state, self._from_thread())
         await trio.lowlevel.checkpoint()
-        self._carry_models(former)
         self.agent = await self._open_agent()
 
-    def _carry_models(self, former: Agent) -> None:
-        from gossipfl.cluster.carrying import carry_over  # most nodes never switch
-
-        self._carried.clear()
-        manifests = {each.task_name: each for each in self.definitions.manifests()}
-        for job in former.jobs:
-            old = job.context.job.manifest
-            new = None if old is None else manifests.get(old.task_name)
-            if old is not None and new is not None and old.id != new.id:
-                parameters = carry_over(old, new, job.model.mixer.replica.average)
-                if parameters is not None and job.model.rounds:
-                    self._carried[new.id] = parameters, job.model.rounds
+    def _open_store(self, observer: Observer) -> tuple[Store, Saved]:
+        """With what the device has learnt before, if the database is new."""
+        store, saved = super()._open_store(observer)
+        if self._has_readings:
+            saved = carry_alarms(self.home, store, saved)
+        manifest = None if self.job.is_viewer else self.job.manifest
+        return store, carry_model(self.home, store, saved, manifest)
 
     def _from_thread(self) -> Observer:
         return observer_for_threads(self.observer, trio.lowlevel.current_trio_token().run_sync_soon)
@@ -314,7 +308,6 @@ class Device(OpenedDevice):
             saved=saved,
             environment=environment,
             extra_links=extra_links,
-            carried=self._carried,
             is_drafted=isinstance(self.definitions.starting, Draft),
             definitions=self.definitions,
             offer=_offer_of_chip if extra_links else self._offer,

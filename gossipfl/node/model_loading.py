@@ -150,6 +150,14 @@ def _nothing_judged() -> StateError:
     return StateError("the node has judged no model, which takes validation rows: leave out --best")
 
 
+def stored_shared(home: Home, manifest: Manifest) -> TrainedModel:
+    """The shared model of the first task, without what is the device's own. Raises StateError."""
+    saved = read_model(home.database, manifest.id)
+    if saved is None:
+        raise StateError(f"the node in {home.path} has learnt nothing yet")
+    return TrainedModel(manifest, manifest.whole(saved.vectors[2]), _stored_scale(saved, manifest))
+
+
 def _stored(
     home: Home, database: Path, manifest: Manifest, machine: str | None, best: bool, shared: bool
 ) -> tuple[TrainedModel, str]:

@@ -2,12 +2,14 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Final
 
 from attrs import evolve
 
+from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import DEFINER, Draft
 from gossipfl.cluster.manifest import open_agreement
 from gossipfl.common.addresses import Addresses
@@ -30,10 +32,12 @@ from gossipfl.operator.directory import (
     suits_usual_place,
 )
 from gossipfl.operator.first_file import with_models
+from gossipfl.operator.refounding import Continuation, find_continuation, has_option
 from gossipfl.operator.task_list import Task, define, tasks_of, usual_options
 from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import encode_public
+from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import JOINING, stored_admission, take_admission
 from gossipfl.runtime.state.protections import check_protections
@@ -58,7 +62,8 @@ FROM_FIRST_ROWS: Final = (
 def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) -> None:
     """Give a device that is in no cluster its own, if it has addresses, or files and a task.
 
-    It joins a restored cluster instead, if that is vacant. Call this after a join file was taken.
+    It continues a cluster that it has left, or joins a restored one that is vacant.
+    Call this after a join file was taken.
     say: gets sentences for the owner. Raises ConfigError, DataError or StateError.
     """
     home = Home(config.state)
@@ -66,9 +71,11 @@ def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) 
     for each in split(asked) if asked else ():
         specs_of(corrected({}, {**each, **config.model_options}), has_rows=has_example(config))
     if not home.admission.exists():
-        if config.data is None or not config.may_be_alone:
+        if (continuation := find_continuation(home, config)) is not None:
+            _continue(home, config, continuation, say)
+        elif config.data is None or not config.may_be_alone:
             return
-        if (vacant := find_vacant(home)) is not None:
+        elif (vacant := find_vacant(home)) is not None:
             _check_succession(home, config, vacant)
             succeed(home, config, vacant, say)
         else:
@@ -76,7 +83,8 @@ def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) 
     if asked and own_operator(home) is None and not _has_tasks(home, asked):
         raise OptionError(
             f"--{next(iter(asked))} is only for a device in a cluster of its own. Here the "
-            "operator chooses the task: leave it out"
+            "operator chooses the task: leave it out, or first leave the cluster with "
+            f"`gossipfl leave{state_flag(home.path)}`"
         )
     _check_model_options(home, config)
 
@@ -87,9 +95,8 @@ def _check_model_options(home: Home, config: NodeConfig) -> None:
     if admission is None:
         return
     joined = open_agreement(admission)
-    first = joined.options if isinstance(joined, Draft) else {}
     for key, value in config.model_options.items():
-        if first.get(key) != value:
+        if not has_option(joined, key, value):
             flag = flag_of(key)
             raise OptionError(
                 f"{flag} is only for a new cluster, and this device is in {joined.cluster}: leave "
@@ -118,23 +125,49 @@ def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
         usual = {"show_predictions": not is_protected, UNEQUAL: True, DEFINER: encode_public(key)}
         options = corrected(usual, {**config.task_options, **config.model_options})
         tasks = _try_out(home, config, Draft.of(name, options))
-        path = _noted_path(home)
-        if path is None or not (path / "authority.key").exists():
-            path = _claim_directory(name) if suits_usual_place(home.path) else home.path / IN_STATE
-            write_private(home.own_cluster, bytes(path.absolute()))
-        if not (path / "authority.key").exists():
-            Operator.create(path, Draft.of(name if path.name == IN_STATE else path.name, options))
-        operator = Operator(path)
-        if tasks:
-            define(operator, [_of_cluster(each, operator.manifest.cluster) for each in tasks])
-        take_admission(home, operator.admit(name, key, (PEER,)))
+        _found(home, name, partial(Draft.of, options=options), tasks, say)
         if is_protected:
             say(FROM_FIRST_ROWS)
-        for release in operator.manifest.first_releases.values():
-            command = f"gossipfl release {release}{cluster_flag(path)}"
-            say(f"training begins when the other devices have joined, and after `{command}`")
     finally:
         home.unlock()
+
+
+def _continue(
+    home: Home, config: NodeConfig, former: Continuation, say: Callable[[str], None]
+) -> None:
+    home.lock()
+    try:
+        check_data_exists(config)
+        check_protections(config, home, former.joined(former.name))
+        say(
+            "this device makes a new cluster, which continues the tasks of the one that it has left"
+        )
+        _found(home, former.name, former.joined, former.defined, say)
+    finally:
+        home.unlock()
+
+
+def _found(
+    home: Home,
+    name: str,
+    joined: Callable[[str], Agreement],
+    tasks: Sequence[Task],
+    say: Callable[[str], None],
+) -> None:
+    """name: of the device.  joined: makes the agreement of the join files for a cluster's name."""
+    path = _noted_path(home)
+    if path is None or not (path / "authority.key").exists():
+        path = _claim_directory(name) if suits_usual_place(home.path) else home.path / IN_STATE
+        write_private(home.own_cluster, bytes(path.absolute()))
+    if not (path / "authority.key").exists():
+        Operator.create(path, joined(name if path.name == IN_STATE else path.name))
+    operator = Operator(path)
+    if tasks:
+        define(operator, [_of_cluster(each, operator.manifest.cluster) for each in tasks])
+    take_admission(home, operator.admit(name, home.device_key().public, (PEER,)))
+    for release in operator.manifest.first_releases.values():
+        command = f"gossipfl release {release}{cluster_flag(path)}"
+        say(f"training begins when the other devices have joined, and after `{command}`")
 
 
 def _try_out(home: Home, config: NodeConfig, draft: Draft) -> list[Task]:

@@ -9,7 +9,6 @@ import trio
 from attrs import Factory, field
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.common.arrays import Floats
 from gossipfl.common.records import frozen
 from gossipfl.config import NodeConfig
 from gossipfl.fleet.viewers import viewer_instance
@@ -56,7 +55,6 @@ class Context:
 
     saved: what the store held when the node started.
     extra_links: exchange schemes of links outside the mesh, such as a gateway's devices, by name.
-    carried: by the id of a new agreement, parameters and rounds of the model that it continues.
     is_drafted: whether the first model is from a definition, or awaits one.
     task: the name of a further job. Empty for the first job, whose context is that of the device.
     machine: the name of one of several machines. Empty in the context of the device.
@@ -72,7 +70,6 @@ class Context:
     saved: Saved
     environment: Environment
     extra_links: Mapping[bytes, Scheme] = NO_LINKS
-    carried: dict[bytes, tuple[Floats, int]] = Factory(dict)
     is_drafted: bool = False
     task: str = ""
     machine: str = ""

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -29,6 +29,7 @@ class Computer:
     def __init__(self, home: Path) -> None:
         home.mkdir()
         self.home = home
+        self._processes: dict[str, subprocess.Popen[bytes]] = {}
         cache = os.environ.get("XDG_CACHE_HOME", str(Path.home() / ".cache"))
         self._variables = {**os.environ, "HOME": str(home), "XDG_CACHE_HOME": cache}
 
@@ -49,30 +50,31 @@ class Computer:
     def running(self, name: str, *command: object) -> Iterator[Path]:
         """Runs a program during the block. Yields the file with its output."""
         log = self.home / f"{name}.log"
-        with ExitStack() as held:
-            output = held.enter_context(log.open("w"))
-            process = subprocess.Popen(
+        with log.open("w") as output:
+            self._processes[name] = process = subprocess.Popen(
                 [*map(str, command)],
                 cwd=self.home,
                 env=self._variables,
                 stdout=output,
                 stderr=output,
             )
-            held.callback(process.wait)
-            held.callback(process.terminate)
+        try:
             yield log
+        finally:
+            process.terminate()
+            process.wait()
 
     @contextmanager
     def serving(self, *arguments: str) -> Iterator[Callable[..., dict[str, Any]]]:
         """Runs a node or a gateway. Yields a function that waits for an event with some fields."""
         command = sys.executable, "-m", "gossipfl", *arguments, *LOCAL, "--events", "json"
         with self.running(arguments[0], *command) as log:
-            yield lambda name, **fields: until(lambda: _find(log, {"event": name, **fields}))
+            process = self._processes[arguments[0]]
+            yield lambda name, **fields: until(lambda: _find(process, log, event=name, **fields))
 
 
-def _find(log: Path, fields: dict[str, Any]) -> dict[str, Any] | None:
-    text = log.read_text()
-    assert "Traceback" not in text, text
-    lines = text.split("\n")[:-1]
+def _find(process: subprocess.Popen[bytes], log: Path, **fields: Any) -> dict[str, Any] | None:
+    assert process.poll() is None, log.read_text()
+    lines = log.read_text().split("\n")[:-1]
     events = (json.loads(line) for line in lines if line.startswith("{"))
     return next((each for each in events if fields.items() <= each.items()), None)

@@ -97,11 +97,14 @@ def run_device(
         from gossipfl.operator.custody import Custody
         from gossipfl.runtime.event_printers import SINKS
         from gossipfl.runtime.state.home import Home
+        from gossipfl.runtime.state.moving import FORMER, settle_move
 
         forget_sources()
         home = Home(settings.state)
         # Other members do without the operator's code, which takes 2 MB.
-        makes_cluster = settings.may_be_alone and not home.admission.exists()
+        settle_move(home)
+        may_found = settings.may_be_alone or (home.path / FORMER).exists()
+        makes_cluster = may_found and not home.admission.exists()
         if is_node and (settings.task_options or settings.model_options or makes_cluster):
             from gossipfl.operator.founding import open_alone
 

@@ -1,12 +1,13 @@
 """The start of a node that reads or saves its flags, and what the owner is told about them."""
 
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final
 
 import click
 from attrs import evolve, frozen
 
-from gossipfl.cli.support.running import warn_of_replaced
+from gossipfl.cli.support.running import take_join, warn_of_replaced
 from gossipfl.common.options import flag_of
 from gossipfl.common.toml import read_toml
 from gossipfl.config import COMMAND_LINE, SOURCES, NodeConfig, build_config
@@ -17,10 +18,16 @@ from gossipfl.node.saved_settings.writing import with_flags, write_saved
 from gossipfl.node.settings import given_config
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.moving import FORMER
 from gossipfl.runtime.state.settings_file import NAME, find_settings_file
 
 # Settings that can name a Python module.
 MODULES: Final = tuple(key for key in SOURCES if key != "data")
+# Settings that name the columns, classes or members of one cluster, or suit only its task.
+OF_FORMER_TASK: Final = (
+    *("ahead", "alarm", "columns", "false_events", "labels", "role", "sure", "hidden", "without"),
+    *("peer", "topology"),
+)
 
 
 @frozen
@@ -40,6 +47,31 @@ class Start:
         if not keys or not (joins or _has_other_operator(self.settings.state)):
             return self
         _say("the saved task is not used, because the cluster's operator chooses it")
+        return self._without(keys)
+
+    def after_leaving(self, join: Path | None) -> "Start":
+        """Without the saved options of the former cluster's task, if the device has another one.
+
+        join: is taken here already, because only its cluster knows the task.
+        """
+        keys = sorted(self.saved.values.keys() & OF_FORMER_TASK)
+        state = self.settings.state
+        if not (keys and (state / FORMER / NAME).exists()):
+            return self
+        from gossipfl.operator.refounding import has_other_task
+        from gossipfl.runtime.state.leaving import has_former_settings
+
+        if not has_former_settings(Home(state)):
+            return self
+        if join is not None:
+            take_join(self.settings, join, is_node=True)
+        if not has_other_task(Home(state), self.settings):
+            return self
+        flags = ", ".join(map(flag_of, keys))
+        _say(f"these saved options are not used, because they belong to the former task: {flags}")
+        return self._without(keys)
+
+    def _without(self, keys: Iterable[str]) -> "Start":
         defaults = {key: getattr(NodeConfig(), key) for key in keys}
         return Start(evolve(self.settings, **defaults), self.saved.overridden(defaults), self.flags)
 

@@ -2,10 +2,12 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -181,3 +183,23 @@ def own_command() -> list[str]:
     """With a full path, for systemd and for terminals in which it is not activated."""
     script = Path(sys.executable).with_name("gossipfl")
     return [str(script)] if os.access(script, os.X_OK) else [sys.executable, "-m", "gossipfl"]
+
+
+def find_services(state: Path) -> Iterator[tuple[Manager, str]]:
+    """The installed services that use this state directory, by their names."""
+    for manager in (Manager(is_system=True), Manager(is_system=False)):
+        for name in manager.installed():
+            with suppress(OSError, ValueError, KeyError, IndexError, RuntimeError):
+                if _state_of(manager.path(name)).samefile(state):
+                    yield manager, name
+
+
+def _state_of(unit: Path) -> Path:
+    """By the flag, or the default of the program. It can raise for a unit that was edited."""
+    lines = unit.read_text("utf-8").replace("%%", "%").replace("$$", "$").splitlines()
+    settings = dict(line.split("=", 1) for line in lines if "=" in line)
+    words = shlex.split(settings["ExecStart"])
+    if "--state" in words:
+        return Path(settings["WorkingDirectory"]) / words[words.index("--state") + 1]
+    program = settings["Description"].removeprefix("gossipfl ")
+    return Path(f"~{settings.get('User', '')}/.gossipfl/{program}").expanduser()

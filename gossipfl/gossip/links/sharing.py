@@ -32,7 +32,7 @@ class Sharing:
         agreement = context.agreement
         self.moments = MomentSet(agreement.groups, given=agreement.given_scale)
         self.pooled = agreement.pools_statistics
-        saved = context.saved.model
+        saved = context.saved.model or context.saved.carried
         # A node that uses its own statistics takes them again: its readings may have changed.
         if saved is not None and self.pooled:
             for entry in saved.moments:

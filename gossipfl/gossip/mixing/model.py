@@ -81,15 +81,14 @@ def _open_mixer(context: Context, training: LocalTraining) -> Mixer:
         activity=2 * agreement.keep_ratio,
         robust=agreement.make_robust_mixing(int(context.rng.integers(2**32)), learner),
     )
-    carried = context.carried.pop(agreement.id, None)
+    carried = context.saved.carried
     if saved is not None:
         restore_replica(replica, saved)
     elif carried is not None:
-        parameters, rounds = carried
         # A young model would meet the untrained one of a new device halfway.
-        replica.rounds = min(rounds, YOUNG_ROUNDS)
+        replica.rounds = min(carried.rounds, YOUNG_ROUNDS)
         # The anchors of all links begin at the initial model, and must not pull the average back.
-        replica.shift(parameters - initial)
+        replica.shift(carried.parameters - initial)
     overhead = JOB_OVERHEAD if context.task else 0
     limit = partial(context.allowance.payload_bytes, overhead) if context.config.limits else None
     scheme: Scheme = agreement.make_scheme(limit=limit)

@@ -20,7 +20,7 @@ from gossipfl.protocol.devices.keyring import Keyring, decode_keyring, keyring_o
 from gossipfl.protocol.devices.keys import CODE_BYTES, print_code
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
 from gossipfl.protocol.security.identity import DeviceKey
-from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.state.moving import ADMISSION, stored_admission
 
 if TYPE_CHECKING:
@@ -227,18 +227,34 @@ class Register:
             if stored is None and self.has_seat:  # its database belongs to the seat's cluster
                 raise ConfigError(_OTHER_CLUSTER)
             is_other = stored is not None and stored.authority != given.authority
-            if is_other and folder.home.database.exists():  # which has the device's counters
-                raise ConfigError(
-                    f"{name} is in another cluster. To move the device, enrol it here with a new "
-                    "name, and let the operator admit that one"
-                )
             _check_model(agreement, any_size or (stored is not None and not is_other))
-            write_private(folder.home.admission, sealed)
+            if is_other and folder.home.database.exists():
+                _move(folder, agreement.id, sealed)
+            else:
+                write_private(folder.home.admission, sealed)
             return name
         raise Untrusted(
             f"{join_file} belongs to no device of this gateway; the operator has to admit the "
             "public key that `gossipfl gateway enrol` printed"
         )
+
+
+def _move(folder: DeviceFolder, manifest_id: bytes, sealed: bytes) -> None:
+    """Gives a device to another cluster. Its database stays, because that has its counter."""
+    from gossipfl.runtime.state.definition import hand_over
+
+    home = folder.home
+    if is_locked(home.path):
+        raise ConfigError(
+            f"{folder.name} is in another cluster. To move it, stop the gateway, and repeat this "
+            "command"
+        )
+    home.lock()
+    try:
+        hand_over(home, manifest_id)
+        write_private(home.admission, sealed)
+    finally:
+        home.unlock()
 
 
 def _agreement(folder: Path, given: Admission) -> "Agreement":

@@ -2,7 +2,7 @@
 
 The join file of another cluster waits in the file `joining`. The next start takes it, and moves the
 device only if everything suits that cluster. The files of the cluster before are then in the folder
-`former`. Joining that cluster again brings them back.
+`former`. Joining that cluster again brings them back. To leave a cluster is a move to none.
 
 One rename decides to which cluster the device belongs: that of a folder to `arriving`, with the
 files of the new cluster. If the program ends before all files are in their places, the next start
@@ -20,22 +20,27 @@ from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
 from gossipfl.protocol.security.identity import DeviceKey
-from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.state.recovery import settle
+from gossipfl.runtime.state.settings_file import NAME, START_BYTES, find_settings_file
 
 JOINING: Final = "joining"
 ARRIVING: Final = "arriving"
 LEAVING: Final = "leaving"
 FORMER: Final = "former"
 ADMISSION: Final = "admission.join"
+NOWHERE: Final = "nowhere"  # in `arriving` instead of an admission
 INVITER: Final = "inviter"  # a cluster's id, and the address that answered its invitation
 DISCLOSED: Final = "disclosed"  # the owner's consent holds for one cluster
 # The other files that belong to a cluster. All others belong to the device or to its readings.
 FILES: Final = (
+    "earlier",
     *("state.db", "state.db-wal", "state.db-shm", "state.db.backup"),
     "archive",
     *("revocations", "release", "groups", "definition", "definition.adopted", "jobs", DISCLOSED),
 )
+# These have the path of the signing key. A device that leaves must not take that for its next one.
+POINTERS: Final = ("own-cluster", "inviting")
 
 
 @frozen
@@ -66,8 +71,12 @@ def take_admission(home: Home, sealed: bytes) -> None:
     another cluster waits for the next start. Raises ConfigError or Untrusted if the file is not for
     this device.
     """
+    settle_move(home)
     key = home.device_key()
     given = open_with(key, sealed)
+    if not home.admission.exists() and (joining := _to_join(home, key, sealed)).returns:
+        move(home, joining.sealed, returns=True)
+        return
     stored = stored_admission(home.admission, key)
     if stored is not None and stored.authority != given.authority:
         write_private(home.path / JOINING, sealed)
@@ -107,8 +116,12 @@ def take_request(home: Home, key: DeviceKey) -> Joining | None:
     if not path.exists():
         return None
     sealed = read_bytes(path, JOIN_FILE_MAX)
-    with _file_errors(path):
+    with file_errors(path):
         path.unlink()
+    return _to_join(home, key, sealed)
+
+
+def _to_join(home: Home, key: DeviceKey, sealed: bytes) -> Joining:
     given = open_with(key, sealed)
     former = home.path / FORMER / ADMISSION
     known = stored_admission(former, key)
@@ -119,36 +132,58 @@ def take_request(home: Home, key: DeviceKey) -> Joining | None:
     return Joining(home, sealed, given, returns=True)
 
 
-def move(home: Home, sealed: bytes, *, returns: bool = False) -> None:
-    """Give the device this admission, and set the files of its present cluster aside.
+def move(home: Home, sealed: bytes | None, *, returns: bool = False) -> None:
+    """Give the device this admission or none, and set the files of its present cluster aside.
 
     returns: whether to bring back the files in `former`. Raises StateError.
     """
-    settle(home.database)
+    for database in (home.database, *home.jobs.glob(f"*/{home.database.name}")):
+        settle(database)
     source = home.path / (FORMER if returns else f".{ARRIVING}")
     if not returns:
         shutil.rmtree(source, ignore_errors=True)  # of an interrupted attempt
         Home(source)
-    write_private(source / ADMISSION, sealed)
-    with _file_errors(home.path):
+    write_private(source / (NOWHERE if sealed is None else ADMISSION), sealed or b"")
+    with file_errors(home.path):
         source.rename(home.path / ARRIVING)
     finish_move(home)
+
+
+def settle_move(home: Home) -> None:
+    """`finish_move`, unless another program is at work. Raises StateError."""
+    has_begun = any((home.path / name).is_dir() for name in (ARRIVING, LEAVING))
+    if has_begun and not is_locked(home.path):
+        finish_move(home)
 
 
 def finish_move(home: Home) -> None:
     """Bring all files to their places, if a move has begun. Raises StateError."""
     arriving, leaving, former = (home.path / name for name in (ARRIVING, LEAVING, FORMER))
-    with _file_errors(home.path):
+    with file_errors(home.path):
         if arriving.exists():
-            if not (leaving / ADMISSION).exists():  # files of the old cluster are still here
-                leaving.mkdir(mode=0o700, exist_ok=True)
-                _rename_all(home.path, leaving, FILES)
-                write_private(leaving / ADMISSION, read_bytes(home.admission, JOIN_FILE_MAX))
-            _rename_all(arriving, home.path, (*FILES, ADMISSION))
+            is_leaving = (arriving / NOWHERE).exists()
+            is_pending = is_leaving or (arriving / ADMISSION).exists()
+            if is_pending and home.admission.exists() and not (leaving / ADMISSION).exists():
+                _put_aside(home, is_leaving=is_leaving)
+            if is_leaving:
+                home.admission.unlink(missing_ok=True)
+            _rename_all(arriving, home.path, (*FILES, *POINTERS, ADMISSION))
             shutil.rmtree(arriving)
         if leaving.exists():
             shutil.rmtree(former, ignore_errors=True)
             leaving.rename(former)
+
+
+def _put_aside(home: Home, *, is_leaving: bool) -> None:
+    """Moves the files of the present cluster to `leaving`. The admission there marks the end."""
+    leaving = home.path / LEAVING
+    leaving.mkdir(mode=0o700, exist_ok=True)
+    _rename_all(home.path, leaving, FILES)
+    replaced = (name for name in POINTERS if is_leaving or (home.path / ARRIVING / name).exists())
+    _rename_all(home.path, leaving, tuple(replaced))
+    if is_leaving and (settings := find_settings_file(home.path)):
+        write_private(leaving / NAME, read_bytes(settings, START_BYTES))
+    write_private(leaving / ADMISSION, read_bytes(home.admission, JOIN_FILE_MAX))
 
 
 def _rename_all(source: Path, target: Path, names: tuple[str, ...]) -> None:
@@ -158,7 +193,7 @@ def _rename_all(source: Path, target: Path, names: tuple[str, ...]) -> None:
 
 
 @contextlib.contextmanager
-def _file_errors(path: Path) -> Iterator[None]:
+def file_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:

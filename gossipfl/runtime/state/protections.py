@@ -31,6 +31,8 @@ from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import DISCLOSED
 
 # The file of a device whose protection is no longer that of its join file.
+# Among the stored protections, from `gossipfl leave` until the next start.
+LEFT: Final = "left"
 PROMISED: Final = "promised"
 FILE_MAX: Final = 1000
 DISCLOSED_MAX: Final = 2**22
@@ -100,10 +102,9 @@ def check_protections(config: NodeConfig, home: Home, agreement: Agreement) -> N
                 f"cluster {agreement.cluster} is without {MEASURES[name]}, which --require "
                 f"demands: ask the operator for `gossipfl cluster define --{name}`"
             )
-    # Released versions let devices leave differential privacy, so that only causes a warning.
-    if _needs_consent(home, agreement) and not config.allow_downgrade:
+    if (lost := _needs_consent(home, agreement)) and not config.allow_downgrade:
         raise ConfigError(
-            f"cluster {agreement.cluster} has no secure aggregation, which this device had so far, "
+            f"cluster {agreement.cluster} has no {MEASURES[lost]}, which this device had so far, "
             "so members would get its own updates and statistics: to accept that, start once with "
             "--allow-downgrade"
         )
@@ -141,10 +142,19 @@ def note_protections(
             _store(home, present)
 
 
-def _needs_consent(home: Home, agreement: Agreement) -> bool:
+def note_leaving(home: Home) -> None:
+    """Makes the next cluster need consent if it lacks any protection. Raises StateError."""
+    if stored := _stored(home):
+        _store(home, stored | {LEFT})
+
+
+def _needs_consent(home: Home, agreement: Agreement) -> str | None:
+    """The name of a protection that the agreement lacks, unless the owner has accepted that."""
     stored = _stored(home)
-    present = agreement.protection.measures
-    return SECURE_AGGREGATION in stored - present and agreement.id.hex() not in stored
+    # Released versions let devices move out of differential privacy, so that only causes a warning.
+    guarded = MEASURES.keys() if LEFT in stored else {SECURE_AGGREGATION}
+    lost = (stored & guarded) - agreement.protection.measures
+    return max(lost) if lost and agreement.id.hex() not in stored else None
 
 
 def _store(home: Home, words: frozenset[str]) -> None:

@@ -19,6 +19,8 @@ from gossipfl.protocol.gossip.link import Applied, LinkState, Offered, Record, R
 
 # Exceptions that damaged bytes can cause.
 UNREADABLE: Final = (ValueError, TypeError, msgpack.UnpackException)
+# Name under which a new database keeps the model that it continues, until it has its own.
+CARRIED: Final = "carried"
 _KINDS: Final[tuple[type[Record], ...]] = (Offered, Applied, Resynced)
 _CHECKSUM_BYTES: Final = 16
 # The first bytes, in msgpack, of an array with up to 15 entries, and of bytes with a 32-bit length.
@@ -97,6 +99,19 @@ def has_to_last(item: Item) -> bool:
 
 
 @frozen
+class Carried:
+    """The shared model f32[d] from an earlier definition or cluster, and its input statistics."""
+
+    parameters: NDArray[np.float32]
+    rounds: int
+    moments: tuple[bytes, ...]
+
+    def encode(self) -> tuple[Any, ...]:
+        """The value under `CARRIED`."""
+        return pack_floats(self.parameters), self.rounds, self.moments
+
+
+@frozen
 class Saved:
     """Everything that was stored.  kept: values of `Kept`, by name."""
 
@@ -104,6 +119,14 @@ class Saved:
     links: dict[bytes, tuple[int, LinkState]]
     rows: list[Row]
     kept: dict[str, Any] = Factory(dict)
+
+    @property
+    def carried(self) -> "Carried | None":
+        """The model to begin with, if none is stored. See `carried.py`."""
+        if self.model is not None or not (found := self.kept.get(CARRIED)):
+            return None
+        parameters, rounds, moments = found
+        return Carried(unpack_floats(parameters), rounds, moments)
 
     @property
     def position(self) -> int:
@@ -117,6 +140,8 @@ class Saved:
         """With only the values that were kept through `Journal.prefixed`."""
         own = (name for name in self.kept if name.startswith(prefix))
         kept = {name.removeprefix(prefix): self.kept[name] for name in own}
+        if CARRIED in self.kept:  # all machines share it, like the model
+            kept[CARRIED] = self.kept[CARRIED]
         return Saved(self.model, self.links, self.rows, kept)
 
 

@@ -1,6 +1,7 @@
 """Folders of devices: codes, join files, and transfers between gateways."""
 
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,7 @@ from gossipfl.protocol.devices.keys import read_code
 from gossipfl.runtime.state.definition import current_agreement
 from gossipfl.runtime.state.moving import stored_admission
 from gossipfl.runtime.state.opening import open_store
+from gossipfl.runtime.state.reading import read_kept
 from gossipfl.runtime.state.saved import Kept
 
 MANIFEST = Manifest(
@@ -56,18 +58,22 @@ def test_an_enrolled_and_admitted_device_is_ready(tmp_path: Path, operator: Oper
     assert folder.is_ready
 
 
-def test_a_device_that_has_run_does_not_move(tmp_path: Path, operator: Operator) -> None:
-    """Its counters are in the database of its cluster."""
+def test_a_device_moves_with_its_counter_while_it_is_not_served(tmp_path, operator) -> None:
     register = Register(tmp_path / "gateway")
     admitted(register, operator, "lamp")
-    other = Operator.create(tmp_path / "other", MANIFEST)
+    folder = register.place("lamp")
+    used = evolve(folder.enrolment(), counter=7).encode()
+    with closing(open_store(folder.home.database, MANIFEST.id)[0]) as store:
+        store.write([Kept(KEPT, used)])
+    before = folder.home.admission.read_bytes()
+    other = Operator.create(tmp_path / "other", evolve(MANIFEST, cluster="yard"))
+    folder.home.lock()
+    with pytest.raises(ConfigError, match="stop the gateway"):
+        admitted(register, other, "lamp")
+    assert folder.home.admission.read_bytes() == before
+    folder.home.unlock()
     admitted(register, other, "lamp")
-    home = register.place("lamp").home
-    before = home.admission.read_bytes()
-    open_store(home.database, MANIFEST.id)[0].close()
-    with pytest.raises(ConfigError, match="lamp is in another cluster"):
-        admitted(register, operator, "lamp")
-    assert home.admission.read_bytes() == before
+    assert read_kept(folder.home.database, other.manifest.id, KEPT) == used
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", ".lamp", "a/b", "../lamp", "a" * 64, "a b"])

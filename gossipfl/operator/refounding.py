@@ -1,0 +1,157 @@
+"""The new cluster of a device that has left one: it continues the former tasks and models."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.draft import DEFINER, Draft
+from gossipfl.cluster.manifest import Manifest, open_agreement
+from gossipfl.cluster.privacy.terms import parse_privacy
+from gossipfl.config import SOURCES, NodeConfig
+from gossipfl.data.cells.words import find_name
+from gossipfl.errors import DataError, StateError, TooFewRows
+from gossipfl.node.model_loading import stored_shared
+from gossipfl.operator.directory import Operator
+from gossipfl.operator.places import find_directory
+from gossipfl.operator.recovered import recovered_options
+from gossipfl.operator.task_list import Task, tasks_of
+from gossipfl.protocol.security.admission import Admission
+from gossipfl.protocol.security.identity import encode_public
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.leaving import agreements_of, former_admission, former_agreements
+from gossipfl.runtime.state.moving import FORMER, stored_admission
+from gossipfl.sources.registry import open_source
+from gossipfl.tasks.draft_options import NAMED_COLUMNS, UNEQUAL, Options, name_of, split
+
+PROTECTIONS: Final = ("privacy", "secure_aggregation")
+
+
+@frozen
+class Continuation:
+    """name: that of the device so far.  options: of the new cluster's draft."""
+
+    name: str
+    tasks: Sequence[Task]
+    options: Options
+
+    def joined(self, cluster: str) -> Agreement:
+        """The agreement for the join files. Only they can bring a start, or an app's model."""
+        first = self.tasks[0].manifest
+        if first is None or (isinstance(first, Manifest) and first.start is None):
+            return Draft.of(cluster, self.options)
+        return evolve(first, cluster=cluster)
+
+    @property
+    def defined(self) -> list[Task]:
+        """The tasks of the first definition, or [] if there is to be none."""
+        return list(self.tasks) if isinstance(self.tasks[0].manifest, Manifest) else []
+
+
+def find_continuation(home: Home, config: NodeConfig) -> Continuation | None:
+    """None unless the device has left a cluster whose tasks suit these settings. It blocks."""
+    admission = former_admission(home)
+    has_source = any(getattr(config, key) is not None for key in SOURCES)
+    if admission is None or not has_source or has_other_task(home, config):
+        return None
+    tasks = _former_tasks(home, admission)
+    if not tasks or (config.task_options and not _suits(config, tasks[0].manifest)):
+        return None
+    joined = open_agreement(admission)
+    for name, value in config.model_options.items():
+        began_so = name not in PROTECTIONS and has_option(joined, name, value)
+        if not (began_so or has_option(former_agreements(home)[0], name, value)):
+            return None
+    tasks[0] = evolve(tasks[0], manifest=_with_start(home, tasks[0].manifest))
+    key = home.device_key()
+    options = {**tasks[0].options, **config.model_options}
+    options |= {UNEQUAL: True, DEFINER: encode_public(key.public)}
+    return Continuation(admission.certificate_of(key).name, tasks, options)
+
+
+def has_other_task(home: Home, config: NodeConfig) -> bool:
+    """Whether the device's cluster, or else its settings, has a task that the former one lacked."""
+    former = [*map(_kind_of, _options_of(former_agreements(home)))]
+    admission = stored_admission(home.admission, home.device_key())
+    if admission is not None:
+        wanted = _options_of(agreements_of(home, admission))[:1]
+    else:
+        wanted = [*split(config.task_options)] if config.task_options else []
+    return any(_kind_of(each) not in former for each in wanted)
+
+
+def has_option(agreement: Agreement, name: str, value: Any) -> bool:
+    """Whether it is as this one of `NodeConfig.model_options` would make it."""
+    if isinstance(agreement, Draft):
+        return bool(agreement.options.get(name) == value)
+    if name == "privacy":
+        return agreement.protection.privacy == parse_privacy(value)
+    if name == "without" and isinstance(agreement, Manifest):
+        return not any(find_name(column, agreement.schema.row_columns) for column in value)
+    return bool(recovered_options(agreement).get(name) == value)
+
+
+def _kind_of(options: Options) -> tuple[str, bool]:
+    return name_of(options).casefold(), bool(options.get("ahead"))
+
+
+def _options_of(agreements: Sequence[Agreement]) -> list[Options]:
+    if agreements and isinstance(draft := agreements[0], Draft):
+        return [*split(draft.options)]
+    return [*map(recovered_options, agreements)]
+
+
+def _former_tasks(home: Home, admission: Admission) -> list[Task]:
+    """With the operator's options if its directory is here, or else with those that are known."""
+    agreements = former_agreements(home)
+    if not agreements or isinstance(agreements[0], Draft):
+        return [*map(Task, _options_of(agreements))]
+    joined = open_agreement(admission)
+    drafted = split(joined.options) if isinstance(joined, Draft) else []
+    chosen: dict[str, Options] = {}
+    directory = find_directory(Home(home.path / FORMER), admission.authority)
+    with suppress(StateError):
+        known = [] if directory is None else tasks_of(Operator(directory))
+        chosen = {task.name: task.options for task in known}
+    tasks = []
+    for agreement in agreements:
+        options = recovered_options(agreement)
+        for first in (each for each in drafted if _kind_of(each) == _kind_of(options)):
+            options = {**_without_protection(first), **options}
+            options.pop(NAMED_COLUMNS, None)  # so that devices can still add theirs
+        tasks.append(Task(chosen.get(agreement.task_name, options), agreement))
+    return tasks
+
+
+def _without_protection(options: Options) -> Options:
+    """The newest manifest decides on these."""
+    decided = *PROTECTIONS, "show_predictions"
+    return {key: value for key, value in options.items() if key not in decided}
+
+
+def _suits(config: NodeConfig, manifest: Agreement | None) -> bool:
+    """Whether the first machine's file has the columns of the model. Other sources may have."""
+    machine = next(iter(config.machines.values()))
+    if not (isinstance(manifest, Manifest) and isinstance(machine.data, Path)):
+        return True
+    source = open_source(machine, manifest.schema)
+    try:
+        if source.single is not None:
+            source.read(source.single)
+    except DataError as error:
+        return isinstance(error, TooFewRows)
+    finally:
+        source.close()
+    return True
+
+
+def _with_start(home: Home, manifest: Agreement | None) -> Agreement | None:
+    """Members of a protected cluster begin with the same model, so its join files have it."""
+    if isinstance(manifest, Manifest) and manifest.protection.measures:
+        with suppress(StateError):
+            model = stored_shared(Home(home.path / FORMER), manifest)
+            return evolve(manifest, start=model.start())
+    return manifest

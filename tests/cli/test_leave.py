@@ -1,0 +1,250 @@
+"""`gossipfl leave` puts a membership aside or erases it, and loses nothing that it should keep."""
+
+import os
+import shlex
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+from attrs import evolve
+
+from gossipfl.cli.support import running, systemd
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.ledger import Account
+from gossipfl.cluster.privacy.spending import Traces, spent_by
+from gossipfl.cluster.privacy.terms import parse_privacy
+from gossipfl.data.schema import Schema
+from gossipfl.node.device import Device
+from gossipfl.operator.directory import Operator
+from gossipfl.runtime.state.erasing import erase
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.leaving import leave
+from gossipfl.runtime.state.moving import FILES, finish_move, take_admission
+from gossipfl.runtime.state.privacy_ledger import open_used_rows, read_account
+from gossipfl.runtime.state.saved import Kept, ModelCheckpoint
+from tests.node.test_moving import end_at
+
+SCHEMA = Schema(columns=("a", "b"), target="state", classes=("idle", "busy"), independent=True)
+PLAIN = Manifest(cluster="home", schema=SCHEMA, standardise="none")
+PRIVATE = evolve(PLAIN, privacy=parse_privacy("epsilon=3"))
+SUMMED = evolve(PLAIN, secure_aggregation=True)
+FIRST = "--data", "rows.csv", "--target", "state", "--save"
+
+
+@pytest.fixture
+def home(ok, tmp_path, monkeypatch) -> Home:
+    rng = np.random.default_rng(0)
+    for name, target in (("rows", "state"), ("heat", "heat")):
+        lines = [f"a,b,{target}"]
+        for a, b in rng.normal(size=(200, 2)):
+            result = ("idle", "busy")[int(a > b)] if target == "state" else f"{a + b:.3f}"
+            lines.append(f"{a:.3f},{b:.3f},{result}")
+        Path(f"{name}.csv").write_text("\n".join([*lines, ""]))
+    monkeypatch.setattr(systemd, "SYSTEM", tmp_path / "units")
+    return Home(tmp_path / ".gossipfl/node")
+
+
+@pytest.fixture
+def start(run, home, monkeypatch):
+    """Opens the node as `gossipfl node` does, and closes it instead of running it."""
+    opened = list[Device]()
+    monkeypatch.setattr(Device, "run", lambda device: opened.append(device) or _return())
+    for name in ("prepare_to_stay", "share_free_blocks", "postpone_openssl", "forget_sources"):
+        monkeypatch.setattr(running, name, lambda: None)
+
+    def start_node(*flags: str, learns: bool = False) -> Device | str:
+        """Returns the error if it is refused."""
+        status, _, errors = run("node", *flags, "--no-mdns", "--listen", "127.0.0.1:0")
+        if status:
+            return errors
+        device = opened.pop()
+        if learns:
+            vectors = np.full((3, device.manifest.parameters), 0.25, np.float32)
+            model = ModelCheckpoint(1, vectors, 9, 0.0, 1.0, b"", b"", ())
+            device.store.write([model, Kept("offsets", [0.5]), Kept("past alarms", [])])
+        device.close()
+        return device
+
+    return start_node
+
+
+async def _return() -> None:
+    pass
+
+
+def admit(home: Home, manifest: Manifest, role: str = "peer") -> Operator:
+    operator = Operator.create(home.path.parent.parent / f"of-{manifest.id.hex()}", manifest)
+    take_admission(home, operator.admit("shed", home.device_key().public, (role,)))
+    return operator
+
+
+def test_a_device_comes_back_with_the_printed_command(ok, home, start):
+    admit(home, PLAIN)
+    start("--data", "rows.csv", "--save", learns=True)
+    said = ok("leave")
+    assert "gossipfl cluster revoke shed" in said
+    assert ok("leave") == said
+    back = start(*shlex.split(said.splitlines()[-1])[2:])
+    assert (back.manifest, back.saved.model.rounds) == (PLAIN, 9)
+
+
+@pytest.mark.parametrize("is_founder", [True, False])
+def test_a_device_continues_its_task_and_model_in_a_new_cluster(ok, home, start, is_founder):
+    if not is_founder:
+        admit(home, PLAIN)
+    before = start(*FIRST if is_founder else ("--data", "rows.csv", "--save"), learns=True)
+    assert ("cluster backup" in ok("leave")) == is_founder
+    start()  # the power fails before its first round
+    after = start()
+    assert after.credentials.authority != before.credentials.authority
+    assert after.credentials.certificate.name == before.credentials.certificate.name
+    assert evolve(after.manifest, cluster=before.manifest.cluster) == before.manifest
+    assert set(after.saved.carried.parameters) == {0.25}
+    assert (after.saved.kept["offsets"], after.saved.kept["past alarms"]) == ((0.5,), ())
+
+
+@pytest.mark.parametrize("manifest", [PRIVATE, SUMMED])
+def test_a_protected_cluster_continues_with_its_protection_and_model(ok, home, start, manifest):
+    admit(home, manifest)
+    start("--data", "rows.csv", "--save", learns=True)
+    ok("leave")
+    after = start().manifest
+    assert after.protection == manifest.protection
+    assert set(after.initial()) == {0.25}
+
+
+def test_another_task_needs_leaving_and_then_ignores_the_options_of_the_former(ok, home, start):
+    admit(home, PLAIN)
+    start("--data", "rows.csv", "--alarm", "state = busy", "--sure", "80", "--save", learns=True)
+    other = "--data", "heat.csv", "--target", "heat"
+    assert "gossipfl leave" in start(*other)
+    ok("leave")
+    after = start(*other, "--save")
+    assert (after.manifest.task_name, after.saved.carried) == ("heat", None)
+    assert start().manifest == after.manifest
+
+
+def test_the_same_target_with_other_columns_gets_another_model(ok, home, start):
+    start(*FIRST, learns=True)
+    ok("leave")
+    Path("rows.csv").write_text(Path("rows.csv").read_text().replace("a,b,", "c,d,"))
+    assert start(*FIRST).manifest.schema.columns == ("c", "d")
+
+
+def test_a_joined_cluster_with_another_task_is_not_blocked_by_saved_alarms(ok, home, start):
+    start(*FIRST, "--alarm", "state = busy")
+    ok("leave")
+    heat = Manifest(cluster="yard", schema=Schema(columns=("a", "b"), target="heat"))
+    key = home.device_key().public
+    Path("a.join").write_bytes(Operator.create(Path("yard"), heat).admit("a", key, ("peer",)))
+    assert start("--join", "a.join", "--data", "heat.csv").manifest == heat
+
+
+@pytest.mark.parametrize("flags", [(), ("--erase", "--yes")])
+@pytest.mark.parametrize("manifest", [PRIVATE, SUMMED])
+def test_leaving_is_no_consent_to_less_protection(ok, home, start, manifest, flags):
+    admit(home, manifest)
+    start("--data", "rows.csv")
+    ok("leave", *flags)
+    other = "--data", "heat.csv", "--target", "heat"
+    assert "--allow-downgrade" in start(*other)
+    admit(home, PLAIN)
+    assert "--allow-downgrade" in start("--data", "rows.csv")
+    assert start("--data", "rows.csv", "--allow-downgrade").manifest == PLAIN
+
+
+def test_weights_without_a_protection_stay_out_of_a_cluster_with_one(ok, home, start):
+    admit(home, PLAIN)
+    start("--data", "rows.csv", "--save", learns=True)
+    ok("leave")
+    admit(home, PRIVATE)
+    assert start().saved.carried is None
+
+
+def test_erasing_keeps_only_the_files_of_the_owner_and_the_signing_key(ok, refused, home, start):
+    Path("rows.csv").rename(data := home.path / "split-rows.csv")
+    start("--data", str(data), "--target", "state", "--save", learns=True)
+    ok("leave")
+    start(learns=True)
+    for name in ("recording/day.csv", "event-pictures/1.jpg", "labels", "notes.txt", "latest-a"):
+        (home.path / name).parent.mkdir(exist_ok=True)
+        (home.path / name).write_text("rows")
+    assert "--yes" in refused("leave", "--erase")
+    said = ok("leave", "--erase", "--yes")
+    assert {path.name for path in home.path.iterdir()} == {"split-rows.csv", "notes.txt"}
+    assert f"Your own data files stay: {data}" in said
+    assert "only copy" in said
+    assert len(list(home.path.parent.glob("clusters/*/authority.key"))) == 2
+
+
+def test_a_signing_key_in_the_state_directory_outlasts_leaving(ok, home, start, monkeypatch):
+    monkeypatch.setattr("gossipfl.operator.founding.suits_usual_place", lambda _: False)
+    authorities = set()
+    for flags in ((), (), ("--erase", "--yes")):
+        authorities.add(start(*FIRST).credentials.authority)
+        assert "only copy" in ok("leave", *flags)
+    assert len(authorities) == len(list(home.path.glob("*/authority.key"))) == 3
+
+
+def test_erasing_renews_no_privacy_budget(ok, home):
+    home.ledger.write_bytes(Account().with_step("a", 0.3, "reader", (5.0, 9.0)).encode())
+    for _ in range(2):
+        assert "privacy budget" in ok("leave", "--erase", "--yes")
+        rows = Traces(np.array([[5.0, 5.0]]))
+        entries = read_account(home).entries
+        assert spent_by(entries, open_used_rows(home), "reader", rows).tolist() == [0.3]
+    assert "5.0" not in home.ledger.read_text()
+
+
+@pytest.mark.parametrize(("role", "program"), [("seed", "seed"), ("viewer", "watch")])
+def test_seeds_and_viewers_leave_too(ok, refused, home, role, program):
+    other = Home(home.path.parent / "seed")
+    admit(other, PLAIN, role)
+    assert f"--state {other.path}" in refused("leave")
+    assert f"gossipfl {program}" in ok("leave", "--state", str(other.path))
+    assert not other.admission.exists()
+
+
+def test_a_gateway_is_only_erased(ok, refused, home):
+    ok("gateway", "enrol", "lamp")
+    gateway = home.path.parent / "gateway"
+    for state in (gateway, gateway / "devices/lamp"):
+        assert "counters" in refused("leave", "--state", str(state))
+    ok("leave", "--state", str(gateway), "--erase", "--yes")
+    assert not list(gateway.iterdir())
+
+
+def test_a_running_service_is_named(refused, home):
+    admit(home, PLAIN)
+    unit = systemd.write_unit("gossipfl node", [sys.executable, "node"], Path.cwd())
+    systemd.Manager(is_system=False).write("pump", unit)
+    home.lock()
+    assert "`systemctl --user stop gossipfl-pump.service`" in refused("leave")
+    home.unlock()
+    assert home.admission.exists()
+
+
+@pytest.mark.parametrize("action", [leave, erase])
+def test_a_repeated_command_completes_an_interrupted_one(tmp_path, action):
+    step = 0
+    while True:
+        home = Home(tmp_path / f"{step}")
+        names = ("admission.join", "own-cluster", *FILES)
+        for name in names:
+            (home.path / name).write_bytes(b"old")
+        if not (child := os.fork()):
+            end_at(step)
+            action(home)
+            os._exit(0)
+        _, status = os.waitpid(child, 0)
+        finish_move(home)
+        if action is erase or home.admission.exists():
+            action(home)
+        left = {str(path.relative_to(home.path)) for path in home.path.rglob("[!.]*")}
+        kept = {"former", *(f"former/{name}" for name in names)}
+        assert left == (kept if action is leave else set())
+        if not os.waitstatus_to_exitcode(status):
+            break
+        step += 1
+    assert step > 10

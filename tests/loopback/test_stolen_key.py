@@ -1,0 +1,47 @@
+"""After the theft of the signing key, the devices of README's cluster move to a new one."""
+
+import time
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossipfl.node.model_loading import find_model
+from tests.loopback.computers import Computer, until
+from tests.loopback.test_chip_in_first_cluster import write_rows
+
+
+def state_of(computer: Computer) -> Path:
+    return computer.home / ".gossipfl/node"
+
+
+@pytest.mark.long
+def test_each_device_moves_with_one_line_and_predicts_as_before(tmp_path):
+    first, second = Computer(tmp_path / "first"), Computer(tmp_path / "second")
+    for seed, computer in enumerate((first, second)):
+        write_rows(computer.home / "rows.csv", "power", seed)
+    with first.serving("node", "--data", "rows.csv", "--target", "power", "--save") as node:
+        node("node.ready")
+        invitation = first.run("cluster", "invite").strip()
+        with second.serving("node", "--join", invitation, "--data", "rows.csv", "--save") as node:
+            node("exchange.first")
+            until(lambda: '"rounds": 0,' not in second.run("status", "--json"))
+    before = [find_model(None, state_of(each)) for each in (first, second)]
+    # The device that was invited makes the new cluster. It must not train, or it could learn anew.
+    later = time.localtime(time.time() + 6 * 3600).tm_hour
+    resting = "--train-when", f"{later:02}:00-{later:02}:01"
+    second.run("leave")
+    with second.serving("node", *resting) as founder:
+        founder("node.ready")
+        moved = [find_model(None, state_of(second))]
+        invitation = second.run("cluster", "invite").strip()
+        with first.serving("node", "--join", invitation, *resting) as node:
+            node("link.up")
+            moved.insert(0, find_model(None, state_of(first)))
+    for old, new in zip(before, moved, strict=True):
+        assert not old.is_initial
+        assert old.manifest.id != new.manifest.id
+        np.testing.assert_allclose(new.parameters, old.parameters, atol=1e-5)
+        np.testing.assert_allclose(new.scale.mean, old.scale.mean)
+    second.run("leave", "--erase", "--yes")
+    assert not list(state_of(second).iterdir())
