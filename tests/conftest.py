@@ -72,11 +72,13 @@ def pytest_itemcollected(item: pytest.Item) -> None:
         item.add_marker(pytest.mark.long)
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     def rank(item: pytest.Item) -> int:
         return next((n for n, name in enumerate(FIRST) if item.nodeid.startswith(name)), len(FIRST))
 
-    items.sort(key=rank)
+    # In a new clone, the real nodes of quick tests would compile what a worker compiles, too.
+    if not config.getoption("--quick"):
+        items.sort(key=rank)
 
 
 @pytest.fixture(scope="session", autouse=True)

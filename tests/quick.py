@@ -4,6 +4,7 @@ A test is quick if it is in a folder of the gossip engine or marked `smoke`, and
 """
 
 import re
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -21,6 +22,17 @@ ENGINE: Final = (
     "topologies",
     "transports",
 )
+# Optional features and long tables within these folders. Only their smoke tests are quick.
+BESIDE_ENGINE: Final = (
+    "cluster/privacy",
+    "learning/int8",
+    "learning/trainer/test_ridge.py",
+    "protocol/devices",
+    "protocol/groups",
+    "topologies/test_topologies.py",
+    "transports/test_mdns_namespaces.py",
+    "transports/web",
+)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -29,8 +41,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--all", action="store_true", help="run the quick tests and the rest")
 
 
+@cache
 def is_engine(path: Path) -> bool:
-    return any(path.is_relative_to(TESTS / folder) for folder in ENGINE)
+    def is_in(places: tuple[str, ...]) -> bool:
+        return any(path.is_relative_to(TESTS / place) for place in places)
+
+    return is_in(ENGINE) and not is_in(BESIDE_ENGINE)
 
 
 def may_have_quick_tests(path: Path) -> bool:

@@ -64,6 +64,7 @@ def test_the_body_reads_back_as_the_same_manifest(manifest):
     assert again.id == manifest.id
 
 
+@pytest.mark.long
 @given(manifests(), manifests())
 def test_equal_ids_mean_equal_manifests_and_the_reverse(one, other):
     assert (one == other) == (one.id == other.id)

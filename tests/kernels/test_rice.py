@@ -84,7 +84,6 @@ def test_random_bytes_are_read_as_by_the_reference(data, start, mark_bits, param
     assert fast == slow
 
 
-@pytest.mark.smoke
 @given(supports(), st.sampled_from([1, 2]), st.integers(0, 5))
 def test_payload_equals_the_reference(support, mark_bits, groups):
     indices, size = support

@@ -2,7 +2,6 @@
 
 from datetime import UTC, datetime
 
-import pytest
 import trio
 from attrs import evolve
 
@@ -67,7 +66,6 @@ async def test_an_alarm_of_a_node_survives_a_power_cut(autojump_clock, tmp_path,
         assert device.status()["alarms"] == []
 
 
-@pytest.mark.smoke
 async def test_an_alarm_ends_when_its_owner_removes_it(autojump_clock, tmp_path, rng):
     cluster = SteadyCluster(tmp_path, skewed(rng, 2), **USUAL)
     device = cluster.devices[0]

@@ -18,7 +18,6 @@ from tests.simulation.readings import clouds, skewed
 BAD: Final = Faults(delay_s=0.02, jitter_s=0.05, loss=0.2, duplicate=0.1, reorder=0.1, hold_s=0.3)
 
 
-@pytest.mark.smoke
 async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
     cluster = SteadyCluster(tmp_path, skewed(rng, 5), seed=SEED + 1, faults=BAD)

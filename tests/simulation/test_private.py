@@ -35,7 +35,6 @@ PRIVATE = attrs.evolve(
 WHOLE_S = STEPS * ROUNDS_A_STEP + MIXING_ROUNDS
 
 
-@pytest.mark.smoke
 async def test_a_private_mesh_learns_and_stops_when_its_budget_is_spent(
     autojump_clock, tmp_path, rng
 ):

@@ -62,7 +62,6 @@ def test_rows(rng) -> Dataset:
     )
 
 
-@pytest.mark.smoke
 async def test_default_settings_learn_a_load_in_watts(autojump_clock, tmp_path, rng, test_rows):
     homes = [load(rng, home) for home in range(HOMES)]
     cluster = Cluster(tmp_path, homes, manifest=agreed(scaled=True))

@@ -28,6 +28,7 @@ def test_weights_of_a_row_sum_to_at_most_one(name: str, ids: list[str], epoch: i
     assert mixing_matrix(parse_topology(name), ids, epoch).min() > -1e-12
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("name", [name for name in ALL if name != "el-local:2"])
 @few
 @given(ids=ids_sets, epoch=epochs)

@@ -102,6 +102,7 @@ def run(*tasks) -> list[list[int]]:
     return [[count for count in own if count is not None] for own in zip(*turns, strict=True)]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("steps", [None, STEPS])
 @pytest.mark.parametrize("tasks", [1, 2, 8])
 def test_tasks_share_the_budget_and_spend_exactly_all_of_it(tasks, steps):

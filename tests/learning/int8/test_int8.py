@@ -156,6 +156,7 @@ def plain_outputs(integers, codes):
     raise AssertionError
 
 
+@pytest.mark.smoke
 @given(st.sampled_from(ARCHITECTURES), st.integers(0, 2**32 - 1))
 @settings(max_examples=40)
 def test_arithmetic_is_that_of_plain_integers_for_any_integers(architecture, seed):

@@ -207,6 +207,7 @@ def test_a_model_answers_the_same_at_the_scale_of_the_device():
     np.testing.assert_allclose(frame.leave(entered), parameters, atol=1e-5)
 
 
+@pytest.mark.long
 def test_a_model_that_cannot_be_joined_is_replaced_by_a_better_copy():
     spec = Sequential(GRU(8), Dense(4), shape=(3, 2), loss="cross-entropy")
     rows, held, test = (classes(n, seed, spec=spec) for seed, n in enumerate((400, 60, 500)))
@@ -252,6 +253,7 @@ def trained(monkeypatch):
     return operations
 
 
+@pytest.mark.long
 def test_rows_that_change_in_each_round_cost_no_more_than_the_rounds_pay(trained):
     own = device(values(100, 0), values(10, 1))
     shared = VALUES.initial(0)

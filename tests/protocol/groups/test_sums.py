@@ -23,6 +23,7 @@ def error(group: Group, sums: int) -> float:
     return np.linalg.norm(group.train(sums).replica.parameters - exact) / np.linalg.norm(exact)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("sign", [1, -1])
 def test_masks_cancel_also_if_all_numbers_are_at_their_limit(size, sign):

@@ -33,6 +33,7 @@ async def linked(room: int = 65536) -> tuple[WebSocketLink, WebSocketLink]:
     return ours, theirs
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("room", [1, 100, 10**6])
 async def test_frames_both_ways_through_narrow_and_wide_streams(room, rng) -> None:
     ours, theirs = await linked(room)
