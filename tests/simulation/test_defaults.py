@@ -45,7 +45,6 @@ async def test_nodes_learn_quickly_become_quiet_and_continue_after_a_power_cut(
     test = clouds(rng, 500)
     async with cluster.open():
         await learn_until_quiet(cluster)
-        await trio.sleep(3600)
         assert all(device.status()["gain"] for device in cluster.devices)
         await cluster.cut_power()
         await cluster.start()

@@ -22,7 +22,6 @@ from tests.simulation.test_private import PRIVATE
 WIDE = attrs.evolve(SECURE, layers=(Dense(32), ReLU()), keep_ratio=0.05)
 
 
-@pytest.mark.smoke
 async def test_groups_learn_together_and_a_device_without_one_gets_the_model(
     autojump_clock, tmp_path, rng
 ):
