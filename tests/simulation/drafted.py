@@ -70,6 +70,7 @@ class Machine:
     events: list[Event] = Factory(list)
     device: Device | None = None
     is_first: bool = False
+    has_custody: bool = False
     scope: trio.CancelScope = Factory(trio.CancelScope)
     stopped: trio.Event = Factory(trio.Event)
 
@@ -121,7 +122,7 @@ class Drafted:
             folder / "operator", joined or Draft.of(MANIFEST.cluster, {})
         )
         self.authority = Authority.from_seed((folder / "operator" / "authority.key").read_bytes())
-        network = MemoryNetwork(np.random.default_rng(SEED))
+        self.network = network = MemoryNetwork(np.random.default_rng(SEED))
         monkeypatch.setattr(opened_device, "refuse_used_port", lambda _: None)
         monkeypatch.setattr(device_module, "TcpTransport", lambda at, **_: network.transport(at))
         monkeypatch.setattr(device_module, "WebTransport", lambda inner, *_: inner)
@@ -171,6 +172,7 @@ class Drafted:
             more: Any = seed if machine.role == "seed" else {}
             if machine.is_first:
                 open_alone(machine.config)
+            if machine.is_first or machine.has_custody:
                 more["open_custody"] = Custody
             device = Device(machine.config, machine.events.append, run_blocking=run_inline, **more)
             machine.device = device
