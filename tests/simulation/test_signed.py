@@ -235,6 +235,8 @@ async def test_a_node_with_the_key_renews_all_but_short_and_revoked_certificates
         pass_days(monkeypatch, 100)  # all have expired
         cluster.start(hall)
         await until(lambda: min(map(days_left, (hall, seed))) > 3000, within_s=30)
+        await until(lambda: seed.neighbours() == {"hall"}, within_s=30)
+        await trio.sleep(1)
         for machine in (shed, guest):
             await cluster.restart(machine)
         cluster.start(off)

@@ -1,0 +1,99 @@
+"""Archives merge to the same content in any order, and take nothing that is not signed."""
+
+from contextlib import suppress
+
+import numpy as np
+import pytest
+
+from gossipfl.cluster import archive as archive_module
+from gossipfl.cluster.archive import Archive, decode_items
+from gossipfl.cluster.disputes import find_disputes
+from gossipfl.cluster.lineage import CHOICES_MAX, KIND, NO_EDITION, open_lineage, sign_lineage
+from gossipfl.errors import RemoteProtocolError, Untrusted
+from gossipfl.protocol.security.authority import Authority
+from gossipfl.protocol.security.signed import SIGNATURE_BYTES
+from gossipfl.protocol.wire.archive import Inventory, Items, Summary, batch, unwrap, wrap
+from gossipfl.protocol.wire.fragments import split
+
+AUTHORITY = Authority.from_seed(bytes(32))
+FIRST, LOSER, WINNER = (1, b"a" * 8), (2, b"b" * 8), (2, b"c" * 8)
+
+
+def certificate(name: str, serial: int, now_s: int = 0, days: int = 10) -> bytes:
+    return AUTHORITY.admit(name, name.encode().ljust(32), ("peer",), serial, now_s, days)
+
+
+def lineage(edition, *earlier) -> bytes:
+    return sign_lineage(AUTHORITY, edition, (NO_EDITION, *earlier), b"{}")
+
+
+def archive_of(*items: bytes) -> Archive:
+    return Archive(AUTHORITY.public, items)
+
+
+def damaged(content: bytes, rng: np.random.Generator) -> bytes:
+    changed = bytearray(content)
+    for place in rng.integers(len(changed), size=rng.integers(1, 4)):
+        changed[place] = rng.integers(256)
+    return bytes(changed[: rng.integers(2 * len(changed))])
+
+
+def test_any_order_gives_the_same_archive(monkeypatch):
+    monkeypatch.setattr(archive_module, "CERTIFICATES_MAX", 2)
+    shortened = certificate("c", 3, now_s=5, days=1)
+    kept = [certificate("b", 2), shortened, lineage(WINNER, FIRST), lineage(LOSER, FIRST)]
+    items = [*kept, certificate("a", 1), certificate("c", 3), lineage(FIRST)]
+    rng = np.random.default_rng(0)
+    for _ in range(50):
+        archive = archive_of(*(items[index] for index in rng.permutation(len(items))))
+        assert sorted(archive.items.values()) == sorted(kept)
+    assert archive_of(*decode_items(archive.encode())).digest == archive.digest
+
+
+def test_a_definition_has_lost_only_if_its_successor_did_not_know_it():
+    assert archive_of(lineage(LOSER, FIRST), lineage((9, bytes(8)), FIRST)).lost.edition == LOSER
+    assert archive_of(lineage(LOSER, FIRST), lineage((9, bytes(8)), LOSER)).lost is None
+    many = [(number, bytes(8)) for number in range(2, 50)]
+    assert archive_of(lineage(FIRST), lineage((50, bytes(8)), FIRST, *many)).lost is None
+
+
+def test_two_devices_with_one_serial_number_are_a_dispute_until_it_is_revoked():
+    archive = archive_of(certificate("a", 4), certificate("b", 4), certificate("a", 5))
+    (dispute,) = find_disputes(archive, frozenset())
+    assert "a and b were both admitted with the number 4" in dispute.problem
+    assert not find_disputes(archive, frozenset({4}))
+
+
+def test_items_of_another_authority_are_refused():
+    foreign = Authority.from_seed(b"1" * 32).admit("a", bytes(32), ("peer",), 1, 0, 10)
+    with pytest.raises(Untrusted):
+        archive_of().add(foreign)
+
+
+def test_the_longest_items_fit_into_single_frames():
+    longest = sign_lineage(
+        AUTHORITY, WINNER, [(x, bytes(8)) for x in range(99)], bytes(CHOICES_MAX)
+    )
+    items = [longest, *[certificate("a" * 32, 1)] * 500, longest]
+    messages = [*batch(items), Inventory(bytes(8 * archive_module.CERTIFICATES_MAX + 16))]
+    assert [item for each in messages[:-1] for item in each.signed] == items
+    assert {len(split(wrap(each))) for each in messages} == {1}
+
+
+def test_damaged_frames_files_and_lineages_raise_only_peer_errors():
+    rng = np.random.default_rng(0)
+    items = certificate("a", 1), lineage(WINNER, FIRST)
+    messages = Summary(bytes(8), 3, bytes(8), bytes(8)), Inventory(bytes(16)), Items(items)
+    file = archive_of(*items).encode()
+    for message in messages:
+        assert unwrap(wrap(message).frame) == message
+    for _ in range(1000):
+        for message in messages:
+            with suppress(RemoteProtocolError):
+                unwrap(damaged(wrap(message).frame, rng))
+        assert set(archive_of(*decode_items(damaged(file, rng))).items.values()) <= set(items)
+        signed = AUTHORITY.sign(KIND, damaged(items[1][SIGNATURE_BYTES:], rng))
+        with suppress(Untrusted):
+            assert (
+                open_lineage(signed, AUTHORITY.public).signed in archive_of(signed).items.values()
+            )
