@@ -143,6 +143,7 @@ nav:
           - reference/clusters.md
           - reference/invitations.md
           - reference/backups.md
+          - reference/signed.md
           - reference/leaving.md
           - reference/machines.md
           - reference/page.md

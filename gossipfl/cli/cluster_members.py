@@ -123,7 +123,14 @@ def revoke(
     operator = open_cluster(cluster)
     if flags["mdns"] is None:
         flags["mdns"] = sys.stdout.isatty() and not running_states(operator)
-    catch_up(operator, flags)
+    has_answer = catch_up(operator, flags)
+    is_unknown = name is not None and name not in {each.name for each in operator.members}
+    if is_unknown and operator.ledger.has_copies and not has_answer:
+        click.echo(
+            "No device has answered, so later admissions are unknown here. Add --mdns, or name a "
+            "device with --peer HOST:PORT.",
+            err=True,
+        )
     known = read_bytes(output, SIGNED_MAX) if output.exists() else None
     if name is not None:
         signed = operator.revoke(name, known)

@@ -93,7 +93,7 @@ FLOWS: Final = (
          "runtime/budget/metered.py"),
     Flow("What the operator has signed, and which of it the device has", "neighbours and viewers",
          "Revocations Renewal KnownDefinition DefinitionUpdate KnownRelease ReleaseUpdate "
-         "PartsWanted ReleasePart"),
+         "PartsWanted ReleasePart JobFrame"),
     Flow("Its public key, and the name of its host or machine", "the inviting node",
          "node/joining/", need=Need.INVITED),
     Flow("A join file, with the cluster key and what the operator has signed", "invited devices",

@@ -56,7 +56,7 @@ class OperatorSteering:
         is_sent = await self._viewer.renew(bytes.fromhex(member.public_key), certificate)
         if is_sent:
             return f"{name} has a new certificate."
-        return f"{name} gets its new certificate when it is back, if `gossipfl watch` runs then."
+        return f"{name} gets its new certificate when it is back."
 
     def _device_of(self, name: str) -> str:
         with suppress(ConfigError):  # the member list explains it better

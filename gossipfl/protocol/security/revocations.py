@@ -17,8 +17,8 @@ KIND = "revocations"
 SEVERAL = b"GFLREVS1"
 # What the owner of a revoked device can do.
 REJOIN = (
-    "run `gossipfl leave` here; to be a member again, the device then needs a new invitation or "
-    "join file"
+    "run `gossipfl leave` here. To return, it needs a join file from `gossipfl cluster admit`, or "
+    "a new invitation after `gossipfl leave --erase`"
 )
 
 
