@@ -4,17 +4,21 @@ import shlex
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 
+from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.options.shared import CLUSTER, path_option, state_option
 from gossipfl.cli.output.durations import describe_moment
+from gossipfl.cli.support.delivering import NETWORK_KEYS, catch_up
 from gossipfl.cli.support.key_directory import find_key_directory
 from gossipfl.cli.support.watching import ask_node
 from gossipfl.common.files import read_start
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, StateError
+from gossipfl.node.settings import given_config
+from gossipfl.operator.contacts import read_contacts
 from gossipfl.operator.directory import Operator, cluster_flag
 from gossipfl.operator.places import admission_in, listed_states
 
@@ -56,7 +60,8 @@ def backup(
 @click.argument("file", type=click.Path(path_type=Path))
 @PASSPHRASE_FILE
 @state_option("Directory of this computer's node, if it has or will have one.")
-def restore(file: Path, passphrase_file: Path | None, state: Path) -> None:
+@config_options(*NETWORK_KEYS, mdns="no")
+def restore(file: Path, passphrase_file: Path | None, state: Path, **flags: Any) -> None:
     """Bring the signing key in the backup FILE to this computer.
 
     Then it can invite, revoke, watch and define. On a new device, repeat the command of the first
@@ -66,14 +71,21 @@ def restore(file: Path, passphrase_file: Path | None, state: Path) -> None:
     from gossipfl.operator.backups.archive import read_sealed
 
     state = expand(state).absolute()
+    peers = given_config(None, flags).peer  # a typing error is refused before any change
     sealed = read_sealed(expand(file))
     restoring.check_member(state, sealed.cluster_id)
     content = sealed.open(_read_passphrase(passphrase_file, is_new=False))
     operator = restoring.restore(content, state)
     made = describe_moment(content.made_s)
     click.echo(f"Restored cluster {operator.manifest.cluster} of {made} to {operator.path}")
-    if admission_in(state) is not None:
+    is_member = admission_in(state) is not None
+    if is_member:
         click.echo(_hand_to_node(operator, state))
+    if catch_up(operator, {**flags, "peer": (*peers, *read_contacts(operator.path))}):
+        click.echo("The members have added what was signed since the backup.")
+    else:
+        click.echo("What was signed since the backup arrives with the first link to a member.")
+    if is_member:
         return
     flag = cluster_flag(operator.path)
     click.echo(f"This computer can now invite, revoke and define. See `gossipfl watch{flag}`.")

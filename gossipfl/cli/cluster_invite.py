@@ -1,27 +1,31 @@
 """`gossipfl cluster invite`: issues, lists and withdraws invitations."""
 
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 
+from gossipfl.cli.options.any_size import ANY_SIZE
+from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.options.shared import CLUSTER, given_options, state_option
 from gossipfl.cli.output.durations import describe_moment
 from gossipfl.cli.output.next_commands import source_option
+from gossipfl.cli.support.key_directory import find_key_directory
+from gossipfl.cli.support.watching import ask_node, watch_state
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
-from gossipfl.errors import ConfigError
-from gossipfl.operator.directory import (
-    IN_STATE,
-    Operator,
-    cluster_flag,
-    find_cluster,
-    known_clusters,
-)
-from gossipfl.operator.invitations.book import Book
+from gossipfl.errors import ConfigError, StateError
+from gossipfl.operator.directory import Operator, cluster_flag
+from gossipfl.operator.invitations.book import Book, Offer
+from gossipfl.operator.ledger import Member
+from gossipfl.operator.places import listed_states
 from gossipfl.protocol.invitations.messages import Verdict
 from gossipfl.protocol.invitations.rules import DEVICES_MAX, Issued
-from gossipfl.protocol.invitations.text import write_invitation
+from gossipfl.protocol.invitations.text import GATEWAY, PEER, SEAT, write_invitation
 
 ENDS: Final = {
     Verdict.USED: "used",
@@ -48,49 +52,62 @@ ENDS: Final = {
     metavar="DURATION",
     help="Time until the invitation expires, such as 10min or 2d; at most 30 days.",
 )
+@click.option(
+    "--role",
+    type=click.Choice([PEER, "seed", GATEWAY, "viewer"]),
+    help="What it admits: nodes that train, seed nodes, the microcontrollers of a gateway, or "
+    "computers that only run `gossipfl watch`. Default: peer, or the role of --replace.",
+)
+@click.option(
+    "--replace",
+    metavar="NAME",
+    help="Give the invited device the name of this one, which is revoked when the new one joins.",
+)
+@ANY_SIZE
 @click.option("--list", "lists", is_flag=True, help="List the invitations and their devices.")
 @click.option("--withdraw", type=int, metavar="NUMBER", help="Withdraw this invitation.")
 @CLUSTER
 @state_option("Directory of the node that answers. Needed only if the command does not find it.")
+@config_options("peer", "mdns", "interface", "web_authority")
 def invite(
     devices: int,
     valid: str,
+    role: str | None,
+    replace: str | None,
+    any_size: bool,
     lists: bool,
     withdraw: int | None,
     cluster: str | None,
     state: Path,
+    **flags: Any,
 ) -> None:
     """Print an invitation, with which other devices join the cluster.
 
-    A node of the cluster has to run on this computer, because it answers them. Keep the invitation
-    secret: it admits any device that has it.
+    The node on this computer answers them, also through a seed. Without one, the command stays and
+    answers through the members. Keep the invitation secret: it admits any device that has it.
 
     \b
     here:         gossipfl cluster invite --devices 2
     each device:  gossipfl node --join INVITATION --data readings.csv
     """
-    issues = bool(given_options() & {"devices", "valid"})
+    issues = bool(given_options() & {"devices", "valid", "role", "replace"})
     if [issues, lists, withdraw is not None].count(True) > 1:
         raise ConfigError("--list and --withdraw stand alone: run one command for each")
+    if replace is not None and devices > 1:
+        raise ConfigError("--replace is for one device: leave out --devices")
     state = expand(state).absolute()
-    book = Book(Operator(_find_directory(cluster, state)))
+    book = Book(Operator(find_key_directory(cluster, state, "invite")))
     if lists:
         _print_list(book)
     elif withdraw is not None:
         _withdraw(book, withdraw)
     else:
-        _issue(book, devices, _read_duration(valid), state)
-
-
-def _find_directory(cluster: str | None, state: Path) -> Path:
-    if cluster is not None or known_clusters():
-        return find_cluster(cluster)
-    if (state / IN_STATE).exists():
-        return state / IN_STATE
-    raise ConfigError(
-        "this computer has no cluster's signing key: invite on the device that made the cluster, "
-        "as the user of its node, once that has started"
-    )
+        offer = _make_offer(book.operator, role, replace)
+        if role == GATEWAY:
+            _check_chips(book.operator, any_size)
+        issue = partial(_issue, book, offer, devices, _read_duration(valid))
+        given = {key: value for key, value in flags.items() if value not in (None, ())}
+        _invite(book, issue, state, given)
 
 
 def _read_duration(text: str) -> float:
@@ -102,32 +119,98 @@ def _read_duration(text: str) -> float:
     return seconds
 
 
-def _issue(book: Book, devices: int, valid_s: float, state: Path) -> None:
-    """Only the invitation goes to standard output, so that a file or a variable can take it."""
+def _make_offer(operator: Operator, role: str | None, replace: str | None) -> Offer:
+    """Raises ConfigError for an unknown name."""
+    former = None if replace is None else _find_former(operator, replace)
+    if role is None and former is not None:
+        role = next((each for each in ("viewer", "seed") if each in former.roles), PEER)
+        return Offer(role, tuple(former.roles), former)
+    if role == GATEWAY:
+        return Offer(SEAT if operator.manifest.has_groups else GATEWAY, (PEER,), former)
+    return Offer(role or PEER, (role or PEER,), former)
+
+
+def _find_former(operator: Operator, name: str) -> Member:
+    named = [member for member in operator.members if member.name == name]
+    if not named:
+        show = f"gossipfl cluster show{cluster_flag(operator.path)}"
+        raise ConfigError(f"no device named {name} was ever admitted; see `{show}`")
+    return max(named, key=lambda member: member.serial)
+
+
+def _check_chips(operator: Operator, any_size: bool) -> None:
+    """Raises ConfigError if chips cannot train the cluster's model."""
+    from gossipfl.microcontrollers.gateway.register import check_trainable
+
+    check_trainable(operator.manifest, any_size)
+
+
+def _invite(
+    book: Book, issue: Callable[[Sequence[str]], Issued], state: Path, flags: dict[str, Any]
+) -> None:
+    """Let a node or `gossipfl watch` answer, or else this command."""
     import trio
 
-    from gossipfl.operator.invitations.finding import appoint_node
+    from gossipfl.operator.invitations.finding import appoint, describe_absence
 
     def note_wait(starting: Path) -> None:
         click.echo(f"Waiting for the node in {starting}, which is starting.", err=True)
 
     operator = book.operator
-    addresses = trio.run(appoint_node, operator, state, note_wait)
-    issued, invitation = book.issue(devices, valid_s, addresses)
+    listed = listed_states(operator.path)
+    found = trio.run(appoint, operator, [state, *listed, watch_state(operator)], note_wait)
+    if found.state is not None:
+        issue(found.addresses)
+        with suppress(StateError):  # it has just stopped, and answers after its start
+            digests, until_s = book.announcement()
+            ask_node(found.state, "announce", digests=digests, until_s=until_s)
+        return
+    if len(operator.devices) <= len(listed) and not operator.ledger.numbers_from:
+        raise StateError(describe_absence(operator, found.refusals))  # no member is elsewhere
+    from gossipfl.cli.support.inviting import Inviting
+
+    if sys.stderr.isatty():
+        click.echo("Looking for members that pass the invitation on.", err=True)
+    Inviting(book, flags, found.refusals).run(issue)
+
+
+def _issue(
+    book: Book, offer: Offer, devices: int, valid_s: float, addresses: Sequence[str]
+) -> Issued:
+    """Only the invitation goes to standard output, so that a file or a variable can take it."""
+    issued, invitation = book.issue(devices, valid_s, addresses, offer)
     click.echo(write_invitation(invitation))
-    lines = [
-        f"Invitation {issued.number} admits {_count(devices)} until "
-        f"{describe_moment(issued.expires_s)}. Keep it secret, and run on each device",
-        f"      gossipfl node --join INVITATION {source_option(operator)}",
-    ]
-    if operator.manifest.has_groups:
-        lines.append("Invited devices train only in a group. Check their names, then form it")
-        lines.append(f"      gossipfl release groups{cluster_flag(operator.path)}")
-    click.echo("\n".join(lines), err=True)
+    for line in _describe_use(book.operator, issued, offer):
+        click.echo(line, err=True)
+    return issued
+
+
+def _describe_use(operator: Operator, issued: Issued, offer: Offer) -> Iterator[str]:
+    from gossipfl.node.joining.joining import JOIN_COMMANDS
+
+    is_gateway = offer.role in (GATEWAY, SEAT)
+    yield (
+        f"Invitation {issued.number} admits {_count(issued.devices)} until "
+        f"{describe_moment(issued.expires_s)}. Keep it secret, and run on "
+        f"{'the gateway' if is_gateway else 'each device'}"
+    )
+    if offer.role == GATEWAY:
+        yield "      gossipfl gateway enrol NAME      (for each microcontroller)"
+    source = f" {source_option(operator)}" if offer.role == PEER else ""
+    yield f"      {JOIN_COMMANDS[offer.role]}{source}"
+    if offer.former is not None:
+        revoked = "" if offer.former.revoked else " Its former certificate is revoked then."
+        yield f"That device becomes {offer.former.name}.{revoked}"
+    if operator.manifest.has_groups and PEER in offer.roles:
+        if offer.former is None:
+            yield "Invited devices train only in a group. Check their names, then form it"
+        else:
+            yield "It trains only in a group. Once it has joined, form the groups anew"
+        yield f"      gossipfl release groups{cluster_flag(operator.path)}"
 
 
 def _withdraw(book: Book, number: int) -> None:
-    names = _names(book, book.withdraw(number))
+    names = book.names(book.withdraw(number))
     click.echo(f"Withdrew invitation {number}.")
     if names:
         command = f"gossipfl cluster revoke NAME{cluster_flag(book.operator.path)}"
@@ -141,15 +224,10 @@ def _print_list(book: Book) -> None:
         if issued.end is not None:
             state = ENDS[issued.end]
         line = f"{issued.number}  {state}, {len(issued.used_by)} of {_count(issued.devices)}"
-        names = _names(book, issued)
+        names = book.names(issued)
         click.echo(f"{line}: {', '.join(names)}" if names else line)
     if not invitations:
         click.echo("No invitations.")
-
-
-def _names(book: Book, issued: Issued) -> list[str]:
-    names = {member.public_key: member.name for member in book.operator.members}
-    return [names[key] for key in issued.used_by if key in names]
 
 
 def _count(devices: int) -> str:

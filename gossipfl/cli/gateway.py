@@ -10,7 +10,7 @@ from gossipfl.cli.options.any_size import ANY_SIZE
 from gossipfl.cli.options.fields import config_options, flags_of
 from gossipfl.cli.options.shared import AS_JSON, path_option, state_option
 from gossipfl.cli.support.lazy import Group
-from gossipfl.cli.support.running import CONFIG, EVENTS, prepare_to_stay, warn_of_replaced
+from gossipfl.cli.support.running import CONFIG, EVENTS, prepare_to_stay, say, warn_of_replaced
 from gossipfl.cli.support.sections import SectionedCommand
 from gossipfl.microcontrollers.gateway.register import GATEWAY, Register
 from gossipfl.microcontrollers.gateway.settings import (
@@ -30,9 +30,9 @@ def command() -> None:
     """Run a gateway, with a node for each microcontroller.
 
     \b
-    gateway   gossipfl gateway enrol thermostat       (prints a code and a public key)
-    operator  gossipfl cluster admit thermostat --public-key KEY
-    gateway   gossipfl gateway admit thermostat.join
+    gateway   gossipfl gateway enrol thermostat       (prints a code)
+    operator  gossipfl cluster invite --role gateway
+    gateway   gossipfl gateway admit INVITATION
     gateway   gossipfl gateway run --uart /dev/ttyUSB0
     device    store the code on it, once
     """
@@ -65,15 +65,30 @@ def enrol(name: str, state: Path, any_size: bool) -> None:
         click.echo(f"      gossipfl cluster admit {name} --public-key {key}")
         click.echo(f"Copy {name}.join to this gateway, and run here")
         click.echo(f"      gossipfl gateway admit {name}.join{state_flag(state, 'gateway')}")
+        click.echo("That command also takes the line of `gossipfl cluster invite --role gateway`.")
 
 
 @command.command()
-@click.argument("join_file", type=click.Path(path_type=Path))
+@click.argument("join", type=click.Path(path_type=Path), metavar="INVITATION_OR_JOIN_FILE")
 @STATE
 @ANY_SIZE
-def admit(join_file: Path, state: Path, any_size: bool) -> None:
-    """Store the join file of a device, or of the gateway. A running gateway uses it immediately."""
-    click.echo(f"{Register(state).admit(join_file, any_size=any_size)} is admitted")
+@config_options("peer", "mdns", "interface", "web_authority")
+def admit(join: Path, state: Path, any_size: bool, **flags: Any) -> None:
+    """Admit all enrolled devices by an invitation, or one by its join file.
+
+    With secure aggregation, either admits the gateway. A running gateway uses it immediately.
+    """
+    from gossipfl.microcontrollers.gateway.invited import admit_invited
+    from gossipfl.node.joining.joining import read_join
+    from gossipfl.node.settings import given_config
+
+    register = Register(state)
+    given = read_join(join)
+    if isinstance(given, bytes):
+        click.echo(f"{register.admit(join, any_size=any_size)} is admitted")
+        return
+    for name in admit_invited(register, given, given_config(None, flags), say, any_size=any_size):
+        click.echo(f"{name} is admitted")
 
 
 @command.command()

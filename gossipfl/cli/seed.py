@@ -41,9 +41,8 @@ def command(config: Path | None, join: Path | None, events: str, **flags: Any) -
     after kill -9.
 
     \b
-    seed      gossipfl key --state ~/.gossipfl/seed
-    operator  gossipfl cluster admit attic --role seed --public-key KEY
-    seed      gossipfl seed --join attic.join
+    operator  gossipfl cluster invite --role seed
+    seed      gossipfl seed --join INVITATION
     nodes     gossipfl node --data readings.csv --peer ATTIC:7411
     """
     given = {key: value for key, value in flags.items() if value not in (None, ())}

@@ -58,6 +58,7 @@ OWN: Final = (
 # Options for a single run.
 ONCE: Final = ("text", "as_json", "save")
 ABSENT: Final = {"--save": "the service keeps the options that you give here, so leave it out"}
+ROLES: Final = {"node": "peer", "seed": "seed", "watch": "viewer"}
 _JOIN_KEYS: Final = ("state", "peer", "mdns", "interface", "web_authority")
 _TAKE: Final = """
 import json, sys
@@ -65,9 +66,9 @@ from pathlib import Path
 from gossipfl.errors import GossipFLError
 from gossipfl.cli.support.running import take_join
 from gossipfl.node.settings import given_config
-join, is_node, flags = json.load(sys.stdin)
+join, role, flags = json.load(sys.stdin)
 try:
-    take_join(given_config(None, flags), Path(join), is_node=is_node)
+    take_join(given_config(None, flags), Path(join), role=role)
 except GossipFLError as error:
     sys.exit(str(error))
 """
@@ -147,7 +148,7 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
                     "leave out --join: the service shows the cluster of this computer"
                 )
         elif kind != "gateway" and (join is not None or not settings.may_be_alone):
-            _check_admission(settings, join, user, is_node=kind == "node")
+            _check_admission(settings, join, user, ROLES[kind])
         if kind == "node" and user == getpass.getuser():
             _check_alarms(settings)
         _install(manager, name or kind, text, start=not no_start)
@@ -227,13 +228,14 @@ def _check_data(settings: NodeConfig) -> None:
     check_data_exists(settings)
 
 
-def _check_admission(settings: NodeConfig, join: Path | None, user: str, *, is_node: bool) -> None:
+def _check_admission(settings: NodeConfig, join: Path | None, user: str, role: str) -> None:
     """Stores the join file. Without an admission, the service would fail again and again."""
     state = settings.state
     if join is not None:
-        _take_join(settings, join, user, is_node=is_node)
+        _take_join(settings, join, user, role)
     elif not (state / "admission.join").exists():
-        invited = "--join INVITATION from `gossipfl cluster invite`, or " if is_node else ""
+        option = "" if role == "peer" else f" --role {role}"
+        invited = f"--join INVITATION from `gossipfl cluster invite{option}`, or "
         raise ConfigError(
             f"the device in {state} is in no cluster yet: add {invited}--join FILE, with the file "
             "that the operator gets from `gossipfl cluster admit`"
@@ -251,9 +253,9 @@ def _check_alarms(settings: NodeConfig) -> None:
         check_alarms(settings, current_agreement(home, admission), *further)
 
 
-def _take_join(settings: NodeConfig, join: Path, user: str, *, is_node: bool) -> None:
+def _take_join(settings: NodeConfig, join: Path, user: str, role: str) -> None:
     if user == getpass.getuser():
-        take_join(settings, join, is_node=is_node)
+        take_join(settings, join, role=role)
         return
     # The files must belong to the user of the service.
     account = pwd.getpwnam(user)
@@ -266,7 +268,7 @@ def _take_join(settings: NodeConfig, join: Path, user: str, *, is_node: bool) ->
         group=account.pw_gid,
         extra_groups=os.getgrouplist(user, account.pw_gid),
         # Other users could read an invitation among the arguments.
-        input=json.dumps([join, is_node, flags], default=str),
+        input=json.dumps([join, role, flags], default=str),
         capture_output=True,
         text=True,
     )

@@ -9,8 +9,8 @@ from attrs import evolve, frozen
 from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.options.shared import AS_JSON, CLUSTER, WATCH, path_option
 from gossipfl.cli.output.plain import print_json
-from gossipfl.cli.support.running import CONFIG, JOIN, prepare_to_stay, warn_of_replaced
-from gossipfl.cli.support.watching import ask_fleet, ask_viewer, watch_state
+from gossipfl.cli.support.running import CONFIG, JOIN, prepare_to_stay, take_join, warn_of_replaced
+from gossipfl.cli.support.watching import ask_fleet, ask_viewer, watch_state, with_contacts
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig, load_beside
 from gossipfl.errors import ConfigError
@@ -69,13 +69,12 @@ def command(
     privacy, it has only the alarms of devices on which `gossipfl disclose alarms` was run.
 
     This computer joins the cluster as a viewer. It does not train, and no device opens a port for
-    it. If the cluster was created on this computer, nothing else is needed. Otherwise the operator
-    admits it:
+    it. If the cluster's signing key is on this computer, nothing else is needed. Otherwise the
+    operator invites it:
 
     \b
-    here      gossipfl key --state ~/.gossipfl/watch
-    operator  gossipfl cluster admit laptop --role viewer --public-key KEY
-    here      gossipfl watch --join laptop.join
+    operator  gossipfl cluster invite --role viewer
+    here      gossipfl watch --join INVITATION
     """
     from gossipfl.kernels.toolchain.executable import decline
 
@@ -146,14 +145,17 @@ def _watch(
 
     from gossipfl.monitoring.own_page import guess_reporter
     from gossipfl.monitoring.page.fleet_routes import FleetRoutes
-    from gossipfl.node.device import take_join_file
+    from gossipfl.operator.inviting_viewer import ViewerInviter
     from gossipfl.operator.viewer.opening import ViewerDevice, admit_itself, run_viewer
     from gossipfl.operator.viewer.proposals import update_notice, watch_offers
 
     if join is not None:
-        take_join_file(settings.state, join)
+        take_join(settings, join, role="viewer")
     elif operator is not None:
         admit_itself(settings.state, operator)
+    device = ViewerDevice(with_contacts(settings, operator))
+    inviter = None if operator is None or server is None else ViewerInviter(operator, device)
+    device.custody = inviter
     found: FleetView | None = None
 
     async def use(viewer: "Viewer", steering: "Steering | None") -> None:
@@ -164,6 +166,8 @@ def _watch(
                 await update_notice(operator, viewer)
             found = viewer.view()
             return
+        if inviter is not None:
+            inviter.viewer = viewer
         routes = FleetRoutes(
             viewer, server.token, steering, labelling=viewer.links.labelling
         ).routes()
@@ -175,5 +179,5 @@ def _watch(
                 nursery.start_soon(watch_offers, operator, viewer)
             click.echo(f"{viewer.view().cluster}: {address}")
 
-    trio.run(run_viewer, ViewerDevice(settings), operator, use)
+    trio.run(run_viewer, device, operator, use)
     return found

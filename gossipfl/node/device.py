@@ -34,6 +34,7 @@ from gossipfl.runtime.environment import (
 from gossipfl.runtime.kernels import compile_model
 from gossipfl.runtime.memory import return_unused
 from gossipfl.runtime.observer import Observer, Sink, observer_for_threads
+from gossipfl.runtime.own_knocks import OwnKnocks
 from gossipfl.runtime.service import Service, running
 from gossipfl.runtime.signals import cancel_on_signal
 from gossipfl.runtime.state.carried import carry_alarms, carry_model
@@ -112,6 +113,7 @@ class Device(OpenedDevice):
         super().__init__(
             config, *sinks, run_blocking=run_blocking, opener=opener, may_move=may_move
         )
+        self.own_knocks = OwnKnocks(self.home.path)
         self.custody = None if open_custody is None else open_custody(self)
         if not config.pictures_mb:  # also without a page or a camera
             from gossipfl.monitoring.pictures.store import PictureStore
@@ -283,6 +285,7 @@ class Device(OpenedDevice):
             watches_files=has_threads and config.usual_interval_s >= USUAL_INTERVAL_S,
             moved=wait_for_change,
             answer_knock=None if self.custody is None else self.custody.answer,
+            own_knocks=self.own_knocks,
             inviter_address=noted_inviter(self.home, self.credentials.cluster_id),
         )
         saved = self.saved
@@ -337,6 +340,7 @@ class Device(OpenedDevice):
             answers = dict(agent.answers())
             if self.custody is not None:
                 answers["invite"] = self.custody.appoint
+                answers["announce"] = self.own_knocks.replace
             socket = self.home.status_socket
             await start_status(nursery, socket, answers, self.observer)
             dropped = (
@@ -386,8 +390,5 @@ def take_join_file(state: Path, join_file: Path) -> None:
 
     given = read_join(join_file)
     if not isinstance(given, bytes):
-        raise ConfigError(
-            "an invitation admits only `gossipfl node`: get a join file with `gossipfl cluster "
-            "admit NAME --public-key KEY --role ROLE`"
-        )
+        raise ConfigError("this needs a join file, from `gossipfl cluster admit`")
     take_admission(Home(state), given)

@@ -62,7 +62,7 @@ FROM_FIRST_ROWS: Final = (
 def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) -> None:
     """Give a device that is in no cluster its own, if it has addresses, or files and a task.
 
-    It continues a cluster that it has left, or joins a restored one that is vacant.
+    It joins a restored cluster that is vacant, or continues one that it has left.
     Call this after a join file was taken.
     say: gets sentences for the owner. Raises ConfigError, DataError or StateError.
     """
@@ -71,13 +71,14 @@ def open_alone(config: NodeConfig, say: Callable[[str], None] = lambda _: None) 
     for each in split(asked) if asked else ():
         specs_of(corrected({}, {**each, **config.model_options}), has_rows=has_example(config))
     if not home.admission.exists():
-        if (continuation := find_continuation(home, config)) is not None:
-            _continue(home, config, continuation, say)
-        elif config.data is None or not config.may_be_alone:
-            return
-        elif (vacant := find_vacant(home)) is not None:
+        may_found = config.data is not None and config.may_be_alone
+        if may_found and (vacant := find_vacant(home)) is not None:
             _check_succession(home, config, vacant)
             succeed(home, config, vacant, say)
+        elif (continuation := find_continuation(home, config)) is not None:
+            _continue(home, config, continuation, say)
+        elif not may_found:
+            return
         else:
             _create(home, config, say)
     if asked and own_operator(home) is None and not _has_tasks(home, asked):

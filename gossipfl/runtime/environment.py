@@ -13,6 +13,7 @@ from gossipfl.common.conditions.values import DeviceValues
 from gossipfl.common.records import frozen
 from gossipfl.runtime.conditions.device import DeviceSensors
 from gossipfl.runtime.observer import Observer
+from gossipfl.runtime.own_knocks import OwnKnocks
 from gossipfl.transports.base import Link, Transport
 from gossipfl.transports.discovery import Discovery
 from gossipfl.transports.interfaces import Interface
@@ -37,6 +38,7 @@ class Environment:
     moved: returns when the interfaces may have changed, at the latest after the given seconds.
     watches_files: whether to ask the system for the changes of files; see `FileWatch`.
     answer_knock: serves the link of an invited device, after its first frame.
+    own_knocks: those that `answer_knock` knows.
     inviter_address: of the node that has admitted this device by an invitation.
     """
 
@@ -53,6 +55,7 @@ class Environment:
     random_bytes: RandomBytes = os.urandom
     read_device: ReadDevice = Factory(lambda: DeviceSensors().read)
     answer_knock: Callable[[Link, bytes], Awaitable[None]] | None = None
+    own_knocks: OwnKnocks = Factory(OwnKnocks)
     inviter_address: str | None = None
 
 

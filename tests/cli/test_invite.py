@@ -4,6 +4,7 @@ import os
 import pwd
 import socket
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,8 +13,9 @@ from attrs import evolve
 
 from gossipfl import Node
 from gossipfl.cli.support.running import INVITATION_VARIABLE
+from gossipfl.config import NodeConfig
 from gossipfl.errors import Untrusted
-from gossipfl.node.joining.joining import read_join
+from gossipfl.node.joining.joining import join_cluster, read_join
 from gossipfl.operator.directory import Operator, find_cluster
 from gossipfl.operator.grouping import current_groups
 from gossipfl.operator.invitations.book import Book
@@ -24,11 +26,13 @@ from gossipfl.transports.address import parse_address
 INVITATION = Invitation(bytes(16), bytes(range(16)))
 TEXT = write_invitation(INVITATION)
 PATIENCE_S = 180
+INVITE = ("cluster", "invite", "--no-mdns")
 
 
 @pytest.fixture(autouse=True)
 def patient_queries(monkeypatch):
     monkeypatch.setattr("gossipfl.runtime.status_socket.TIMEOUT_S", PATIENCE_S)
+    monkeypatch.setattr("gossipfl.operator.inviting_viewer.SEARCH_S", 0.0)
 
 
 @pytest.fixture
@@ -61,7 +65,7 @@ def knock(address):
 @pytest.mark.long
 def test_a_created_cluster_admits_by_address_while_a_stranger_knocks(rows, run, ok, refused):
     create(ok, "home")
-    assert "no node of cluster home runs on this computer" in refused("cluster", "invite")
+    assert "no node of cluster home runs on this computer" in refused(*INVITE)
     assert ok("cluster", "invite", "--list") == "No invitations.\n"
     exchanged = threading.Event()
     addresses = []
@@ -89,7 +93,7 @@ def test_a_created_cluster_admits_by_address_while_a_stranger_knocks(rows, run, 
         assert ok("cluster", "invite", "--list").startswith("1  open until ")
         assert "It has admitted" in ok("cluster", "invite", "--withdraw", "1")
         assert ok("cluster", "invite", "--list").startswith("1  withdrawn, 1 of 2 devices: ")
-    assert "first again" in refused("cluster", "invite")
+    assert "first again" in refused(*INVITE)
     with node("second", join=text):  # a member needs no answer
         pass
     moved = write_invitation(evolve(read_join(Path(text)), addresses=()))
@@ -102,10 +106,64 @@ def test_a_directory_elsewhere_needs_the_state_once(rows, run, ok, refused):
     create(ok, "./keys", "--directory", "keys")
     ok("cluster", "create", "other", "--features", "2")
     with node("first", join="first.join"):
-        assert "in another cluster" in refused("cluster", "invite", "--state", "first")
-        assert "--state" in refused("cluster", "invite", "--cluster", "./keys")
+        assert "in another cluster" in refused(*INVITE, "--state", "first")
+        assert "--state" in refused(*INVITE, "--cluster", "./keys")
         assert run("cluster", "invite", "--cluster", "./keys", "--state", "first")[0] == 0
         assert run("cluster", "invite", "--cluster", "./keys")[0] == 0
+
+
+@pytest.mark.long
+def test_seeds_viewers_and_chips_join_by_invitations(rows, run, ok, refused, monkeypatch):
+    def invite(role, *options):
+        status, text, advice = run(*INVITE, "--role", role, *options)
+        assert status == 0
+        return text.strip(), advice
+
+    monkeypatch.setattr(socket, "gethostname", lambda: "host")
+    monkeypatch.setattr("gossipfl.operator.viewer.viewer.SETTLED_S", 0.1)
+    create(ok, "home")
+    with node("first", join="first.join"):
+        text, advice = invite("seed")
+        assert "gossipfl seed --join INVITATION" in advice
+        assert "still unused" in refused("node", "--data", "rows.csv", "--no-mdns", "--join", text)
+        with monkeypatch.context() as patch:
+            patch.setattr(os, "geteuid", lambda: 1000)
+            run("service", "install", "seed", "--join", text, "--no-mdns", "--no-start")
+        text, _ = invite("gateway", "--devices", "2")
+        admit = ("gateway", "admit", text, "--no-mdns")
+        assert "gossipfl gateway enrol NAME" in refused(*admit)
+        for name in ("lamp", "door"):
+            ok("gateway", "enrol", name)
+        assert run(*admit)[1] == "door is admitted\nlamp is admitted\n"
+        text, _ = invite("viewer")
+        assert run("watch", "--join", text, "--text", "--no-mdns")[0] == 0
+    roles = {member.name: member.roles for member in Operator(find_cluster(None)).members}
+    assert roles["seed-host"] == ["seed"]
+    assert roles["viewer-host"] == ["viewer"]
+    assert roles["lamp"] == ["peer"]
+
+
+@pytest.mark.long
+def test_a_computer_without_a_node_answers_through_a_member(rows, run, ok, monkeypatch):
+    monkeypatch.setattr("gossipfl.operator.inviting_viewer.SEARCH_S", PATIENCE_S)
+    monkeypatch.setattr("gossipfl.operator.viewer.viewer.SETTLED_S", 0.1)
+    monkeypatch.setattr("gossipfl.cli.support.inviting.LINGER_S", 0.0)
+    create(ok, "./keys", "--directory", "keys")
+    events = []
+    joins = []
+
+    def join_meanwhile(invitation):
+        config = NodeConfig(state=Path("second"), mdns=False, machine=("pump",))
+        joins.append(pool.submit(join_cluster, config, invitation, id))
+        return write_invitation(invitation)
+
+    monkeypatch.setattr("gossipfl.cli.cluster_invite.write_invitation", join_meanwhile)
+    with ThreadPoolExecutor() as pool, node("first", join="first.join", on_event=events.append):
+        (address,) = [each["address"] for each in events if each["event"] == "node.ready"]
+        status, _, said = run(*INVITE, "--cluster", "./keys", "--peer", address)
+        joins[0].result()
+    assert status == 0
+    assert "Admitted pump." in said
 
 
 @pytest.mark.parametrize(
@@ -116,6 +174,8 @@ def test_a_directory_elsewhere_needs_the_state_once(rows, run, ok, refused):
         (("--valid", "0s"), "longer than 0 s"),
         (("--withdraw", "7"), "no invitation 7"),
         (("--list", "--devices", "2"), "stand alone"),
+        (("--replace", "pi"), "no device named pi was ever admitted"),
+        (("--replace", "pi", "--devices", "2"), "for one device"),
     ],
 )
 def test_wrong_options_are_refused(ok, refused, options, message):
@@ -124,7 +184,7 @@ def test_wrong_options_are_refused(ok, refused, options, message):
 
 
 def test_a_computer_without_the_key_says_where_to_invite(refused, monkeypatch):
-    monkeypatch.setattr("gossipfl.cli.cluster_invite.known_clusters", list)
+    monkeypatch.setattr("gossipfl.cli.support.key_directory.known_clusters", list)
     assert "on the device that made the cluster" in refused("cluster", "invite")
 
 
@@ -134,7 +194,7 @@ def test_no_error_quotes_an_invitation(rows, run, refused, monkeypatch):
     for typo in (TEXT[:-1], TEXT[1:], "short"):
         assert refused(*start, "--join", typo) == MISTYPED
     assert TEXT[32:57] not in run(*start, "--join", TEXT, "--join", TEXT[:-1])[2]
-    assert "admits only `gossipfl node`" in refused("seed", "--no-mdns", "--join", TEXT)
+    assert "is for `gossipfl node --join" in refused("seed", "--no-mdns", "--join", TEXT)
     for misplaced in (start, (*start, "--config"), ("cluster", "invite", "--withdraw")):
         errors = run(*misplaced, TEXT)[2]
         assert "INVITATION" in errors

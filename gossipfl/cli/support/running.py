@@ -46,7 +46,7 @@ CONFIG = path_option(
 )
 JOIN = path_option(
     "--join",
-    help="Join file from the operator. A node also takes an invitation, or a file with one, and "
+    help="Invitation or join file from the operator, or a file with an invitation. A node also "
     f"reads {INVITATION_VARIABLE}. Needed only at the first start, and to move the device to "
     "another cluster.",
     callback=_join_or_variable,
@@ -89,7 +89,7 @@ def run_device(
     with undisturbed_start():
         is_node = "opener" not in brought
         if join is not None:  # before the long imports, so a refusal comes at once
-            take_join(settings, join, is_node=is_node)
+            take_join(settings, join, role="peer" if is_node else "seed")
 
         import trio
 
@@ -116,16 +116,11 @@ def run_device(
     trio.run(device.run)
 
 
-def take_join(settings: NodeConfig, join: Path, *, is_node: bool) -> None:
-    """Take the value of --join. Only a node takes an invitation."""
-    if not is_node:
-        from gossipfl.node.device import take_join_file
-
-        take_join_file(settings.state, join)
-        return
+def take_join(settings: NodeConfig, join: Path, *, role: str) -> None:
+    """Take the value of --join.  role: that which an invitation must have."""
     from gossipfl.node.joining.joining import join_cluster, read_join
 
-    join_cluster(settings, read_join(join), say)
+    join_cluster(settings, read_join(join), say, role)
 
 
 def say(text: str) -> None:

@@ -1,6 +1,6 @@
 """Opens links: encrypts them, verifies the peer, and exchanges hello messages."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 import trio
@@ -37,8 +37,12 @@ class Handshakes:
     port: where peers can dial this node; 0 before it listens, and on transports without ports.
     """
 
-    def __init__(self, context: Context) -> None:
+    def __init__(
+        self, context: Context, on_knock: Callable[[Link, bytes], Awaitable[None]] | None = None
+    ) -> None:
+        """on_knock: serves the link of an invited device, after its first frame."""
         self.port = 0
+        self._on_knock = on_knock
         self._context = context
 
     async def probe(self, transport: Transport, member: Id, address: str) -> bool:
@@ -76,9 +80,8 @@ class Handshakes:
             first = await await_message(link)
             if not is_knock(first):
                 return await self.shake(link, None, first)
-        answer_knock = self._context.environment.answer_knock
-        if answer_knock is not None:
-            await answer_knock(link, first)
+        if self._on_knock is not None:
+            await self._on_knock(link, first)
         return None
 
     async def shake(

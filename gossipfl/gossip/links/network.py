@@ -8,13 +8,24 @@ import trio
 from gossipfl.gossip.links.address_watch import AddressWatch
 from gossipfl.gossip.links.connector import Connector
 from gossipfl.gossip.links.discovery import run_discovery
+from gossipfl.gossip.links.knocks import passes_knocks
+from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import MEMBERS, Peers
 from gossipfl.gossip.links.search import Search
 from gossipfl.gossip.links.session import Handlers, Sessions
+from gossipfl.protocol.membership.records import Record
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.service import run_together, running
 from gossipfl.transports.address import parse_address
 from gossipfl.transports.interfaces import ANY_HOST
+from gossipfl.transports.relay import parse_relay_address
+
+
+def addresses_of(member: Neighbour, record: Record | None) -> list[str]:
+    """That of the link, and the member's own first choice, which may suit another site better."""
+    announced = () if record is None else record.presence.addresses[:1]
+    addresses = dict.fromkeys(filter(None, (member.address, *announced)))
+    return [address for address in addresses if parse_relay_address(address) is None]
 
 
 class Network:
@@ -55,9 +66,20 @@ class Network:
             )
 
     def addresses(self) -> tuple[str, ...]:
-        """Where other devices can dial this node without a relay, once it listens."""
+        """Where an invited device reaches this node, once it listens: directly or by a seed.
+
+        The most useful ones come first, because an invitation holds only three.
+        """
         host, port = self._bound()
-        return self.address_watch.direct(host, port, self._context.environment.interfaces())
+        direct = self.address_watch.direct(host, port, self._context.environment.interfaces())
+        # Addresses of IPv6 would double the length of the line.
+        own = [address for address in direct if not address.startswith("[")] or direct[:1]
+        passing: list[str] = []
+        for member in filter(passes_knocks, self._peers.mesh):
+            if member.link.identity.is_seed:
+                entry = self._peers.overlay.members.get(member.id)
+                passing += addresses_of(member, None if entry is None else entry.record)
+        return tuple(dict.fromkeys((*own[:1], *passing, *own[1:])))
 
     def _named_peers(self) -> tuple[str, ...]:
         """Those of the settings, and the inviting node until this one remembers a member."""

@@ -85,8 +85,8 @@ class Peers:
             dials=self._dials,
             can_wait=self._can_wait,
         )
-        self.handshakes = Handshakes(context)
         self.relaying = Relaying(context, self.mesh)
+        self.handshakes = Handshakes(context, self.relaying.knocks.answer)
         answers = partial(self.handshakes.probe, self.relaying.transport)
         self.membership = MembershipService(context, self.mesh, self.overlay, answers)
         self.overlay.recall(context.saved.kept.get(MEMBERS, ()), trio.current_time())

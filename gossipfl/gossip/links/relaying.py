@@ -12,7 +12,9 @@ from attrs import define
 
 from gossipfl.common.records import frozen
 from gossipfl.errors import PeerError, RemoteProtocolError, Unreachable
+from gossipfl.gossip.links.knocks import Knocks
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
+from gossipfl.protocol.invitations.passing import RELAY_NUMBER
 from gossipfl.protocol.membership.records import Id, id_of
 from gossipfl.protocol.membership.token_bucket import TokenBucket
 from gossipfl.protocol.wire.messages import Message
@@ -22,7 +24,7 @@ from gossipfl.transports.base import Link
 from gossipfl.transports.relay import WAITING_MAX, RelayLink, RelayTransport, relay_address
 
 # Relayed links are numbered from 1 to this.
-NUMBER_MAX: Final = 2**16 - 1
+NUMBER_MAX: Final = RELAY_NUMBER - 1
 # Limits of one seed: relayed links, those that one member opened, and bytes a minute on each.
 PAIRS_MAX: Final = 64
 PAIRS_OF_ONE_MAX: Final = 8
@@ -62,9 +64,11 @@ class Relaying:
     """Relayed links of one node.
 
     transport: the device's transport, which can also dial members through a seed.
+    knocks: passes invited devices on, in every node.
     """
 
     def __init__(self, context: Context, mesh: Mesh) -> None:
+        self.knocks = Knocks(context, mesh)
         self.transport = RelayTransport((context.daily_limit or context.environment).transport)
         self._own = id_of(context.own_key)
         self._is_seed = context.is_seed
@@ -81,6 +85,7 @@ class Relaying:
         """Until cancelled."""
         async with trio.open_nursery() as nursery:
             self._nursery = nursery
+            await nursery.start(self.knocks.run)
             task_status.started()
             try:
                 await trio.sleep_forever()
@@ -102,6 +107,8 @@ class Relaying:
         match message:
             case RelayOpen(number, member):
                 await self._on_open(neighbour, number, member)
+            case RelayFrame(number, True, body) if self._is_knock(neighbour, number):
+                await self.knocks.handle(neighbour, body)
             case RelayFrame(number, mine, body):
                 self._on_frame((neighbour.id, number, not mine), body)
             case RelayClose(number, mine, reason):
@@ -109,6 +116,7 @@ class Relaying:
 
     def unlinked(self, neighbour: Neighbour) -> None:
         """End all relayed links that went through this neighbour."""
+        self.knocks.unlinked(neighbour)
         for end, link in list(self._ends.values()):
             if end.neighbour is neighbour:
                 del self._ends[end.key]
@@ -121,6 +129,12 @@ class Relaying:
         """Addresses at which other members can dial this node through its seeds."""
         seeds = [neighbour for neighbour in self._mesh if neighbour.link.identity.is_seed]
         return tuple(relay_address(self._own, seed.id) for seed in seeds)
+
+    def _is_knock(self, neighbour: Neighbour, number: int) -> bool:
+        """Earlier releases can give the reserved number to a relayed link."""
+        key = neighbour.id, number, False
+        is_open = key in self._ends or key in self._passages
+        return number == RELAY_NUMBER and not is_open
 
     async def _on_open(self, neighbour: Neighbour, number: int, member: Id) -> None:
         end = End(neighbour, number, ours=False)

@@ -188,7 +188,7 @@ class Register:
         """Raises ConfigError if the gateway is a member, and chips cannot train the model."""
         given = stored_admission(self.seat / ADMISSION, self.key()) if self.has_seat else None
         if given is not None:
-            _check_model(_agreement(self.seat, given), any_size)
+            check_trainable(_agreement(self.seat, given), any_size)
 
     def _admit_seat(self, given: Admission, sealed: bytes, any_size: bool) -> None:
         agreement = _agreement(self.seat, given)
@@ -198,7 +198,7 @@ class Register:
                 "a gateway is itself a member only with secure aggregation: the operator revokes "
                 "it, and admits the key that `gossipfl gateway enrol` prints for each device"
             )
-        _check_model(agreement, any_size or self.has_seat)
+        check_trainable(agreement, any_size or self.has_seat)
         home = Home(self.seat)
         stored = stored_admission(home.admission, key)
         if stored is not None and stored.authority != given.authority:
@@ -227,7 +227,7 @@ class Register:
             if stored is None and self.has_seat:  # its database belongs to the seat's cluster
                 raise ConfigError(_OTHER_CLUSTER)
             is_other = stored is not None and stored.authority != given.authority
-            _check_model(agreement, any_size or (stored is not None and not is_other))
+            check_trainable(agreement, any_size or (stored is not None and not is_other))
             if is_other and folder.home.database.exists():
                 _move(folder, agreement.id, sealed)
             else:
@@ -269,7 +269,7 @@ def _agreement(folder: Path, given: Admission) -> "Agreement":
     return first_agreement(open_agreement(given), definition)
 
 
-def _check_model(agreement: "Agreement", any_size: bool) -> None:
+def check_trainable(agreement: "Agreement", any_size: bool) -> None:
     """Raises ConfigError if chips cannot train it. A draft has no model yet."""
     from gossipfl.cluster.draft import Draft
     from gossipfl.cluster.manifest import Manifest

@@ -6,14 +6,18 @@ import socket
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING, Final
 
 import trio
 
-from gossipfl.common.files import read_bytes
+from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.config import NodeConfig
-from gossipfl.errors import Untrusted
-from gossipfl.protocol.invitations.messages import NAME_MAX
+from gossipfl.errors import ConfigError, Untrusted
+from gossipfl.protocol.invitations.messages import NAME_MAX, write_knock
 from gossipfl.protocol.invitations.text import (
+    GATEWAY,
+    PEER,
+    SEAT,
     TEXT_MAX,
     Invitation,
     read_invitation,
@@ -21,6 +25,7 @@ from gossipfl.protocol.invitations.text import (
 )
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, MAGIC, open_with
 from gossipfl.protocol.security.authority import cluster_id_of
+from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import (
     ADMISSION,
@@ -30,6 +35,20 @@ from gossipfl.runtime.state.moving import (
     stored_admission,
     take_admission,
 )
+
+if TYPE_CHECKING:
+    from gossipfl.node.joining.request import Reply
+
+# In a state directory: the knock of the last invitation by which this device has replaced one.
+REPLACED: Final = "replaced"
+# What takes an invitation of each role.
+JOIN_COMMANDS: Final = {
+    PEER: "gossipfl node --join INVITATION",
+    "seed": "gossipfl seed --join INVITATION",
+    "viewer": "gossipfl watch --join INVITATION",
+    GATEWAY: "gossipfl gateway admit INVITATION",
+    SEAT: "gossipfl gateway admit INVITATION",
+}
 
 
 def read_join(value: Path) -> Invitation | bytes:
@@ -46,24 +65,76 @@ def read_join(value: Path) -> Invitation | bytes:
     return content
 
 
-def join_cluster(config: NodeConfig, given: Invitation | bytes, say: Callable[[str], None]) -> None:
+def join_cluster(
+    config: NodeConfig, given: Invitation | bytes, say: Callable[[str], None], role: str = PEER
+) -> None:
     """Store the admission. A member of the invitation's cluster asks no other device.
 
-    say: gets sentences on the progress. Raises ConfigError, StateError, Unreachable or Untrusted.
+    say: gets sentences on the progress.  role: that of the program which is to run.
+    Raises ConfigError, StateError, Unreachable or Untrusted.
     """
     home = Home(config.state)
     if isinstance(given, bytes):
         take_admission(home, given)
         return
-    join_file = _stored_join_file(home, given.cluster_id) or _fetch(home, config, given, say)
-    take_admission(home, join_file)
+    check_role(given, role)
+    # A member has to ask for its own replacement, but only once.
+    knock = write_knock(given.key)
+    is_due = given.replaces and read_present(home.path / REPLACED, len(knock)) != knock
+    if not is_due and (stored := _stored_join_file(home, given.cluster_id)):
+        take_admission(home, stored)
+        return
+    # The key is on the disk before the invitation is used for it.
+    key = home.device_key()
+    reply = fetch(key, name_for(role, config), config, given, say)
+    note_inviter(home, given.cluster_id, reply.address)
+    take_admission(home, reply.join_file)
+    if given.replaces:
+        write_private(home.path / REPLACED, knock)
+    say(f"this device is admitted as {open_with(key, reply.join_file).certificate_of(key).name}")
+
+
+def check_role(invitation: Invitation, role: str) -> None:
+    """Raises ConfigError if the invitation is for another program."""
+    if invitation.role != role:
+        option = "" if role == PEER else f" --role {role}"
+        raise ConfigError(
+            f"the invitation is for `{JOIN_COMMANDS[invitation.role]}`, and is still unused. For "
+            f"this command, get one with `gossipfl cluster invite{option}`"
+        )
 
 
 def default_name(config: NodeConfig) -> str:
     """The name of the device's only machine, or else its host name."""
     names = config.machine_names
-    given = names[0] if len(names) == 1 else socket.gethostname().partition(".")[0]
-    return re.sub("[^A-Za-z0-9_-]+", "-", given).strip("-_")[:NAME_MAX] or "device"
+    return proposal_of(names[0] if len(names) == 1 else socket.gethostname().partition(".")[0])
+
+
+def name_for(role: str, config: NodeConfig) -> str:
+    """The name that a program proposes. A node on the same computer has the host name."""
+    name = default_name(config)
+    return name if role == PEER or role in name.lower() else proposal_of(f"{role}-{name}")
+
+
+def proposal_of(name: str) -> str:
+    """The name in the form that an inviting node accepts."""
+    return re.sub("[^A-Za-z0-9_-]+", "-", name).strip("-_")[:NAME_MAX] or "device"
+
+
+def fetch(
+    key: DeviceKey,
+    name: str,
+    config: NodeConfig,
+    invitation: Invitation,
+    say: Callable[[str], None],
+) -> "Reply":
+    """Use the invitation for this key. Raises Unreachable or Untrusted."""
+    from gossipfl.node.joining.request import Request, fetch_over_network  # needed only once
+
+    reply = trio.run(fetch_over_network, Request(invitation, key, name), config, say)
+    if cluster_id_of(open_with(key, reply.join_file).authority) != invitation.cluster_id:
+        raise Untrusted(f"{reply.address} sent the join file of another cluster")
+    return reply
 
 
 def _stored_join_file(home: Home, cluster_id: bytes) -> bytes | None:
@@ -76,20 +147,3 @@ def _stored_join_file(home: Home, cluster_id: bytes) -> bytes | None:
         if time.time() <= admission.certificate_of(key).not_after_s:
             return read_bytes(path, JOIN_FILE_MAX)
     return None
-
-
-def _fetch(
-    home: Home, config: NodeConfig, invitation: Invitation, say: Callable[[str], None]
-) -> bytes:
-    from gossipfl.node.joining.request import Request, fetch_over_network  # needed only once
-
-    # The key is on the disk before the invitation is used for it.
-    key = home.device_key()
-    request = Request(invitation, key, default_name(config))
-    reply = trio.run(fetch_over_network, request, config, say)
-    admission = open_with(key, reply.join_file)
-    if cluster_id_of(admission.authority) != invitation.cluster_id:
-        raise Untrusted(f"{reply.address} sent the join file of another cluster")
-    note_inviter(home, invitation.cluster_id, reply.address)
-    say(f"this device is admitted as {admission.certificate_of(key).name}")
-    return reply.join_file

@@ -92,7 +92,8 @@ class Search:
             fault = next(iter(self._faults.values()), "no node of its cluster was found")
             raise Unreachable(
                 f"no device answers the invitation: {fault}. Check that the inviting node runs, "
-                "or add its address with --peer HOST:PORT"
+                "or add the address of a seed or member with --peer HOST:PORT. The other way is a "
+                "join file, which needs no link: see `gossipfl cluster admit --help`"
             )
         if self._reply.verdict is not Verdict.ADMITTED:
             reason, remedy = REFUSALS[self._reply.verdict]
@@ -145,7 +146,8 @@ async def ask(link: Link, request: Request) -> Reply:
             await link.send(messages.write_knock(invitation.key))
             secure = await secure_dial(link, credentials)
     except Unreachable as error:
-        raise Unreachable(f"{link.peer} does not know it, or it has expired long ago") from error
+        reason = "does not know it, or has no link to the inviting node"
+        raise Unreachable(f"{link.peer} {reason}") from error
     except Untrusted as error:
         raise Untrusted(f"{link.peer} cannot prove that it has issued it") from error
     verdict, lengths = messages.read_answer(await _receive(secure))

@@ -195,6 +195,7 @@ def _write(
         known,
         members=merge_members([known.members, *members], revoked),
         numbers_from=max(now_s, known.numbers_from),
+        signed=[*dict.fromkeys((*known.signed, *saved.signed))],
     )
     others = sorted(files.keys() - {REVOCATIONS, ledger.FILE, KEY})
     for name in (REVOCATIONS, *others):  # the first file says whose directory this is

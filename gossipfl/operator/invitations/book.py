@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final
 
 from attrs import asdict, evolve, field, frozen
@@ -11,15 +11,18 @@ from nacl.bindings import randombytes
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.operator.directory import PEER, Operator, cluster_flag
-from gossipfl.operator.ledger import BYTES_MAX, Ledger, write_ledger
+from gossipfl.operator.ledger import BYTES_MAX, Ledger, Member, write_ledger
 from gossipfl.protocol.invitations import rules
-from gossipfl.protocol.invitations.messages import Verdict
+from gossipfl.protocol.invitations.messages import Verdict, write_knock
+from gossipfl.protocol.invitations.passing import digest_of
 from gossipfl.protocol.invitations.rules import Issued, Roll
-from gossipfl.protocol.invitations.text import SECRET_BYTES, Invitation
+from gossipfl.protocol.invitations.text import ADDRESS, ADDRESSES_MAX, SECRET_BYTES, Invitation
 from gossipfl.protocol.security.fields import check_size
 from gossipfl.protocol.security.identity import KEY_BYTES
 
 FILE: Final = "invitations.json"
+# Seconds after the last expiry for which members still pass devices on, which then learn of it.
+ANNOUNCED_S: Final = 86_400
 
 
 @frozen
@@ -31,6 +34,18 @@ class Outcome:
     join_file: bytes = field(default=b"", repr=False)
 
 
+@frozen
+class Offer:
+    """role: see `Invitation`.  roles: of the certificates.  former: the member that is replaced."""
+
+    role: str = PEER
+    roles: tuple[str, ...] = (PEER,)
+    former: Member | None = None
+
+
+PLAIN: Final = Offer()
+
+
 class Book:
     """Issues, withdraws and redeems invitations. All methods block, and raise StateError."""
 
@@ -40,11 +55,17 @@ class Book:
         self._path = operator.path / FILE
 
     def issue(
-        self, devices: int, valid_s: float, addresses: Sequence[str] = ()
+        self, devices: int, valid_s: float, addresses: Sequence[str] = (), offer: Offer = PLAIN
     ) -> tuple[Issued, Invitation]:
         """Store a new invitation. Raises ConfigError if too many are open."""
         operator = self.operator
-        invitation = Invitation(operator.cluster_id, randombytes(SECRET_BYTES), tuple(addresses))
+        invitation = Invitation(
+            cluster_id=operator.cluster_id,
+            secret=randombytes(SECRET_BYTES),
+            addresses=tuple(filter(ADDRESS.fullmatch, addresses))[:ADDRESSES_MAX],
+            role=offer.role,
+            replaces=offer.former is not None,
+        )
         with operator.locked():
             ledger = operator.ledger
             if ledger.restored:  # until it is written, its epoch follows the clock
@@ -61,6 +82,9 @@ class Book:
                 issued_s=now_s,
                 expires_s=now_s + valid_s,
                 epoch=ledger.numbers_from,
+                roles=offer.roles,
+                replaces="" if offer.former is None else offer.former.name,
+                replaces_to=0 if offer.former is None else offer.former.serial,
             )
             self._write([*kept, issued])
         return issued, invitation
@@ -74,6 +98,19 @@ class Book:
         """Those that get an answer. Strangers cause this call, so it neither locks nor writes."""
         now_s = self._wall_clock()
         return [issued for issued in self._read() if rules.is_remembered(issued, now_s)]
+
+    def announcement(self) -> tuple[str, float]:
+        """The arguments of `OwnKnocks.replace`. Closed invitations count, for their refusals."""
+        remembered = self.remembered()
+        knocks = (write_knock(bytes.fromhex(issued.key)) for issued in remembered)
+        last_s = max((issued.expires_s for issued in remembered), default=0.0)
+        return b"".join(map(digest_of, knocks)).hex(), last_s + ANNOUNCED_S
+
+    def names(self, issued: Issued) -> list[str]:
+        """Those of the devices that it has admitted."""
+        members = self.operator.members
+        names = {each.public_key: each.name for each in members if not _is_former(each, issued)}
+        return [names[key] for key in issued.used_by if key in names]
 
     def has_issued(self) -> bool:
         """Whether there ever was an invitation, even one that is forgotten."""
@@ -100,19 +137,22 @@ class Book:
             issued = next((each for each in self._settle(ledger) if each.key == key), None)
             if issued is None:  # forgotten during the handshake
                 return Outcome(Verdict.WITHDRAWN)
-            verdict = rules.judge(issued, device, _roll_of(ledger), self._wall_clock())
+            verdict = rules.judge(issued, device, _roll_of(ledger, issued), self._wall_clock())
             if verdict is not Verdict.ADMITTED:
                 return Outcome(verdict)
             # The use is stored first. After a power cut, only this device can complete it.
             if device not in issued.used_by:
                 self._replace(evolve(issued, used_by=(*issued.used_by, device)))
-            name = _name_for(device, proposed_name, ledger)
-            return Outcome(verdict, name, self.operator.admit_locked(name, public_key, (PEER,)))
+            name = issued.replaces or _name_for(device, proposed_name, ledger)
+            for former in sorted({member.name for member in _displaced(ledger, issued, device)}):
+                self.operator.revoke_locked(former)
+            join_file = self.operator.admit_locked(name, public_key, issued.roles)
+            return Outcome(verdict, name, join_file)
 
     def _settle(self, ledger: Ledger) -> list[Issued]:
         stored = self._read()
-        roll = _roll_of(ledger)
-        settled = [rules.settle(issued, roll, self._wall_clock()) for issued in stored]
+        now_s = self._wall_clock()
+        settled = [rules.settle(issued, _roll_of(ledger, issued), now_s) for issued in stored]
         if settled != stored:
             self._write(settled)
         return settled
@@ -149,6 +189,9 @@ def _decode(row: dict[str, Any]) -> Issued:
         epoch=int(row["epoch"]),
         used_by=tuple(map(str, row["used_by"])),
         end=None if row["end"] is None else _decode_end(row["end"]),
+        roles=tuple(map(str, row.get("roles", [PEER]))),
+        replaces=str(row.get("replaces", "")),
+        replaces_to=int(row.get("replaces_to", 0)),
     )
 
 
@@ -158,14 +201,31 @@ def _decode_end(number: int) -> Verdict:
     return Verdict(number)
 
 
-def _roll_of(ledger: Ledger) -> Roll:
-    admitted = [member for member in ledger.members if not member.revoked]
+def _roll_of(ledger: Ledger, issued: Issued) -> Roll:
+    """Without the members that the invitation replaces, so their keys can use it too."""
+    members = [member for member in ledger.members if not _is_former(member, issued)]
+    admitted = [member for member in members if not member.revoked]
+    roles = list(issued.roles)
+    successors = (member.public_key for member in admitted if member.name == issued.replaces)
     return Roll(
-        peers=frozenset(member.public_key for member in admitted if member.roles == [PEER]),
-        others=frozenset(member.public_key for member in admitted if member.roles != [PEER]),
-        revoked=frozenset(member.public_key for member in ledger.members if member.revoked),
+        peers=frozenset(member.public_key for member in admitted if member.roles == roles),
+        others=frozenset(member.public_key for member in admitted if member.roles != roles),
+        revoked=frozenset(member.public_key for member in members if member.revoked),
         epoch=ledger.numbers_from,
+        successor=next(successors, None),
     )
+
+
+def _is_former(member: Member, issued: Issued) -> bool:
+    return member.name == issued.replaces and member.serial <= issued.replaces_to
+
+
+def _displaced(ledger: Ledger, issued: Issued, public_key: str) -> Iterator[Member]:
+    """The certificates that a replacement ends: the name's, and the device's of another name."""
+    for member in ledger.members if issued.replaces else ():
+        is_renamed = member.public_key == public_key and member.name != issued.replaces
+        if not member.revoked and (is_renamed or _is_former(member, issued)):
+            yield member
 
 
 def _name_for(public_key: str, proposed: str, ledger: Ledger) -> str:

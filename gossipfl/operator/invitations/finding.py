@@ -1,15 +1,15 @@
-"""Finds the node on this computer that will answer the invitations of a cluster."""
+"""Finds the program on this computer that will answer the invitations of a cluster."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
 import trio
+from attrs import frozen
 
 from gossipfl.errors import StateError
-from gossipfl.operator.directory import IN_STATE, Operator, cluster_flag
-from gossipfl.operator.places import NODES, read_path
-from gossipfl.protocol.invitations.text import ADDRESSES_MAX
+from gossipfl.operator.directory import Operator, cluster_flag
+from gossipfl.operator.places import listed_states
 from gossipfl.runtime.state.home import is_locked
 from gossipfl.runtime.status_socket import ask
 
@@ -18,46 +18,54 @@ START_S: Final = 180.0
 RETRY_S: Final = 0.5
 
 
-async def appoint_node(
-    operator: Operator, state: Path, on_wait: Callable[[Path], None]
-) -> list[str]:
-    """Let a running node of the cluster answer, and return the addresses for an invitation.
+@frozen
+class Appointment:
+    """state: of the program that answers, or None.  addresses: for an invitation.
 
-    state: absolute path of the first state directory to try.
-    on_wait: called for a node that is still starting.
-    Raises StateError if no such node runs.
+    refusals: a sentence for each program that cannot answer.
     """
-    registered = _registered_states(operator)
+
+    state: Path | None
+    addresses: Sequence[str] = ()
+    refusals: Sequence[str] = ()
+
+
+async def appoint(
+    operator: Operator, states: Sequence[Path], on_wait: Callable[[Path], None]
+) -> Appointment:
+    """Let the first running node or viewer of the cluster answer.
+
+    states: absolute paths of the state directories to try.
+    on_wait: called for a program that is still starting.
+    """
     refusals = []
-    for candidate in dict.fromkeys([state, *registered]):
+    for candidate in dict.fromkeys(states):
         try:
             addresses = await _appoint(candidate, operator.path.absolute(), on_wait)
         except StateError as error:
-            refusals.append(f" The node in {candidate} cannot: {error}.")
+            refusals.append(f"The node in {candidate} cannot: {error}.")
             continue
         if addresses is not None:
-            # Addresses of IPv6 would double the length of the line.
-            short = [address for address in addresses if not address.startswith("[")]
-            return short[:ADDRESSES_MAX] or addresses[:1]
-    raise StateError(
-        f"no node of cluster {operator.manifest.cluster} runs on this computer to answer an "
-        f"invitation.{''.join(refusals)} {_advise(operator, registered)}"
+            return Appointment(candidate, addresses)
+    return Appointment(None, refusals=refusals)
+
+
+def describe_absence(operator: Operator, refusals: Sequence[str]) -> str:
+    """The error if nothing can answer."""
+    return " ".join(
+        [
+            f"no node of cluster {operator.manifest.cluster} runs on this computer to answer an "
+            "invitation.",
+            *refusals,
+            _advise(operator),
+        ]
     )
-
-
-def _registered_states(operator: Operator) -> list[Path]:
-    states = [operator.path.absolute().parent] if operator.path.name == IN_STATE else []
-    for member in operator.devices:
-        state = read_path(operator.path / NODES / str(member.serial))
-        if state is not None:
-            states.append(state)
-    return states
 
 
 async def _appoint(
     state: Path, directory: Path, on_wait: Callable[[Path], None]
 ) -> list[str] | None:
-    """The addresses of the node in `state`, or None if none runs. Raises StateError."""
+    """The addresses of the program in `state`, or None if none runs. Raises StateError."""
     deadline_s = trio.current_time() + START_S
     has_waited = False
     while trio.current_time() < deadline_s:
@@ -79,11 +87,11 @@ async def _appoint(
     raise StateError("it does not answer")
 
 
-def _advise(operator: Operator, registered: list[Path]) -> str:
-    if registered:
-        return f"Start the node of {registered[0]} again"
+def _advise(operator: Operator) -> str:
+    if listed := listed_states(operator.path):
+        return f"Start the node of {listed[0]} again"
     return (
-        "If one runs, name its directory with --state. Otherwise start one: `gossipfl cluster "
-        f"admit first --public-key $(gossipfl key){cluster_flag(operator.path)}`, then `gossipfl "
-        "node --join first.join --data FILE`"
+        "If one runs, name its directory with --state. Otherwise start one with a join file: "
+        f"`gossipfl cluster admit NAME --public-key $(gossipfl key){cluster_flag(operator.path)}`, "
+        "then `gossipfl node --join NAME.join --data FILE`"
     )

@@ -21,6 +21,8 @@ class Issued:
 
     key: of the handshake.  devices: how many it admits.  used_by: their public keys.
     epoch: see `Roll`.  end: the verdict that has closed it for good, or None.
+    roles: of the certificates.  replaces: the name that it gives, or empty.
+    replaces_to: the members of that name up to this serial number are the former ones.
     """
 
     number: int
@@ -31,13 +33,17 @@ class Issued:
     epoch: int
     used_by: tuple[str, ...] = ()
     end: Verdict | None = None
+    roles: tuple[str, ...] = ("peer",)
+    replaces: str = ""
+    replaces_to: int = 0
 
 
 @frozen(kw_only=True)
 class Roll:
     """The cluster's members by public key. A key that was admitted again is also in `revoked`.
 
-    peers: members that only train.  others: members with any other role.
+    peers: members with the roles of one invitation.  others: members with any other role.
+    successor: the member that has got the name which this invitation gives, or None.
     epoch: changes when the cluster's directory is restored from a backup.
     """
 
@@ -45,6 +51,7 @@ class Roll:
     others: frozenset[str]
     revoked: frozenset[str]
     epoch: int
+    successor: str | None = None
 
 
 def settle(issued: Issued, roll: Roll, now_s: float) -> Issued:
@@ -69,6 +76,8 @@ def judge(issued: Issued, public_key: str, roll: Roll, now_s: float) -> Verdict:
         return Verdict.OTHER_ROLE
     if public_key in roll.revoked and not is_member:
         return Verdict.REVOKED
+    if roll.successor not in (None, public_key):  # that one must not be revoked in turn
+        return Verdict.USED
     end = settle(issued, roll, now_s).end
     # A power cut can have interrupted its admission, or the answer can have been lost.
     if public_key in issued.used_by and (is_member or end is not Verdict.WITHDRAWN):

@@ -19,6 +19,13 @@ MISTYPED: Final = (
     "the invitation is mistyped or incomplete: copy all of the line that "
     f"`gossipfl cluster invite` has printed. It begins with {PREFIX}"
 )
+# What an invitation admits. GATEWAY stands for the chips of a gateway. SEAT is the gateway itself,
+# which is the member in a cluster with secure aggregation.
+PEER: Final = "peer"
+GATEWAY: Final = "gateway"
+SEAT: Final = "seat"
+ROLES: Final = (PEER, "seed", "viewer", GATEWAY, SEAT)
+_REPLACES: Final = "replace"
 _CHECKSUM_BYTES: Final = 4
 ADDRESS: Final = re.compile(r"[!-~]{1,300}")
 # A typo can be in the prefix too.
@@ -27,11 +34,17 @@ _RESEMBLES: Final = re.compile(rf"{PREFIX}|^[^/.]*[a-z2-7]{{40}}[^/.]*$", re.IGN
 
 @frozen
 class Invitation:
-    """cluster_id: pins the cluster's authority.  addresses: of the node that answers."""
+    """cluster_id: pins the cluster's authority.
+
+    addresses: of the node that answers, or of members that pass the request on to it.
+    role, replaces: only for the invited device. The inviting node goes by its own record.
+    """
 
     cluster_id: bytes = field(validator=sized(CLUSTER_ID_BYTES, CLUSTER_ID_BYTES))
     secret: bytes = field(validator=sized(SECRET_BYTES, SECRET_BYTES), repr=False)
     addresses: tuple[str, ...] = ()
+    role: str = PEER
+    replaces: bool = False
 
     def __attrs_post_init__(self) -> None:
         if len(self.addresses) > ADDRESSES_MAX or not all(map(ADDRESS.fullmatch, self.addresses)):
@@ -46,10 +59,14 @@ class Invitation:
 
 
 def write_invitation(invitation: Invitation) -> str:
-    """The text has only letters and digits after its prefix, so no shell needs quotes."""
+    """No shell needs quotes for the text. Release 0.6 reads only those without words at the end."""
+    words = "" if invitation.role == PEER else f"-{invitation.role}"
+    if invitation.replaces:
+        words += f"-{_REPLACES}"
     body = invitation.cluster_id + invitation.secret + " ".join(invitation.addresses).encode()
-    checksum = hashlib.blake2b(body, digest_size=_CHECKSUM_BYTES, person=b"gfli1").digest()
-    return PREFIX + base64.b32encode(body + checksum).decode().rstrip("=").lower()
+    checked = body + words.encode()
+    checksum = hashlib.blake2b(checked, digest_size=_CHECKSUM_BYTES, person=b"gfli1").digest()
+    return PREFIX + base64.b32encode(body + checksum).decode().rstrip("=").lower() + words
 
 
 def read_invitation(text: str) -> Invitation:
@@ -57,7 +74,7 @@ def read_invitation(text: str) -> Invitation:
     if len(text) > TEXT_MAX:
         raise ConfigError(MISTYPED)
     text = "".join(text.split()).lower()
-    digits = text.removeprefix(PREFIX)
+    digits, *words = text.removeprefix(PREFIX).split("-")
     padding = "=" * (-len(digits) % 8)
     secret_end = CLUSTER_ID_BYTES + SECRET_BYTES
     try:
@@ -66,6 +83,8 @@ def read_invitation(text: str) -> Invitation:
             cluster_id=body[:CLUSTER_ID_BYTES],
             secret=body[CLUSTER_ID_BYTES:secret_end],
             addresses=tuple(body[secret_end:].decode("ascii").split()),
+            role=next((word for word in words if word in ROLES), PEER),
+            replaces=_REPLACES in words,
         )
     except (ValueError, ConfigError):
         raise ConfigError(MISTYPED) from None

@@ -23,7 +23,7 @@ from gossipfl.node.joining.joining import join_cluster
 from gossipfl.node.joining.request import Request, Search, ask
 from gossipfl.operator import grouping
 from gossipfl.operator.directory import Operator
-from gossipfl.operator.invitations.book import FILE, Book
+from gossipfl.operator.invitations.book import FILE, Book, Offer
 from gossipfl.operator.invitations.service import HANDSHAKES_MAX, InvitationService
 from gossipfl.protocol.invitations.messages import PROLOGUE, Verdict, write_knock
 from gossipfl.protocol.invitations.rules import ISSUED_MAX, REMEMBERED_S
@@ -423,3 +423,97 @@ def test_a_device_with_a_wrong_clock_joins_and_never_asks_again(inviter, monkeyp
     assert len(inviter.names()) == 1
     monkeypatch.delattr("gossipfl.node.joining.request.fetch_over_network")
     join_cluster(config, invitation, print)
+
+
+def replacing(inviter, name):
+    former = max((x for x in inviter.operator.members if x.name == name), key=lambda x: x.serial)
+    return inviter.book.issue(1, HOUR_S, ["inviter"], Offer(former=former))[1]
+
+
+def living(inviter):
+    return {member.name: bytes.fromhex(member.public_key) for member in inviter.operator.devices}
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+@pytest.mark.parametrize("has_same_key", [False, True])
+def test_a_replacement_gets_the_name_and_ends_the_former_certificate(
+    inviter, is_revoked, has_same_key
+):
+    old = DeviceKey.generate()
+    new = old if has_same_key else DeviceKey.generate()
+    inviter.operator.admit("shed", old.public, ("peer",))
+    if is_revoked:
+        inviter.operator.revoke("shed")
+    invitation = replacing(inviter, "shed")
+    assert inviter.operator.members[0].revoked == is_revoked
+    assert [inviter.join(invitation, new) for _ in range(2)] == ["shed", "shed"]
+    assert [member.revoked for member in inviter.operator.members] == [True, False]
+    assert living(inviter) == {"shed": new.public}
+    assert "used up" in refusal_of(inviter, invitation)
+    inviter.operator.revoke("shed")
+    assert "was revoked" in refusal_of(inviter, invitation, new)
+
+
+def test_a_member_that_replaces_another_loses_its_former_name(inviter):
+    key = DeviceKey.generate()
+    inviter.join(inviter.invite())
+    assert inviter.join(inviter.invite(), key) == "pi-2"
+    assert inviter.join(replacing(inviter, "pi"), key) == "pi"
+    assert living(inviter) == {"pi": key.public}
+
+
+def test_a_second_invitation_for_one_name_does_not_revoke_the_replacement(inviter):
+    inviter.join(inviter.invite())
+    first, second = replacing(inviter, "pi"), replacing(inviter, "pi")
+    inviter.join(first)
+    assert "used up" in refusal_of(inviter, second)
+
+
+def test_a_replacement_is_completed_after_a_power_cut_at_any_write(tmp_path, monkeypatch):
+    class Cut(BaseException):
+        pass
+
+    for steps in count():
+        inviter = Inviter(tmp_path / str(steps))
+        inviter.join(inviter.invite())
+        invitation = replacing(inviter, "pi")
+        key = DeviceKey.generate()
+        left = iter(range(steps))
+
+        def replace(source, target, left=left):
+            if next(left, None) is None:
+                raise Cut
+            return os.rename(source, target)
+
+        with monkeypatch.context() as patch, suppress(Cut):
+            patch.setattr("pathlib.Path.replace", replace)
+            inviter.book.redeem(invitation.key.hex(), key.public, "other")
+            break
+        assert inviter.join(invitation, key) == "pi"
+        assert living(inviter) == {"pi": key.public}
+    assert steps >= 4
+
+
+def test_a_member_asks_for_its_own_replacement_only_once(inviter, tmp_path, monkeypatch):
+    monkeypatch.setattr(
+        "gossipfl.node.joining.request.fetch_over_network", lambda *given: inviter.fetch(*given)
+    )
+    config = NodeConfig(state=tmp_path / "device")
+    home = Home(config.state)
+    key = home.device_key()
+    inviter.join(inviter.invite(), key)
+    join_cluster(config, inviter.operator.admit("pi", key.public, ("peer",)), print)
+    invitation = replacing(inviter, "pi")
+    join_cluster(config, invitation, print)
+    assert stored_admission(home.admission, key).certificate_of(key).serial == 2
+    monkeypatch.setattr(inviter, "fetch", None)
+    join_cluster(config, invitation, print)
+
+
+@pytest.mark.parametrize("role", ["seed", "viewer"])
+def test_the_inviting_node_decides_the_role(inviter, tmp_path, role):
+    _, invitation = inviter.book.issue(1, HOUR_S, ["inviter"], Offer(role, (role,)))
+    with pytest.raises(ConfigError, match="is still unused"):
+        join_cluster(NodeConfig(state=tmp_path / "device"), invitation, print)
+    inviter.join(evolve(invitation, role="peer"))
+    assert [member.roles for member in inviter.operator.members] == [[role]]

@@ -1,0 +1,91 @@
+"""How a member passes an invited device on to the inviting node, which that device cannot reach.
+
+    device           member                            inviting node
+                                 <-- ANNOUNCE          digests of the knocks that it answers
+    knock      -->               OPEN -->              only for an announced knock
+    handshake  -->               FROM_DEVICE -->
+               <--               <-- TO_DEVICE         one frame at a time
+                                 DELIVERED -->
+                                 DEVICE_GONE --> or <-- ANSWERED
+
+The member sees only what the network sees. The steps are the bodies of relay frames with a reserved
+number, so they pass on the links of nodes, seeds and viewers alike.
+"""
+
+import hashlib
+import struct
+from enum import IntEnum
+from typing import Final
+
+from gossipfl.common.records import frozen
+from gossipfl.errors import RemoteProtocolError
+from gossipfl.protocol.invitations.knock import is_knock
+
+RELAY_NUMBER: Final = 2**16 - 1
+DIGEST_BYTES: Final = 8
+DIGESTS_MAX: Final = 64
+# The longest frames of a device's handshake and of an answer, with room to spare.
+FROM_DEVICE_MAX: Final = 256
+TO_DEVICE_MAX: Final = 17 * 1024
+_HEAD: Final = struct.Struct(">BH")
+
+
+class Kind(IntEnum):
+    ANNOUNCE = 0
+    OPEN = 1
+    FROM_DEVICE = 2
+    TO_DEVICE = 3
+    DELIVERED = 4
+    DEVICE_GONE = 5
+    ANSWERED = 6
+
+
+@frozen
+class Step:
+    """passage: the member's number for one link of a device."""
+
+    kind: Kind
+    passage: int = 0
+    body: bytes = b""
+
+
+def digest_of(knock: bytes) -> bytes:
+    """A member recognises the knock by this, but cannot make the knock from it."""
+    return hashlib.blake2b(knock, digest_size=DIGEST_BYTES, person=b"gossipfl passing").digest()
+
+
+def split_digests(body: bytes) -> frozenset[bytes]:
+    starts = range(0, len(body), DIGEST_BYTES)
+    return frozenset(body[start : start + DIGEST_BYTES] for start in starts)
+
+
+def write_step(step: Step) -> bytes:
+    return _HEAD.pack(step.kind, step.passage) + step.body
+
+
+def read_step(frame: bytes) -> Step | None:
+    """None for a kind of a later release. Raises RemoteProtocolError."""
+    if len(frame) < _HEAD.size:
+        raise RemoteProtocolError("sent a damaged frame about an invitation")
+    number, passage = _HEAD.unpack_from(frame)
+    if number > max(Kind):
+        return None
+    step = Step(Kind(number), passage, frame[_HEAD.size :])
+    if not _has_valid_body(step):
+        raise RemoteProtocolError(f"sent {len(step.body)} wrong bytes about an invitation")
+    return step
+
+
+def _has_valid_body(step: Step) -> bool:
+    length = len(step.body)
+    match step.kind:
+        case Kind.ANNOUNCE:
+            return length % DIGEST_BYTES == 0 and length <= DIGESTS_MAX * DIGEST_BYTES
+        case Kind.OPEN:
+            return is_knock(step.body)
+        case Kind.FROM_DEVICE:
+            return 1 <= length <= FROM_DEVICE_MAX
+        case Kind.TO_DEVICE:
+            return 1 <= length <= TO_DEVICE_MAX
+        case _:
+            return length == 0

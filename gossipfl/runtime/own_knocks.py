@@ -1,0 +1,47 @@
+"""The invitations that this device answers, as it announces them to its neighbours."""
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import trio
+
+from gossipfl.common.files import read_present, write_private
+from gossipfl.errors import StateError
+from gossipfl.protocol.invitations.passing import DIGEST_BYTES, DIGESTS_MAX
+
+FILE: Final = "knocks"
+_TIME_BYTES: Final = 8
+_DIGESTS_BYTES_MAX: Final = DIGESTS_MAX * DIGEST_BYTES
+
+
+class OwnKnocks:
+    """Holds no secret. It outlasts a restart, so the node needs no operator's code to announce."""
+
+    def __init__(self, state: Path | None = None) -> None:
+        self.changed = trio.Event()
+        self._path = None if state is None else state / FILE
+        self._stored = b""
+        with suppress(StateError):  # the next invitation writes it anew
+            if self._path is not None:
+                self._stored = read_present(self._path, _TIME_BYTES + _DIGESTS_BYTES_MAX)
+
+    def digests(self, now_s: float) -> bytes:
+        """The body of an announcement.  now_s: Unix time."""
+        digests = self._stored[_TIME_BYTES:]
+        is_current = now_s < int.from_bytes(self._stored[:_TIME_BYTES])
+        return digests if is_current and len(digests) % DIGEST_BYTES == 0 else b""
+
+    def replace(self, digests: str = "", until_s: float = 0.0) -> dict[str, str]:
+        """A query of the status socket.  digests: hexadecimal.  until_s: Unix time."""
+        try:
+            stored = int(until_s).to_bytes(_TIME_BYTES) + bytes.fromhex(digests)
+        except (ValueError, TypeError, OverflowError):
+            return {"error": "name digests in hexadecimal, and a Unix time"}
+        self._stored = stored[: _TIME_BYTES + _DIGESTS_BYTES_MAX]
+        with suppress(StateError):  # on a full disk, they hold until the node stops
+            if self._path is not None:
+                write_private(self._path, self._stored)
+        self.changed.set()
+        self.changed = trio.Event()
+        return {}
