@@ -132,6 +132,17 @@ def test_the_same_target_with_other_columns_gets_another_model(ok, home, start):
     assert start(*FIRST).manifest.schema.columns == ("c", "d")
 
 
+def test_a_new_definition_gets_the_model_also_if_the_node_ends_before_the_switch(home, start):
+    operator = admit(home, PLAIN)
+    start("--data", "rows.csv", "--save", learns=True)
+    more = evolve(PLAIN, schema=evolve(SCHEMA, classes=("idle", "busy", "jammed")))
+    home.adopted_definition.write_bytes(operator.define([more], {}).signed)
+    for _ in range(2):
+        saved = start().saved
+        assert saved.carried.parameters.tolist() == [0.25] * more.parameters
+        assert "offsets" not in saved.kept
+
+
 def test_a_joined_cluster_with_another_task_is_not_blocked_by_saved_alarms(ok, home, start):
     start(*FIRST, "--alarm", "state = busy")
     ok("leave")

@@ -112,7 +112,8 @@ def test_the_default_feature_extractor_and_micropython_are_refused_with_the_reme
 @pytest.mark.parametrize("parameters_max", [60_000, 0], ids=["trains", "uploads"])
 def test_raw_readings_are_refused_even_if_their_number_fits(parameters_max):
     plan = plan_for(MODEL.manifest, NodeConfig())
-    sizes = (parameters_max, 2, 1 | STANDARDISES, 0, 16, 96, 320, SCHEMA.inputs, 2)
+    entries = 96 if parameters_max else 1
+    sizes = (parameters_max, 2, 1 | STANDARDISES, 0, 16, entries, 320, SCHEMA.inputs, 2)
     raw = Hello(*sizes, 10, 100, 0, bytes(8))
     fitting = evolve(raw, layers_max=raw.layers_max | HAS_EXTRACTOR)
     assert plan.reason_against_rows(raw) == OTHER_EXTRACTOR

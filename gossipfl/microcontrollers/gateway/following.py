@@ -15,6 +15,7 @@ from gossipfl.microcontrollers.gateway.service import DEVICE
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
 from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.transports.address import format_address, parse_address
 
 NO_MODEL: Final = "the cluster has no model yet, or no member has sent it"
 
@@ -26,6 +27,12 @@ def make_agent(device: Device) -> Agent:
     if isinstance(learner, DeviceLearner):
         scheme = learner.plan.replayed()
     return device.make_agent({DEVICE: scheme})
+
+
+def bound_address(agent: Agent) -> str:
+    """Where the next node should listen. Peers know this port, also if the system has chosen it."""
+    host, _ = parse_address(agent.context.config.listen)
+    return format_address(host, agent.peers.handshakes.port)
 
 
 def obstacle_of(device: Device) -> str:

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Final
 
 import trio
+from attrs import evolve
 
 from gossipfl import __version__
 from gossipfl.config import NodeConfig
@@ -84,6 +85,7 @@ class Gateway:
         self._hosted: set[str] = set()
         self._failed_s: dict[str, float] = {}
         self._failures: dict[str, str] = {}
+        self._addresses: dict[str, str] = {}  # of the nodes that are about to be opened again
 
     async def run(self) -> None:
         """Runs until SIGTERM or Ctrl-C. Raises ConfigError if a wire cannot work as configured."""
@@ -148,13 +150,14 @@ class Gateway:
     async def _hold_seat(self) -> None:
         """Runs the gateway's own node and its boards, once it is admitted."""
         register = self._register
-        open_seat = partial(HostedSeat, register, self._config, run_blocking=self._run_blocking)
+        config = self._config
         while True:
             pause_s = 0.0
             try:
                 if not register.has_seat:
                     await trio.sleep(POLL_S)
                     continue
+                open_seat = partial(HostedSeat, register, config, run_blocking=self._run_blocking)
                 seat = await self._run_blocking(open_seat, *self._sinks)
                 seat.begin()
                 self._seat = seat
@@ -162,8 +165,9 @@ class Gateway:
                 async with running() as nursery:
                     if not seat.obstacle:
                         nursery.start_soon(self._watch_register, nursery, seat)
-                    await seat.run()
+                    config = evolve(config, listen=await seat.run())
             except* (GossipFLError, OSError) as group:
+                config = self._config
                 pause_s = RETRY_S
                 name = register.seat.name
                 self._seat_failure = str(first_error(group))
@@ -196,7 +200,8 @@ class Gateway:
                     self._services[name] = service
                 else:
                     self._note_failure(name, hosted.obstacle)
-                await hosted.run()
+                if address := await hosted.run():
+                    self._addresses[name] = address
         except* (GossipFLError, OSError) as group:
             self._failed_s[name] = trio.current_time()
             self._note_failure(name, str(first_error(group)))
@@ -222,7 +227,7 @@ class Gateway:
             return HostedBoard(folder, seat.agent, self._observer, takes_samples=takes_samples)
         return HostedDevice(
             folder,
-            self._config,
+            evolve(self._config, listen=self._addresses.pop(name, self._config.listen)),
             *self._sinks,
             run_blocking=self._run_blocking,
             takes_samples=takes_samples,

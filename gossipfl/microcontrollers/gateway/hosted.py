@@ -16,6 +16,7 @@ from gossipfl.jobs.job import Job
 from gossipfl.jobs.undefined import NoLearner
 from gossipfl.microcontrollers.gateway.copies import is_copy, note_power_cut, stamp
 from gossipfl.microcontrollers.gateway.following import (
+    bound_address,
     make_agent,
     obstacle_of,
     wait_for_other_model,
@@ -88,8 +89,11 @@ class Hosted(ABC):
         """Creates the service, unless there is an `obstacle`. Raises StateError."""
 
     @abstractmethod
-    async def run(self) -> None:
-        """Runs until cancelled, the device is handed over, or the cluster has another model."""
+    async def run(self) -> str | None:
+        """Runs until cancelled, the device is handed over, or the cluster has another model.
+
+        Returns the address on which its node has listened, if it has one.
+        """
 
     def close(self) -> None:
         """Releases what `run` has not, also if that was never called."""
@@ -188,10 +192,11 @@ class HostedDevice(Hosted):
         learner.plan = served_plan(learner.plan, device.definitions.joined)
         return self._make_service(end_at(self._agent), learner)
 
-    async def run(self) -> None:
+    async def run(self) -> str:
         changed = partial(wait_for_other_model, self._device.definitions, self._manifest_id)
         async with running(partial(self._device.live, self._agent), self._service):
             await wait_for_any(self._watch_folder, changed)
+        return bound_address(self._agent)
 
 
 def _open_learner(

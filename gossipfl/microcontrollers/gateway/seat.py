@@ -16,6 +16,7 @@ from gossipfl.jobs.job import Job
 from gossipfl.jobs.undefined import NoLearner
 from gossipfl.microcontrollers.gateway.boards import Boards
 from gossipfl.microcontrollers.gateway.following import (
+    bound_address,
     make_agent,
     obstacle_of,
     wait_for_other_model,
@@ -85,10 +86,11 @@ class HostedSeat:
         boards = self.agent.training.learner
         return note_on(boards.plan) if isinstance(boards, Boards) else ""
 
-    async def run(self) -> None:
-        """Runs until cancelled, or until the cluster has another model."""
+    async def run(self) -> str:
+        """Runs until cancelled, or until the cluster has another model. Returns its address."""
         changed = partial(wait_for_other_model, self._device.definitions, self._manifest_id)
         await wait_for_any(partial(self._device.live, self.agent), changed)
+        return bound_address(self.agent)
 
 
 class HostedBoard(Hosted):

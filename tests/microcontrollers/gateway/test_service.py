@@ -10,8 +10,10 @@ import trio
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.data.transforms.statistics import apply
+from gossipfl.fleet.vitals import Trouble
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.microcontrollers.gateway.wires import ReceivedFrame
+from gossipfl.monitoring.machines.troubles import find_troubles
 from gossipfl.protocol.devices.frames import TO_GATEWAY, seal
 from gossipfl.protocol.devices.keyring import keyring_of
 from gossipfl.protocol.devices.keys import print_code
@@ -85,9 +87,11 @@ async def test_a_device_that_does_not_standardise_is_reported(
         await rig.start(nursery)
         await trio.sleep(20)
         status = rig.services[0].status()
+        troubles = find_troubles(rig.machine(0).running.context, 0)
         nursery.cancel_scope.cancel()
     assert status.exchanges == 0
     assert "gossipfl device library" in status.unfit
+    assert Trouble.FIRMWARE in troubles
 
 
 @pytest.mark.long
