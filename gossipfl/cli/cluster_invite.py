@@ -14,6 +14,7 @@ from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.options.shared import CLUSTER, given_options, state_option
 from gossipfl.cli.output.durations import describe_moment
 from gossipfl.cli.output.next_commands import source_option
+from gossipfl.cli.support.delivering import NETWORK_KEYS, catch_up
 from gossipfl.cli.support.key_directory import find_key_directory
 from gossipfl.cli.support.watching import ask_node, watch_state
 from gossipfl.common.listing import join
@@ -68,7 +69,7 @@ ENDS: Final = {
 @click.option("--withdraw", type=int, metavar="NUMBER", help="Withdraw this invitation.")
 @CLUSTER
 @state_option("Directory of the node that answers. Needed only if the command does not find it.")
-@config_options("peer", "mdns", "interface", "web_authority")
+@config_options(*NETWORK_KEYS)
 def invite(
     devices: int,
     valid: str,
@@ -102,11 +103,13 @@ def invite(
     elif withdraw is not None:
         _withdraw(book, withdraw)
     else:
+        given = {key: value for key, value in flags.items() if value not in (None, ())}
+        if replace is not None and book.operator.ledger.has_copies:
+            catch_up(book.operator, given)  # another holder of the key can have admitted that name
         offer = _make_offer(book.operator, role, replace)
         if role == GATEWAY:
             _check_chips(book.operator, any_size)
         issue = partial(_issue, book, offer, devices, _read_duration(valid))
-        given = {key: value for key, value in flags.items() if value not in (None, ())}
         _invite(book, issue, state, given)
 
 

@@ -1,5 +1,6 @@
 """`gossipfl cluster invite` and `--join INVITATION`, with real nodes on loopback."""
 
+import json
 import os
 import pwd
 import socket
@@ -144,6 +145,25 @@ def test_seeds_viewers_and_chips_join_by_invitations(rows, run, ok, refused, mon
 
 
 @pytest.mark.long
+def test_status_asks_for_a_backup_and_a_running_node_takes_a_restored_key(rows, run, ok):
+    create(ok, "home")
+    Path("phrase").write_text("five random words")
+    with node("first", join="first.join"):
+        status = ("status", "--state", "first")
+        assert "backup" not in json.loads(ok(*status, "--json"))
+        Operator(find_cluster(None)).admit("second", bytes([9]) * 32, ("peer",))
+        assert "gossipfl cluster backup" in json.loads(ok(*status, "--json"))["backup"]
+        assert "\nbackup " in ok(*status)
+        ok("cluster", "backup", "--passphrase-file", "phrase")
+        assert "\nbackup " not in ok(*status)
+    ok("cluster", "remove", "home", "--yes")
+    with node("first"):
+        restore = ("cluster", "restore", "home.backup", "--passphrase-file", "phrase")
+        assert "uses the key from now on" in ok(*restore, "--state", "first")
+        assert run(*INVITE)[0] == 0
+
+
+@pytest.mark.long
 def test_a_computer_without_a_node_answers_through_a_member(rows, run, ok, monkeypatch):
     monkeypatch.setattr("gossipfl.operator.inviting_viewer.SEARCH_S", PATIENCE_S)
     monkeypatch.setattr("gossipfl.operator.viewer.viewer.SETTLED_S", 0.1)
@@ -160,7 +180,7 @@ def test_a_computer_without_a_node_answers_through_a_member(rows, run, ok, monke
     monkeypatch.setattr("gossipfl.cli.cluster_invite.write_invitation", join_meanwhile)
     with ThreadPoolExecutor() as pool, node("first", join="first.join", on_event=events.append):
         (address,) = [each["address"] for each in events if each["event"] == "node.ready"]
-        status, _, said = run(*INVITE, "--cluster", "./keys", "--peer", address)
+        status, _, said = run(*INVITE, "--cluster", "./keys", "--peer", address, "--valid", "3min")
         joins[0].result()
     assert status == 0
     assert "Admitted pump." in said
