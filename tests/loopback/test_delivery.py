@@ -29,7 +29,7 @@ def test_a_node_beside_the_key_and_an_old_copy_on_a_laptop_deliver_revocations(d
         address = hall_event("node.ready")["address"]
         with shed.serving(*node, str(hall.home / "shed.join"), "--peer", address) as shed_event:
             shed_event("exchange.first")
-            assert "The admission is on hall and shed." in admit("spare", laptop.run("key"))
+            assert "The admission is on hall, shed." in admit("spare", laptop.run("key"))
 
             output = laptop.run("cluster", "revoke", "shed", "--peer", address)
             assert "The revocation is on hall." in output

@@ -20,8 +20,6 @@ from tests.simulation.holders import (
     serial_of,
 )
 
-pytestmark = pytest.mark.usefixtures("autojump_clock")
-
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch) -> Holders:
@@ -42,7 +40,7 @@ def days_left(machine) -> float:
 
 
 @pytest.mark.smoke
-async def test_a_revocation_passes_a_seed_and_the_revoked_device_says_so(cluster):
+async def test_a_revocation_passes_a_seed_and_the_revoked_device_says_so(cluster, autojump_clock):
     seed = cluster.add("seed", role="seed")
     hall, shed, stolen = (cluster.add(x, peer=["seed:7411"]) for x in ("hall", "shed", "stolen"))
     holder = cluster.move_key(hall)
@@ -62,7 +60,9 @@ async def test_a_revocation_passes_a_seed_and_the_revoked_device_says_so(cluster
         assert len(seed.found("peer.untrusted")) == refusals
 
 
-async def test_a_device_that_was_off_when_it_was_revoked_learns_it_at_its_return(cluster):
+async def test_a_device_that_was_off_when_it_was_revoked_learns_it_at_its_return(
+    cluster, autojump_clock
+):
     hall, sold = cluster.add("hall"), cluster.add("sold")
     holder = cluster.move_key(hall)
     async with cluster.open():
@@ -76,7 +76,9 @@ async def test_a_device_that_was_off_when_it_was_revoked_learns_it_at_its_return
         assert len(sold.found("link.up")) == links
 
 
-async def test_a_returning_member_exchanges_nothing_with_a_silent_revoked_device(cluster):
+async def test_a_returning_member_exchanges_nothing_with_a_silent_revoked_device(
+    cluster, autojump_clock
+):
     hall, stolen, back = (cluster.add(name) for name in ("hall", "stolen", "back"))
     holder = cluster.move_key(hall)
     async with cluster.open():
@@ -100,7 +102,9 @@ async def test_a_returning_member_exchanges_nothing_with_a_silent_revoked_device
 @pytest.mark.parametrize(
     ("members", "absent", "within_s"), [(2, 0, 1.0), (3, 0, 1.0), (3, 1, HOLD_MIN_S + 1)]
 )
-async def test_a_restart_waits_only_for_members_that_can_answer(cluster, members, absent, within_s):
+async def test_a_restart_waits_only_for_members_that_can_answer(
+    cluster, autojump_clock, members, absent, within_s
+):
     *others, last = (cluster.add(f"pi{number}") for number in range(members))
     async with cluster.open():
         await exchanging(*cluster.machines)
@@ -110,7 +114,7 @@ async def test_a_restart_waits_only_for_members_that_can_answer(cluster, members
         await until(lambda: last.agent.peers.mesh.peers, within_s=within_s)
 
 
-async def test_an_old_backup_catches_up_and_brings_no_revoked_device_back(cluster):
+async def test_an_old_backup_catches_up_and_brings_no_revoked_device_back(cluster, autojump_clock):
     first, shed, sold = (cluster.add(name) for name in ("first", "shed", "sold"))
     holder = cluster.move_key(first)
     async with cluster.open():
@@ -143,7 +147,9 @@ async def two_holders(cluster):
     return ours, theirs
 
 
-async def test_two_definitions_with_one_number_settle_and_the_owner_is_told(cluster):
+async def test_two_definitions_with_one_number_settle_and_the_owner_is_told(
+    cluster, autojump_clock
+):
     machines = [cluster.add(name) for name in ("hall", "shed", "attic")]
     async with cluster.open():
         ours, theirs = await two_holders(cluster)
@@ -168,7 +174,7 @@ async def test_two_definitions_with_one_number_settle_and_the_owner_is_told(clus
         assert "lost" not in problems_of(machines[2])
 
 
-async def test_members_settle_a_tie_without_a_holder_of_the_key(cluster):
+async def test_members_settle_a_tie_without_a_holder_of_the_key(cluster, autojump_clock):
     machines = [cluster.add(name, peer=peer) for name, peer in (("a", []), ("b", ["a:7411"]))]
     machines.append(cluster.add("c", peer=["b:7411"]))
     async with cluster.open():
@@ -183,7 +189,9 @@ async def test_members_settle_a_tie_without_a_holder_of_the_key(cluster):
         await until(lambda: all(each.runs(manifest) for each in machines), within_s=90)
 
 
-async def test_two_lists_with_one_version_unite_and_one_name_gets_two_numbers(cluster):
+async def test_two_lists_with_one_version_unite_and_one_name_gets_two_numbers(
+    cluster, autojump_clock
+):
     hall, shed = cluster.add("hall"), cluster.add("shed")
     for name in ("old", "sold", "lost"):
         cluster.operator.admit(name, DeviceKey.generate().public, ("peer",))
@@ -214,7 +222,7 @@ async def test_two_lists_with_one_version_unite_and_one_name_gets_two_numbers(cl
 
 
 async def test_a_node_with_the_key_renews_all_but_short_and_revoked_certificates(
-    cluster, monkeypatch
+    cluster, autojump_clock, monkeypatch
 ):
     seed = cluster.add("seed", role="seed")
     names = "hall", "shed", "off", "guest", "sold"
@@ -248,7 +256,7 @@ async def test_a_node_with_the_key_renews_all_but_short_and_revoked_certificates
         assert max(days_left(guest), days_left(sold)) < 0
 
 
-async def test_a_node_whose_key_is_removed_goes_on_as_a_member(cluster):
+async def test_a_node_whose_key_is_removed_goes_on_as_a_member(cluster, autojump_clock):
     hall, shed = cluster.add("hall"), cluster.add("shed")
     holder = cluster.move_key(hall)
     async with cluster.open():
@@ -262,7 +270,7 @@ async def test_a_node_whose_key_is_removed_goes_on_as_a_member(cluster):
         assert not holder.path.exists()
 
 
-async def test_a_viewer_that_knows_a_device_twice_keeps_one_link(cluster):
+async def test_a_viewer_that_knows_a_device_twice_keeps_one_link(cluster, autojump_clock):
     hall = cluster.add("hall")
     async with cluster.open():
         viewer = cluster.watch(peer=["hall:7411"])
