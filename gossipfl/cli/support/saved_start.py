@@ -64,7 +64,7 @@ class Start:
         if not has_former_settings(Home(state)):
             return self
         if join is not None:
-            take_join(self.settings, join, is_node=True)
+            take_join(self.settings, join, role="peer")
         if not has_other_task(Home(state), self.settings):
             return self
         flags = ", ".join(map(flag_of, keys))
