@@ -43,6 +43,22 @@ def test_errors_are_in_the_unit_of_the_target():
     assert (gain.together, gain.alone, gain.unit) == (pytest.approx(20), pytest.approx(80), "W")
 
 
+@pytest.mark.parametrize(
+    ("loss", "targets", "error"),
+    [
+        ("cross-entropy", [[1], [1], [1], [0]], 0.25),
+        ("binary", [[0, 1], [0, 1], [0, 1], [1, 1]], 0.125),
+        ("squared-error", [[-0.5, 0.5]] * 3 + [[1.5, 2.5]], 1.0),
+    ],
+)
+def test_the_error_is_the_share_of_wrong_answers_or_the_root_mean_square(loss, targets, error):
+    spec = Sequential(Dense(2), shape=(1,), loss=loss)
+    held = ModelRows(spec, np.ones((4, 1), "f4"), np.array(targets, "f4"))
+    together = np.array([[-0.5, 0.5]] * 4, "f4")
+    gain = compare_with_alone(held, together, [Copy(networks=(np.zeros(4, "f4"),))], "")
+    assert gain.together == pytest.approx(error)
+
+
 def test_no_row_is_judged_with_weights_that_it_has_helped_to_choose():
     rng = np.random.default_rng(0)
     held = attrs.evolve(zeros(LINE, 20), targets=rng.normal(size=(20, 1)).astype("f4"))
