@@ -41,7 +41,7 @@ OF_MACHINES: Final = (
 # The membership goes first, so that no node starts with half of its files.
 NAMES: Final = (
     *(ARRIVING, f".{ARRIVING}", LEAVING, ADMISSION, JOINING, "enrolment", FORMER, EARLIER),
-    *(*FILES, *POINTERS, INVITER, "device.key", "state.db.*", LINK),
+    *(*FILES, *POINTERS, INVITER, "knocks", "replaced", "device.key", "state.db.*", LINK),
     *(*LABEL_FILES, "labels.damaged", WORDS_FILE, "recording", "event-pictures", "privacy.rows"),
     *OF_MACHINES,
     *(f"{name}-*" for name in OF_MACHINES),
