@@ -92,7 +92,7 @@ def _merge_definition(
     if not known:
         return None
     winner = max(known, key=lambda each: each.edition)
-    editions = [each.edition for each in (*known, *archive.lineages)]
+    editions = [each.edition for each in known] + [each.edition for each in archive.lineages]
     rivals = {each for each in editions if each[0] == winner.number}
     if len(rivals) > 1 and winner.edition == max(editions) and winner.number < NUMBER_MAX:
         # Earlier releases adopt only a higher number.

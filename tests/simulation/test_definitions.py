@@ -8,6 +8,7 @@ from attrs import evolve
 from msgpack import packb
 
 from gossipfl.cluster.draft import Draft, sign_definition
+from gossipfl.cluster.lineage import digest_of
 from gossipfl.cluster.offer import decode_offer
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.data.schema import Schema
@@ -135,13 +136,15 @@ async def test_outdated_and_foreign_definitions_are_refused_also_after_a_restart
     cluster, autojump_clock
 ):
     (a,) = admit(cluster, "a")
+    rivals = {cluster.sign(2, each): each for each in (FIRST, SECOND)}
+    loser, winner = sorted(rivals, key=digest_of)
     async with cluster.open():
-        await a.device.take_definition(cluster.sign(2, SECOND))
+        await a.device.take_definition(winner)
         await cluster.stop(a)
         cluster.start(a)
         wrong = {
             "has definition 2": cluster.sign(1, FIRST),
-            "is definition 2, but": cluster.sign(2, FIRST),
+            "is definition 2, but": loser,
             "bad signature": sign_definition(Authority.create(), 3, FIRST),
             "not issued": cluster.authority.sign("manifest", b"\0\0\0\3" + FIRST.body),
         }
@@ -152,7 +155,7 @@ async def test_outdated_and_foreign_definitions_are_refused_also_after_a_restart
         await until(lambda: bool(a.found("definition.refused")), within_s=30)
         await cluster.stop(a)
         cluster.start(a)
-        assert a.agent.context.agreement == SECOND
+        assert a.agent.context.agreement == rivals[winner]
 
 
 async def test_a_definition_of_a_newer_version_is_passed_on_and_asks_for_an_update(
@@ -178,7 +181,7 @@ async def test_a_definition_that_the_disk_refuses_is_adopted_later(cluster, auto
         await until(lambda: a.status()["rounds"] > 0, within_s=120)
 
 
-async def test_two_definitions_with_one_number_are_reported_and_never_mixed(
+async def test_two_definitions_with_one_number_are_reported_and_one_of_them_wins(
     cluster, autojump_clock
 ):
     a, b = admit(cluster, "a", "b")
@@ -187,7 +190,8 @@ async def test_two_definitions_with_one_number_are_reported_and_never_mixed(
     async with cluster.open():
         await trio.sleep(20)
         assert a.found("definition.differs")[0]["peer"] == "b"
-        assert (a.neighbours(), a.agent.mixer.applied) == ({"b"}, 0)
+        assert a.agent.context.agreement == b.agent.context.agreement
+        assert a.agent.mixer.applied
 
 
 async def test_a_protection_ends_only_with_consent_and_its_ledger_stays(cluster, autojump_clock):

@@ -227,6 +227,7 @@ async def test_a_node_with_the_key_renews_all_but_short_and_revoked_certificates
     seed = cluster.add("seed", role="seed")
     names = "hall", "shed", "off", "guest", "sold"
     hall, shed, off, guest, sold = (cluster.add(name, peer=["seed:7411"]) for name in names)
+    pass_days(monkeypatch, 1)
     cluster.readmit(guest, cluster.operator, VALID_DAYS - 1)
     holder = cluster.move_key(hall)
     async with cluster.open():
@@ -235,7 +236,7 @@ async def test_a_node_with_the_key_renews_all_but_short_and_revoked_certificates
         await until(lambda: revoked_on(off), within_s=10)
         for machine in (hall, off):
             await cluster.stop(machine)
-        pass_days(monkeypatch, VALID_DAYS - 20)
+        pass_days(monkeypatch, VALID_DAYS - 21)
         await cluster.restart(shed)
         await until(lambda: shed.found("certificate.ending"), within_s=1)
         assert "Its certificate ends in 19 days" in problems_of(shed)

@@ -23,7 +23,9 @@ class Finder(Protocol):
     """What takes the addresses: `Peers`, or those of a viewer."""
 
     book: AddressBook
-    handshakes: Handshakes
+
+    @property
+    def handshakes(self) -> Handshakes: ...
 
 
 async def run_discovery(context: Context, peers: Finder, discovery: Discovery, host: str) -> None:
