@@ -17,7 +17,7 @@ from tests.commands import ok, refused, run
 
 pytest_plugins = ["tests.chance", "tests.durations", "tests.quick", "tests.skipped"]
 __all__ = ["ok", "refused", "run"]  # fixtures
-CLUSTERS = "tests/simulation/", "tests/loopback/"
+CLUSTERS = "tests/simulation/", "tests/loopback/", "tests/life/"
 OWN_STEP = "smoke", "soak"
 # These files wait for the real clock for minutes. `.ci/run` runs them beside all other steps.
 WAITING = (
