@@ -17,8 +17,8 @@ from typing import Any
 from gossipfl.errors import ConfigError
 from gossipfl.lab.swarm.namespaces import Namespaces
 from gossipfl.lab.swarm.switchboard import host_of
-from gossipfl.transports.fault_scripts.files import to_table
 from gossipfl.transports.fault_scripts.links import OnLinks
+from gossipfl.transports.fault_scripts.script import to_table
 from tests.loopback.computers import until
 
 HOSTS = 8

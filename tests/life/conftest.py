@@ -32,7 +32,10 @@ def site(request, rows) -> Iterator[Site]:
             opened = stack.enter_context(open_site())
         except ConfigError as error:
             pytest.skip(str(error))
+        failures = request.session.testsfailed
         yield opened
+    if request.session.testsfailed > failures:
+        return
     for command in rows[request.node.name]:
         pattern = re.sub(r"\b[A-Z]+\b", r"\\S+", command) + "( --yes)?"
         assert any(re.fullmatch(pattern, typed) for typed in opened.typed), command

@@ -13,7 +13,8 @@ from tests.loopback.computers import until
 
 
 def error_of(computer: Computer) -> float:
-    return json.loads(computer.run("gossipfl evaluate rows.csv --shared --json"))["rmse"]
+    report = json.loads(computer.run("gossipfl evaluate rows.csv --shared --json"))
+    return report["targets"]["power"]["rmse"]
 
 
 def test_change(device):

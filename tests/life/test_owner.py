@@ -9,9 +9,9 @@ from tests.loopback.computers import until
 def test_backup(device):
     first, second = device("north"), device("south")
     begin("power", first, second)
-    assert "gossipfl cluster backup" in first.run("gossipfl status")
+    assert "gossipfl cluster backup" in first.status()["backup"]
     backup = back_up(first)
-    assert "gossipfl cluster backup" not in first.run("gossipfl status")
+    assert "backup" not in first.status()
     assert next(first.home.rglob("authority.key")).read_bytes() not in backup
 
     (second.home / "cluster.backup").write_bytes(backup)
