@@ -88,6 +88,7 @@ nav:
           - sources/replacing.md
       - Operation:
           - guides/devices.md
+          - guides/life.md
           - guides/deployment.md
           - guides/machines.md
           - guides/page.md
@@ -141,6 +142,7 @@ nav:
       - Operation:
           - reference/node.md
           - reference/clusters.md
+          - reference/definitions.md
           - reference/invitations.md
           - reference/backups.md
           - reference/signed.md
@@ -157,8 +159,14 @@ nav:
           - reference/chip-forecasts.md
           - reference/esphome.md
           - reference/device-protocol.md
-      - Project:
+      - Security:
           - repository/SECURITY.md
+          - security/members.md
+          - security/keys.md
+          - security/protections.md
+          - security/monitoring.md
+          - security/chips.md
+      - Project:
           - reference/upgrading.md
           - repository/CHANGELOG.md
   - Design:

@@ -1,4 +1,4 @@
-"""Takes a cluster through its first year, on the logs of real machines. See scripts/lab/first-year."""
+"""Takes a cluster through its first year, on real logs. See scripts/lab/first-year."""
 
 import gzip
 import json

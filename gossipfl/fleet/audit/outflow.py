@@ -19,7 +19,7 @@ class Need(StrEnum):
 
     STATISTICS = "if the cluster shares statistics"
     ANOMALIES = "in anomaly detection"
-    PREDICTIONS = "with --show-predictions and without --hide-predictions"
+    PREDICTIONS = "if the cluster shows predictions, and without --hide-predictions"
     GROUPS = "with secure aggregation"
     FIRST_NODE = "if a node has made it"
     MDNS = "with multicast DNS"
@@ -66,7 +66,7 @@ FLOWS: Final = (
          "OfferWanted Offer", "sensors"),
     Flow("Ranges, states and gaps of the columns", "viewers", "RangesWanted Offer", "outlines"),
     Flow("Classes and columns that the model lacks, with their ranges",
-         "the node that made the cluster", "JobFrame", "profiles", Need.FIRST_NODE),
+         "nodes beside the signing key", "JobFrame", "profiles", Need.FIRST_NODE),
     Flow("Usual readings, errors and thresholds", "neighbours", "UsualErrors", "profiles",
          Need.ANOMALIES),
     Flow("The word of each label of a fault, and how its sensors reacted", "all members",
@@ -91,7 +91,8 @@ FLOWS: Final = (
     Flow("Name, certificate, network addresses, and signs of life", "all members",
          "Hello Refusal Ping Pong PingRequest PingResult Members transports/ node/device.py "
          "runtime/budget/metered.py"),
-    Flow("What the operator has signed, and which of it the device has", "neighbours and viewers",
+    Flow("What the operator has signed, also all certificates, and which of it the device has",
+         "neighbours and viewers",
          "Revocations Renewal KnownDefinition DefinitionUpdate KnownRelease ReleaseUpdate "
          "PartsWanted ReleasePart JobFrame"),
     Flow("Its public key, and the name of its host or machine", "the inviting node",
