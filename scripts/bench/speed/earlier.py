@@ -6,7 +6,8 @@ The nodes are those of scripts/bench/mesh. In a last run, every second node has 
 The number of rounds until 95 % varies by a third from run to run, and so do the bytes. Their share
 outside the frames varies less. Steps are timed as in scripts/bench/kernels.
 
-The parts pace (26 minutes), wake-ups (12 minutes) and memory (1 minute) run only with --only.
+The parts pace (26 minutes), wake-ups (12 minutes), memory (1 minute) and plain (5 minutes)
+run only with --only. The part plain needs --commit 4992fbe8 (0.6.0) or a later one.
 """
 
 import io
@@ -36,7 +37,7 @@ from scripts.bench.common.figures import (
     progress,
     small,
 )
-from scripts.bench.speed import memory, pace, profiles
+from scripts.bench.speed import memory, pace, plain, profiles
 from scripts.bench.speed.cluster import NODES, SEEDS, digits_swarm
 from scripts.bench.speed.rounds import compare_rounds
 from scripts.bench.speed.training.models import MODELS
@@ -53,6 +54,7 @@ LONG_PARTS: Final = {
     "pace": pace.compare_learning,
     "wake-ups": pace.compare_wakeups,
     "memory": memory.compare_memory,
+    "plain": plain.compare_plain,
 }
 
 Variables = dict[str, str]
@@ -92,16 +94,18 @@ def main() -> None:
 
 
 def unpack(commit: str) -> Path:
-    """A folder with the package of this commit."""
+    """A folder with the package of this commit. Its tests are apart, to hide no others."""
     git = "git", "-C", str(ROOT)
     try:
         name = subprocess.check_output([*git, "rev-parse", "--verify", commit], text=True)
-        archive = subprocess.check_output([*git, "archive", commit, "gossipfl"])
+        package = subprocess.check_output([*git, "archive", commit, "gossipfl"])
+        tests = subprocess.check_output([*git, "archive", "--prefix=with-tests/", commit, "tests"])
     except (OSError, subprocess.CalledProcessError) as error:
         raise Unavailable(f"a clone with the commit {commit}") from error
     tree = CACHE / "earlier" / name.strip()
-    with tarfile.open(fileobj=io.BytesIO(archive)) as files:
-        files.extractall(tree, filter="data")
+    for archive in (package, tests):
+        with tarfile.open(fileobj=io.BytesIO(archive)) as files:
+            files.extractall(tree, filter="data")
     return tree
 
 
