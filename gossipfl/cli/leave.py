@@ -94,6 +94,7 @@ def _leave(home: Home) -> None:
 
 
 def _erase(home: Home, *, is_confirmed: bool) -> None:
+    from gossipfl.operator.places import unlist_state
     from gossipfl.runtime.state.erasing import erase
 
     if not is_confirmed:
@@ -103,7 +104,10 @@ def _erase(home: Home, *, is_confirmed: bool) -> None:
         click.confirm(question, abort=True)
     admission = _admission(home, home.admission) or _admission(home, home.path / FORMER / ADMISSION)
     if admission is not None:  # first, because a power cut would take the name
-        _advise_owner(home, admission, _key_directory(home, admission), is_erased=True)
+        directory = _key_directory(home, admission)
+        _advise_owner(home, admission, directory, is_erased=True)
+        if directory is not None:  # or the next start would take the state for lost
+            unlist_state(directory, home.path)
     files = _data_files(home)
     if home.admission.exists():
         from gossipfl.runtime.state.protections import note_leaving

@@ -22,7 +22,12 @@ from gossipfl.errors import ConfigError, OptionError, StateError, TooFewRows
 from gossipfl.node.joining.joining import default_name
 from gossipfl.node.opened_device import check_alarms
 from gossipfl.node.settings import check_data_exists
-from gossipfl.operator.backups.succession import describe_refusal, find_vacant, succeed
+from gossipfl.operator.backups.succession import (
+    describe_abandoned,
+    describe_refusal,
+    find_vacant,
+    succeed,
+)
 from gossipfl.operator.directory import (
     CLUSTERS,
     IN_STATE,
@@ -126,6 +131,8 @@ def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
         usual = {"show_predictions": not is_protected, UNEQUAL: True, DEFINER: encode_public(key)}
         options = corrected(usual, {**config.task_options, **config.model_options})
         tasks = _try_out(home, config, Draft.of(name, options))
+        for sentence in describe_abandoned(home):
+            say(sentence)
         _found(home, name, partial(Draft.of, options=options), tasks, say)
         if is_protected:
             say(FROM_FIRST_ROWS)

@@ -1,12 +1,13 @@
-"""Puts a new device into the restored cluster on its computer, in place of a dead first device.
+"""Puts a new device into the cluster on its computer, in place of a dead first device.
 
-One rule decides. A cluster's directory is *vacant* if it came from a backup or a copy, and has
-lost its node: the one that had this state directory, or all on this computer. A device that would
-create a cluster joins a vacant one instead. So two first nodes still make two clusters.
+A cluster's directory is *vacant* if it has lost its node. For a backup or a copy, that is the one
+that had this state directory, or all on this computer. For the original, it is only the former, and
+the cluster has other devices. A device that would create a cluster joins a vacant one instead. So
+two first nodes still make two clusters.
 """
 
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -18,7 +19,14 @@ from gossipfl.node.joining.joining import default_name
 from gossipfl.operator.contacts import read_contacts
 from gossipfl.operator.directory import IN_STATE, PEER, Operator, cluster_flag, known_clusters
 from gossipfl.operator.ledger import Member, read_ledger
-from gossipfl.operator.places import NODES, admission_in, is_directory_of, list_state, listed_states
+from gossipfl.operator.places import (
+    NODES,
+    admission_in,
+    is_directory_of,
+    list_state,
+    listed_states,
+    read_path,
+)
 from gossipfl.protocol.invitations.rules import unique_name
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.runtime.state.commands import state_flag
@@ -59,7 +67,7 @@ def succeed(home: Home, config: NodeConfig, operator: Operator, say: Callable[[s
         list_state(operator.path, serial, home.path)
     finally:
         home.unlock()
-    say(f"this device is admitted as {name} to the restored cluster in {operator.path}")
+    say(f"this device is admitted as {name} to {_describe(operator)}")
     if operator.manifest.has_groups:
         command = f"gossipfl release groups{cluster_flag(operator.path)}"
         say(f"it trains only in a group: form the groups anew with `{command}`")
@@ -68,10 +76,36 @@ def succeed(home: Home, config: NodeConfig, operator: Operator, say: Callable[[s
 def describe_refusal(operator: Operator, home: Home) -> str:
     """For a device whose task is not that of the vacant cluster."""
     return (
-        f"the restored cluster in {operator.path} did not begin with this task. To join it, repeat "
+        f"{_describe(operator)} did not begin with this task. To join it, repeat "
         f"the command of its first device, or {_describe_admission(operator, home)}. To create a "
         f"new cluster instead, run `{_remove_command(operator)}` first"
     )
+
+
+def describe_abandoned(home: Home) -> Iterator[str]:
+    """For a device that creates a cluster: a sentence on each whose state it has lost."""
+    for path in known_clusters():
+        with suppress(StateError):
+            operator = Operator(path)
+            here = _members_in(operator, home)
+            key = home.device_key().public.hex()
+            if here and here == operator.devices and all(x.public_key != key for x in here):
+                yield (
+                    f"this device has lost its state, and begins a new cluster. The one in {path} "
+                    f"has no other device: `{_remove_command(operator)}` puts it aside"
+                )
+
+
+def _members_in(operator: Operator, home: Home) -> list[Member]:
+    """The devices whose node has run in this state directory."""
+    folder = operator.path / NODES
+    state = home.path.absolute()
+    return [each for each in operator.devices if read_path(folder / str(each.serial)) == state]
+
+
+def _describe(operator: Operator) -> str:
+    origin = "restored" if operator.ledger.numbers_from else "existing"
+    return f"the {origin} cluster in {operator.path}"
 
 
 def _is_vacant(path: Path, home: Home) -> bool:
@@ -81,12 +115,20 @@ def _is_vacant(path: Path, home: Home) -> bool:
         return False
     try:
         ledger = read_ledger(path, now_s=1)
+        # A directory inside the state directory cannot outlast it.
+        had_node = path.name != IN_STATE and home.path.absolute() in listed
+        is_lost = had_node and _has_others(Operator(path), home)
     except StateError:  # a damaged directory is no reason to refuse a new cluster
         return False
     # A device that has left the cluster does not return by itself.
     own = [each for each in ledger.members if each.public_key == home.device_key().public.hex()]
     has_left = any((path / NODES / str(member.serial)).exists() for member in own)
-    return ledger.numbers_from > 0 and not has_left
+    return (ledger.numbers_from > 0 or is_lost) and not has_left
+
+
+def _has_others(operator: Operator, home: Home) -> bool:
+    """Whether the cluster has devices with other state directories."""
+    return _members_in(operator, home) != operator.devices
 
 
 def _is_member(state: Path, directory: Path) -> bool:
@@ -126,7 +168,7 @@ def _is_distinctive(name: str, members: Sequence[Member]) -> bool:
 def _describe_choice(vacant: Sequence[Operator], home: Home) -> str:
     names = ", ".join(operator.path.name for operator in vacant)
     return (
-        f"this computer has several restored clusters without a node: {names}. Put those that are "
+        f"this computer has several clusters without a node: {names}. Put those that are "
         f"not this device's aside, as with `{_remove_command(vacant[-1])}`, and repeat this "
         f"command. Or, to join {vacant[0].path.name}, {_describe_admission(vacant[0], home)}"
     )

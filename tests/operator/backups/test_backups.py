@@ -302,6 +302,31 @@ def test_a_copy_is_vacant_for_its_lost_node_although_another_member_is_here(oper
     assert "admitted as hall to the restored cluster" in first_command()
 
 
+def test_a_first_device_that_has_lost_only_its_state_returns_to_its_cluster(operator):
+    list_state(operator.path, 1, STATE)
+    shutil.rmtree(STATE)
+    with pytest.raises(ConfigError, match="did not begin with this task"):
+        first_command(target="x")
+    assert "admitted as hall to the existing cluster" in first_command()
+    assert known_clusters() == [operator.path]
+    assert living(operator) == ["shed", "barn", "hall"]
+
+
+def test_a_device_without_members_begins_anew_after_losing_its_state_and_says_so():
+    first_command()
+    list_state(find_cluster(None), 1, STATE)
+    shutil.rmtree(STATE)
+    assert "`gossipfl cluster remove hall`" in first_command(target="x")
+    assert len(known_clusters()) == 2
+
+
+def test_an_erased_device_does_not_return_to_its_cluster(operator, ok):
+    list_state(operator.path, 1, STATE)
+    ok("leave", "--erase", "--yes")
+    assert first_command() == ""
+    assert len(known_clusters()) == 2
+
+
 def test_an_unclear_first_command_is_refused_with_the_commands(operator, ok):
     first_command(Path("other"))
     shutil.copytree(".gossipfl/clusters", "copy")
