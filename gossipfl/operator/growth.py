@@ -36,6 +36,8 @@ DEFINITIONS_MAX: Final = 12
 NAMES_MAX: Final = 128
 # Seconds after a device's first definition. Each further one doubles them.
 PAUSE_S: Final = 10.0
+# Seconds between two looks at a request that waits for chips.
+DEFERRED_S: Final = 60.0
 # Columns and changes that the log names.
 NAMED_MAX: Final = 12
 
@@ -68,10 +70,12 @@ class Growth:
         taken = {key: pending.pop(key) for key in keys}
         try:
             with _alone_in(self._operator.path / NODES):
-                await self._answer(due, now_s)
+                deferred = await self._answer(due, now_s)
         except StateError:  # a command or another node can hold the lock
             pending.update(taken | pending)
             raise
+        for key in deferred:
+            pending.setdefault(key, taken[key])
 
     def _note_chips(self) -> None:
         agent = self._device.agent
@@ -79,7 +83,9 @@ class Growth:
         pairs = ((each.instance, each.certificate.public_key) for each in records)
         note_chips(self._operator, [key.hex() for x, key in pairs if serves_chip(x, key)])
 
-    async def _answer(self, due: Sequence[tuple[Member, Additions]], now_s: float) -> None:
+    async def _answer(self, due: Sequence[tuple[Member, Additions]], now_s: float) -> list[bytes]:
+        """Returns the keys of the members whose requests wait until no chip needs this model."""
+        deferred = []
         usual = await self._usual_readings() if any(x.columns or x.lacking for _, x in due) else {}
         spent = self._read_spent()
         command = f"gossipfl cluster define{cluster_flag(self._operator.path)}"
@@ -102,6 +108,8 @@ class Growth:
                 names_of_chips = first_names(chips, NAMED_MAX)
                 reason = f"{names_of_chips} would need new firmware. Add them with `{command}`"
                 self._refuse(member, reason)
+                deferred.append(bytes.fromhex(member.public_key))
+                self._next_s[member.serial] = now_s + DEFERRED_S
                 continue
             tasks = more
             spent[member.serial] = count + 1, names
@@ -109,6 +117,8 @@ class Growth:
         # After a definition by the operator, the devices ask again.
         if tasks != former and tasks_of(self._operator) == former:
             await self._sign(former, tasks, spent, [member for member, _ in due])
+            return []
+        return deferred
 
     async def _sign(
         self,

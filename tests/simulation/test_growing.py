@@ -1,5 +1,6 @@
 """The first node makes a cluster from its file, and adds the classes and columns of all others."""
 
+import shutil
 import time
 from itertools import count
 from pathlib import Path
@@ -9,13 +10,20 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.node.agent import Agent
 from gossipfl.operator import alone, growth
+from gossipfl.operator.backups.archive import Backup
+from gossipfl.operator.backups.restoring import restore
+from gossipfl.operator.backups.saving import read_files
+from gossipfl.operator.chips import note_chips
+from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.wire.definitions import JobFrame
 from gossipfl.protocol.wire.messages import decode
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.service import running
+from gossipfl.runtime.state.protections import keep_promise
 from gossipfl.sources.program.inbox import with_inbox
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted, Machine
@@ -232,3 +240,61 @@ async def test_a_device_with_live_sensors_does_without_one_and_adds_another(
         status = b.status()
         assert status["predictions"]
         assert [*status["silences"], *status["problems"]] == []
+
+
+async def test_a_device_that_keeps_its_protection_requests_nothing(
+    cluster, autojump_clock, tmp_path, sent
+):
+    cluster.found_by("a", data=write(tmp_path / "a.csv", "idle", "cutting"), target="state")
+    b = cluster.admit("b", data=write(tmp_path / "b.csv", "idle", "jammed"))
+    authority = cluster.operator.authority.public
+    keep_promise(b.home, authority, Protection(secure_aggregation=True))
+    async with cluster.open():
+        await until(lambda: "--allow-downgrade" in b.device.definitions.obstacle, within_s=15)
+        await trio.sleep(60)
+    assert cluster.operator.manifest.schema.classes == ("cutting", "idle")
+    assert not b.device.definitions.requests
+
+
+@pytest.mark.parametrize("is_replaced", [True, False])
+async def test_the_holder_of_a_restored_key_adds_classes_and_columns(
+    cluster, autojump_clock, tmp_path, monkeypatch, is_replaced
+):
+    files = [write(tmp_path / f"{name}.csv", "idle", "cutting") for name in "ab"]
+    a = cluster.found_by("a", data=files[0], target="state")
+    b = cluster.admit("b", data=files[1])
+    backup = Backup(name="hall", made_s=1, files=dict(read_files(cluster.operator.path)))
+    async with cluster.open():
+        await until(lambda: all_run(cluster, 1), within_s=15)
+        await cluster.stop(a)
+        cluster.machines.remove(a)
+        shutil.rmtree(a.home.path)
+        shutil.rmtree(cluster.operator.path)
+        if is_replaced:
+            restore(backup, tmp_path / "new")
+            cluster.start(cluster.found_by("new", data=files[0], target="state", peer=["b:7411"]))
+        else:
+            await cluster.stop(b)
+            cluster.operator = restore(backup, b.home.path)
+            b.has_custody = True
+            cluster.start(b)
+        path = write(tmp_path / "c.csv", "idle", "jammed", columns="sound,ampere,oil")
+        c = cluster.admit("c", data=path)
+        cluster.start(c)
+        await until(lambda: "jammed" in cluster.operator.manifest.schema.classes, within_s=60)
+        await until(lambda: all_run(cluster, cluster.operator.definition.number), within_s=60)
+    assert c.agent.context.job.manifest.schema.optional == ("oil",)
+
+
+async def test_additions_wait_while_a_chip_is_a_member(cluster, autojump_clock, tmp_path):
+    a = cluster.found_by("a", data=write(tmp_path / "a.csv", "idle", "cutting"), target="state")
+    chip = DeviceKey.generate().public
+    cluster.operator.admit("lamp", chip, ("peer",))
+    note_chips(cluster.operator, [chip.hex()])
+    cluster.admit("b", data=write(tmp_path / "b.csv", "idle", "jammed"))
+    async with cluster.open():
+        await until(lambda: "lamp would need new" in str(a.found("data.warning")), within_s=30)
+        await trio.sleep(30)
+        assert cluster.operator.definition.number == 1
+        cluster.operator.revoke("lamp")
+        await until(lambda: all_run(cluster, 2), within_s=90)

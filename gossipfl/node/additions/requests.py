@@ -175,7 +175,10 @@ class Requests:
         draft = self._definitions.draft
         assert draft is not None
         manifests = self._definitions.manifests()
-        if not all(each.protection.is_plain("profiles") for each in (draft, *manifests)):
+        # The device's own protection outlasts a definition that its owner has not accepted.
+        protections = [self._definitions.without_model.protection]
+        protections += [each.protection for each in manifests]
+        if not all(each.is_plain("profiles") for each in protections):
             return Additions()
         schemas = [each.schema for each in manifests]
         may_get_classes = not self._definitions.number and "ahead" not in draft.options
