@@ -49,7 +49,7 @@ def carry_over(old: Manifest, new: Manifest, parameters: Floats) -> Floats | Non
     *fresh, _ = _split(new, new.initial())
     layers = []
     known = _places(_input_names(old), _input_names(new))
-    pairs = zip(_widths(old) or (), _widths(new) or (), hidden, fresh, strict=True)
+    pairs = zip(hidden_widths(old) or (), hidden_widths(new) or (), hidden, fresh, strict=True)
     for before, after, learnt, initial in pairs:
         rows = _rows(initial, after)
         rows[:before] = _with_inputs(_rows(learnt, before), known)
@@ -74,8 +74,8 @@ def _has_same_form(old: Manifest, new: Manifest) -> bool:
 
 def _is_wider(old: Manifest, new: Manifest) -> bool:
     """Whether both are perceptrons of one depth, and their common inputs have the same pieces."""
-    before = _widths(old)
-    after = _widths(new)
+    before = hidden_widths(old)
+    after = hidden_widths(new)
     if before is None or after is None or len(before) != len(after) or new.basis != "identity":
         return False
     knots = dict(zip(old.schema.names, old.schema.knots or [()] * old.schema.inputs, strict=True))
@@ -86,8 +86,8 @@ def _is_wider(old: Manifest, new: Manifest) -> bool:
     return bool(common) and keeps_pieces and grows and new.standardise != EXAMPLE
 
 
-def _widths(manifest: Manifest) -> list[int] | None:
-    """Those of the hidden layers. None unless the model is a perceptron."""
+def hidden_widths(manifest: Manifest) -> list[int] | None:
+    """The units of each hidden layer. None unless the model is a perceptron."""
     widths = [each.units for each in manifest.layers if isinstance(each, Dense)]
     return widths if manifest.layers == perceptron(widths) else None
 

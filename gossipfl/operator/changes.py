@@ -5,6 +5,8 @@ from typing import Final
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join_names
+from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.registry import task_name, task_of
 
@@ -33,23 +35,27 @@ def schema_changes(before: Schema, after: Schema) -> list[str]:
     names, others = (
         [*dict.fromkeys((*each.row_columns, *each.target))] for each in (before, after)
     )
-    found = [f"adds {name}" for name in others if name not in names]
-    found += [f"drops {name}" for name in names if name not in others]
-    for name in (name for name in others if name in names):
-        was, now = (each.named_rules.get(name) for each in (before, after))
+    # A file has "power (kW)" where an offer has "power" and a unit.
+    former = {name: spelt for name in others if (spelt := find_name(name, names))}
+    found = [f"adds {name}" for name in others if name not in former]
+    found += [f"drops {name}" for name in names if name not in former.values()]
+    for name, spelt in former.items():
+        was = before.named_rules.get(spelt)
+        now = after.named_rules.get(name)
         # While a machine stands still, its levels look like states and its meters like amounts.
         # Schemas without `kinds` know only their totals.
-        old_kind = before.kind_of(name)
+        old_kind = before.kind_of(spelt)
         kind = after.kind_of(name)
         is_known = (before.kinds and after.kinds) or "total" in (old_kind, kind)
         if is_known and old_kind != kind and kind not in ("state", "amount"):
             found.append(f"takes {name} for a {kind}")
         if was is not None and now is not None:
-            if was.unit != now.unit:
-                found.append(f"has {name} in {now.unit or 'no unit'}")
+            unit = now.unit or unit_of_name(name)
+            if unit != (was.unit or unit_of_name(spelt)):
+                found.append(f"has {name} in {unit or 'no unit'}")
             if words := [word for word in now.values if word not in was.values]:
                 found.append(f"adds {join_names(words)} to {name}")
-    if optional := [name for name in after.optional if name in before.required_columns]:
+    if optional := [name for name in after.optional if former.get(name) in before.required_columns]:
         found.append(f"lets machines do without {join_names(optional)}")
     if classes := [each for each in after.classes if each not in before.classes]:
         found.append(f"adds the classes {join_names(classes)}")
@@ -61,7 +67,8 @@ def schema_changes(before: Schema, after: Schema) -> list[str]:
     elif was_asked.get("judge") == is_asked.get("judge"):
         scales = dict(zip(before.target, before.target_scale, strict=False))
         for name, (_, deviation) in zip(after.target, after.target_scale, strict=False):
-            if name in scales and deviation > OUTGROWN * scales[name][1]:
+            scale = scales.get(former.get(name, name))
+            if scale is not None and deviation > OUTGROWN * scale[1]:
                 found.append(f"{WIDENS}{name}")
     if before.step_s != after.step_s and after.step_s:
         found.append(f"has a row every {after.step_s:g} s")

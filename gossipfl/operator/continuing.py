@@ -30,19 +30,23 @@ def is_row_model(schema: Schema) -> bool:
     return is_outlined(schema) and task_of(schema).outline_proposer.has_separate_inputs
 
 
-def with_used_columns(columns: Sequence[Compared], old: Schema, named: Set[str]) -> list[Compared]:
-    """The offered columns, completed by what the present model knows of them."""
-    return [_completed(each, old, named) for each in columns]
+def with_used_columns(
+    columns: Sequence[Compared], old: Schema, named: Set[str], wanted: Sequence[str]
+) -> list[Compared]:
+    """The offered columns, completed by what the present model knows of them.
+
+    wanted: the columns that options select.
+    """
+    return [_completed(each, old, named, wanted) for each in columns]
 
 
-def _completed(compared: Compared, old: Schema, named: Set[str]) -> Compared:
+def _completed(compared: Compared, old: Schema, named: Set[str], wanted: Sequence[str]) -> Compared:
     column = compared.column
     name = find_name(column.name, (*old.row_columns, *old.target))
     if name is None:
-        # A file's constant columns were left out on purpose.
-        is_idle = old.is_tabular and not compared.reason and _is_constant(column)
-        is_named = "column" in named or "target" in named
-        return evolve(compared, reason="constant") if is_idle and not is_named else compared
+        if compared.reason or not old.is_tabular or find_name(column.name, wanted):
+            return compared
+        return evolve(compared, reason=_reason_of_file(column, old, named))
     rule = old.named_rules.get(name, ColumnRule())
     words = old.classes if name in old.target else rule.values
     if words and not column.words:
@@ -52,6 +56,14 @@ def _completed(compared: Compared, old: Schema, named: Set[str]) -> Compared:
     is_diagnostic = compared.reason == "diagnostic" and "kind" not in named
     stays = is_diagnostic or compared.reason.startswith(_OF_NEW_COLUMNS)
     return evolve(compared, column=column, reason="" if stays else compared.reason)
+
+
+def _reason_of_file(column: ColumnOutline, old: Schema, named: Set[str]) -> str:
+    """Why the model of a file does without this column on purpose, or ""."""
+    if _is_constant(column):
+        return "constant"
+    follows_kinds = old.step_s or named & {"kind", "increase"}
+    return "a meter; --use-column adds it" if column.kind == "total" and not follows_kinds else ""
 
 
 def _is_constant(column: ColumnOutline) -> bool:
@@ -92,6 +104,13 @@ def continued(old: Schema, new: Schema, named: Set[str]) -> Schema:
         step_s=new.step_s if has_step else 0.0,
     )
     return evolve(merged, input_scale=_input_scale(old, new, merged, named))
+
+
+def rescaled(old: Schema, new: Schema) -> Schema:
+    """The old schema, with scales of its inputs only if the new one needs them."""
+    if old.has_features or bool(old.input_scale) == bool(new.input_scale):
+        return old
+    return evolve(old, input_scale=_input_scale(old, new, old, frozenset()))
 
 
 def _of_target(old: Schema, new: Schema, named: Set[str]) -> Schema:

@@ -1,20 +1,22 @@
 """Derives the manifest of a task from its options: for a first node, `create` and `define`."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Sequence, Set
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from attrs import evolve, frozen
 
+from gossipfl.cluster.carrying import hidden_widths
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.options import options_of
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
+from gossipfl.learning.settings import TrainingSettings
 from gossipfl.operator.changes import schema_changes
-from gossipfl.operator.continuing import continued, is_row_model
+from gossipfl.operator.continuing import continued, is_row_model, rescaled
 from gossipfl.tasks.conflicts import explained
 from gossipfl.tasks.draft_options import Options, read_specs, without_files
 from gossipfl.tasks.manifests import PERSONAL, TRAINING, default_pieces, manifest_for, schema_like
@@ -28,14 +30,16 @@ if TYPE_CHECKING:
 OF_SCHEMA: Final = frozenset({*options_of(ReadingSpec), "states", "range", "front_end"})
 _OF_LAYERS: Final = frozenset({"hidden", "linear", "model", "front_end", "privacy"})
 _OF_PIECES: Final = frozenset({"pieces", "linear", "model", "standardise", "basis", "window"})
-# The fields of a manifest, and the options that set each. `training` has one for each of its own.
+# The values of these suit only one optimizer.
+_OF_OPTIMIZER: Final = frozenset({"learning_rate", "weight_decay", "momentum", "nesterov"})
+# The fields of a manifest, and the options that set each. `training` and `personal` have an option
+# for each of their own fields.
 _SET_BY: Final = {
     "layers": _OF_LAYERS,
     "shape": _OF_LAYERS,
     "first_scale": _OF_LAYERS | _OF_PIECES,
     "standardise": {"standardise", "window", "front_end", "privacy", "trust", "secure_aggregation"},
     "loss": {"loss_function"},
-    "personal": {*PERSONAL},
     "keep_ratio": {"keep_ratio", "privacy"},
     "codec": {"scheme"},
     **{name: {name} for name in ("basis", "quantise", "seed", "exchange_basis", "scheme", "trust")},
@@ -89,7 +93,7 @@ def derive(
         schema = evolve(schema, knots=_knots(schema, proposed, former, spec, cluster))
     fresh = manifest_for(name, schema, spec, cluster, like)
     is_continued = former is not None and task_name(former.manifest.schema) == task_name(schema)
-    kept = _kept_fields(former, schema, spec) if former and is_continued else {}
+    kept = _kept_fields(former, fresh, spec) if former and is_continued else {}
     with explained():
         return evolve(fresh, show_predictions=bool(options.get("show_predictions")), **kept)
 
@@ -99,7 +103,7 @@ def _next_schema(former: Former, new: Schema) -> Schema:
     if is_row_model(old) and is_row_model(new):
         return continued(old, new, former.named)
     is_asked = former.named & {*OF_SCHEMA, *_OF_PIECES, "privacy"}
-    return new if is_asked or schema_changes(old, new) else old
+    return new if is_asked or schema_changes(old, new) else rescaled(old, new)
 
 
 def _knots(
@@ -131,19 +135,33 @@ def _knots(
     return [knots_of(name) for name in schema.row_names]
 
 
-def _kept_fields(former: Former, schema: Schema, spec: ModelSpec) -> dict[str, Any]:
+def _kept_fields(former: Former, fresh: Manifest, spec: ModelSpec) -> dict[str, Any]:
     old = former.manifest
     named = former.named
     if "model" in named and spec.model is not None:
         named |= spec.model.settings.keys() | spec.model.training.keys()
+    if bool(old.privacy) == bool(fresh.privacy):  # another budget asks for no other model
+        named -= {"privacy"}
     kept = {field: getattr(old, field) for field, keys in _SET_BY.items() if named.isdisjoint(keys)}
-    if "channel:" in old.standardise and old.schema.width != schema.width:
+    if "channel:" in old.standardise and old.schema.width != fresh.schema.width:
         kept.pop("standardise", None)
-    if named.isdisjoint({"privacy", "front_end", "optimizer", "class_weights"}):
-        weights = _class_weights(old, schema.classes)
-        chosen = spec.chosen(named.intersection(TRAINING))
-        kept["training"] = evolve(old.training, class_weights=weights, **chosen)
+    # Privacy changes only the default layers, and not those of a file.
+    if hidden_widths(old) is None and named & _OF_LAYERS == {"privacy"}:
+        kept |= {"layers": old.layers, "shape": old.shape}
+    kept["personal"] = evolve(old.personal, **spec.chosen(named.intersection(PERSONAL)))
+    if named.isdisjoint({"privacy", "front_end"}):
+        kept["training"] = _training(old, fresh, named)
     return kept
+
+
+def _training(old: Manifest, fresh: Manifest, named: Set[str]) -> TrainingSettings:
+    renewed = set(named.intersection(TRAINING))
+    if old.training.optimizer != fresh.training.optimizer and "optimizer" in named:
+        has_ridge = old.training.is_implicit or fresh.training.is_implicit
+        renewed |= {*TRAINING} - {"class_weights"} if has_ridge else _OF_OPTIMIZER
+    values = {name: getattr(fresh.training, name) for name in renewed}
+    values.setdefault("class_weights", _class_weights(old, fresh.schema.classes))
+    return evolve(old.training, **values)
 
 
 def _class_weights(old: Manifest, classes: Sequence[str]) -> Collection[float]:

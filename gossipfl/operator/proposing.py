@@ -110,9 +110,11 @@ def propose(name: str, offers: Offers, options: Options, former: Former | None =
             columns = with_optional(columns, offers, needed)
         columns = with_ranges(columns, Declared.of(options).range)
         if former is not None:
-            columns = with_used_columns(columns, former.manifest.schema, former.named)
-        if former is not None and options.get(NAMED_COLUMNS):
-            columns = _only_named(columns, former.manifest.schema, (*choices.columns, *needed))
+            old = former.manifest.schema
+            wanted = (*choices.columns, *needed)
+            columns = with_used_columns(columns, old, former.named, wanted)
+            if options.get(NAMED_COLUMNS):
+                columns = _only_named(columns, old, wanted)
         used = {each.column.name: each.column for each in columns if not each.reason}
         if cluster.privacy:
             notes += ask_for_ranges(columns, spec.target)

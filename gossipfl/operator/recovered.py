@@ -6,9 +6,8 @@ Releases up to 0.6 stored none with --like. `deriving.py` keeps the other fields
 from typing import Any
 
 from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.carrying import hidden_widths
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.learning.models.layers import Dense
-from gossipfl.learning.models.sequential import perceptron
 from gossipfl.operator.continuing import is_outlined
 from gossipfl.tasks.draft_options import ANOMALIES, NAMED_COLUMNS, given_only
 from gossipfl.tasks.registry import task_of
@@ -25,11 +24,10 @@ def recovered_options(manifest: Agreement) -> dict[str, Any]:
         "secure_aggregation": protection.secure_aggregation,
     }
     if isinstance(manifest, Manifest):
-        hidden = tuple(each.units for each in manifest.layers if isinstance(each, Dense))
-        if manifest.layers == perceptron(hidden):
-            options |= (
-                {"hidden": hidden} if hidden else {"linear": not manifest.schema.has_features}
-            )
+        widths = hidden_widths(manifest)
+        if widths is not None:
+            options["hidden"] = tuple(widths)
+            options["linear"] = not (widths or manifest.schema.has_features)
         options |= {"show_predictions": manifest.show_predictions, NAMED_COLUMNS: True}
         options |= _of_task(manifest)
     return given_only(options)

@@ -26,6 +26,7 @@ from gossipfl.operator.recovered import recovered_options
 from gossipfl.tasks.conflicts import check, features_of, refuse
 from gossipfl.tasks.draft_options import (
     ANOMALIES,
+    FROM_FILES,
     NAMED_COLUMNS,
     OF_TASK,
     Options,
@@ -45,6 +46,7 @@ _OF_COLUMNS: Final = frozenset({"column", "without", "states"})
 OF_CLUSTER: Final = frozenset({*options_of(ClusterSpec), "show_predictions"})
 # A further task has its own examples.
 _OF_ROWS: Final = ("front_end", "every", "class_weights")
+_OF_ANOMALIES: Final = frozenset({"judge", "rare"})
 _PROTECTIONS: Final = frozenset({"privacy", "secure_aggregation"})
 
 
@@ -196,7 +198,7 @@ def _to_drop(tasks: Sequence[Task], name: str) -> Task:
 
 def _place(tasks: Sequence[Task], asked: Options, count: int) -> int | None:
     """Which task these options correct, or None for a new one.  count: of tasks in the command."""
-    name = name_of(asked) or (ANOMALIES if asked.keys() & {"judge", "rare"} else "")
+    name = name_of(asked) or (ANOMALIES if asked.keys() & _OF_ANOMALIES else "")
     named = [place for place, each in enumerate(tasks) if name and each.is_named(name)]
     if named or count > 1:
         return named[0] if named else None
@@ -222,7 +224,13 @@ def _corrected(task: Task, given: Options) -> Task:
     if any(map(given.get, _PROTECTIONS)):  # no protection lets predictions leave a device
         given = {"show_predictions": False, **given}
     options = corrected(task.options, given)
+    if ANOMALIES not in options and (unused := given.keys() & _OF_ANOMALIES):
+        raise OptionError(
+            f"{flag_of(min(unused))} is for anomaly detection: leave it out, or add that task with "
+            "--add --anomalies"
+        )
     differ = {key for key in (*options, *task.options) if options.get(key) != task.options.get(key)}
+    differ |= given.keys() & FROM_FILES  # the file can have changed
     return evolve(task, options=options, named=frozenset(differ))
 
 

@@ -32,7 +32,7 @@ _LISTS: Final = ("column", "without", "kind", "states", "range")
 # These need readings, which an offer lacks, or rows that a node does not record.
 _NEED_FILE: Final = ("standardise=example", "every")
 # These have gone into the manifest, and their files can be on another computer.
-_FROM_FILES: Final = ("model", "class_weights")
+FROM_FILES: Final = ("model", "class_weights")
 # Each of these defines the layers, and replaces the others.
 _LAYERS: Final = frozenset({"hidden", "linear", "model"})
 _OF_ANOMALIES: Final = frozenset(options_of(TASK_OPTIONS[SELECTORS[ANOMALIES]]))
@@ -103,7 +103,7 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
 
 def without_files(options: Options, named: Set[str]) -> dict[str, Any]:
     """The options for a task that has a manifest.  named: those that have just been given."""
-    return {key: each for key, each in options.items() if key in named or key not in _FROM_FILES}
+    return {key: each for key, each in options.items() if key in named or key not in FROM_FILES}
 
 
 def _read_states(given: Sequence[str]) -> dict[str, tuple[str, ...]]:

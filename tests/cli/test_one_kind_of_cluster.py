@@ -4,6 +4,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import trio
 from attrs import evolve
 
 from gossipfl.cluster.carrying import carry_over
@@ -12,10 +13,12 @@ from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import build_config
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import OptionError
+from gossipfl.node.offering import Offering
 from gossipfl.operator.chips import note_chips
 from gossipfl.operator.directory import CHOICES, Operator, find_cluster
 from gossipfl.operator.founding import open_alone
 from gossipfl.protocol.security.identity import DeviceKey
+from gossipfl.runtime.environment import run_inline
 
 WAYS = ("node", "like", "draft", "release 0.6")
 DEFINE = "cluster", "define", "--no-mdns", "--yes"
@@ -203,3 +206,77 @@ def test_a_first_node_takes_options_of_create_only_for_a_new_cluster(ok, options
     assert ("wet" in made.schema.columns) != ("without" in options)
     with pytest.raises(OptionError, match="gossipfl cluster define --hidden"):
         open_alone(node_settings(hidden=[9]))
+
+
+def write_hours(header: str) -> None:
+    """The last column is a meter."""
+    rng = np.random.default_rng(1)
+    lines = [f"time,{header}\n"]
+    for row in range(600):
+        when = np.datetime64("2026-01-01T00:00") + np.timedelta64(row, "h")
+        first, second, use = rng.random(3)
+        lines.append(f"{when},{first:.2f},{second:.2f},1,{2 * row + use:.2f}\n")
+    Path("rows.csv").write_text("".join(lines))
+
+
+@pytest.mark.parametrize("power", ["watts", "watts (kW)"])
+@pytest.mark.parametrize("task", [{}, {"ahead": 2}, {"target": None, "anomalies": True}])
+def test_offers_of_the_same_rows_change_nothing_that_is_not_named(ok, monkeypatch, power, task):
+    write_hours(f"{power},air (°C),stage,energy (kWh)")
+    config = node_settings(**task)
+    open_alone(config)
+    operator = Operator(find_cluster(None))
+    old = operator.manifest
+    offers = {operator.members[0].name: trio.run(Offering(config, {}).encoded, run_inline)}
+    monkeypatch.setattr("gossipfl.cli.support.devices.Devices.offers", lambda _: offers)
+    assert "Nothing changes" in ok(*DEFINE)
+    assert "keep what the model has learnt" in ok(*DEFINE, "--hidden", "200")
+    assert operator.manifest.schema == old.schema
+    admit(operator, "b", "c")
+    ok(*DEFINE, "--secure-aggregation", "--now")
+    assert len(operator.manifest.schema.input_scale) == old.schema.width
+
+
+def test_a_column_that_the_file_left_out_is_used_only_by_its_name(ok):
+    write_hours("watts,air,stage,energy (kWh)")
+    open_alone(node_settings())
+    ok(*DEFINE, "--like", "rows.csv", "--use-column", "energy")
+    assert Operator(find_cluster(None)).manifest.schema.row_columns == ("air", "energy")
+
+
+def write_layers(units: int) -> str:
+    layers = f'[[layers]]\nlayer = "Dense"\nunits = {units}\n[[layers]]\nlayer = "Tanh"\n'
+    Path("layers.toml").write_text(layers)
+    return "layers.toml"
+
+
+def test_an_edited_architecture_counts_and_outlasts_a_protection(ok):
+    operator = begin(ok, "like")
+    for units in (5, 6):
+        ok(*DEFINE, "--architecture", write_layers(units))
+        assert operator.manifest.layers[0].units == units
+    layers = operator.manifest.layers
+    for epsilon in (3, 2):
+        ok(*DEFINE, "--like", "rows.csv", "--privacy", f"epsilon={epsilon}")
+        assert operator.manifest.layers == layers
+
+
+@pytest.mark.parametrize("has_options", [True, False])
+def test_one_setting_leaves_the_others_of_its_group(ok, has_options):
+    chosen = "--class-weights", "balanced", "--batch-size", "8", "--private", "head"
+    like = write("rows.csv", states="low top top")
+    ok("cluster", "create", "home", "--target", "watts", "--like", like, *chosen)
+    operator = Operator(find_cluster(None))
+    if not has_options:
+        (operator.path / CHOICES).unlink()
+    old = operator.manifest
+    ok(*DEFINE, "--optimizer", "adam", "--fine-tune", "3")
+    new = operator.manifest
+    assert (new.training.optimizer, new.training.batch_size) == ("adam", 8)
+    assert new.training.class_weights == old.training.class_weights != ()
+    assert new.personal == evolve(old.personal, fine_tune=3)
+
+
+def test_an_option_of_another_task_is_refused(ok, refused):
+    begin(ok, "node")
+    assert "--judge is for anomaly detection" in refused(*DEFINE, "--judge", "changes")
