@@ -32,6 +32,8 @@ _OF_LAYERS: Final = frozenset({"hidden", "linear", "model", "front_end", "privac
 _OF_PIECES: Final = frozenset({"pieces", "linear", "model", "standardise", "basis", "window"})
 # The values of these suit only one optimizer.
 _OF_OPTIMIZER: Final = frozenset({"learning_rate", "weight_decay", "momentum", "nesterov"})
+# These can ask for a model that ridge regression cannot fit.
+_AGAINST_RIDGE: Final = frozenset({"hidden", "model", "loss_function", "quantise"})
 # The fields of a manifest, and the options that set each. `training` and `personal` have an option
 # for each of their own fields.
 _SET_BY: Final = {
@@ -156,7 +158,8 @@ def _kept_fields(former: Former, fresh: Manifest, spec: ModelSpec) -> dict[str, 
 
 def _training(old: Manifest, fresh: Manifest, named: Set[str]) -> TrainingSettings:
     renewed = set(named.intersection(TRAINING))
-    if old.training.optimizer != fresh.training.optimizer and "optimizer" in named:
+    ends_ridge = old.training.is_implicit and not named.isdisjoint(_AGAINST_RIDGE)
+    if old.training.optimizer != fresh.training.optimizer and ("optimizer" in named or ends_ridge):
         has_ridge = old.training.is_implicit or fresh.training.is_implicit
         renewed |= {*TRAINING} - {"class_weights"} if has_ridge else _OF_OPTIMIZER
     values = {name: getattr(fresh.training, name) for name in renewed}

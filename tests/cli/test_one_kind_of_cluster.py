@@ -280,3 +280,16 @@ def test_one_setting_leaves_the_others_of_its_group(ok, has_options):
 def test_an_option_of_another_task_is_refused(ok, refused):
     begin(ok, "node")
     assert "--judge is for anomaly detection" in refused(*DEFINE, "--judge", "changes")
+
+
+def test_a_hidden_layer_ends_the_ridge_regression_that_was_not_chosen(ok):
+    noise = np.random.default_rng(1).normal(size=8000)
+    states = np.arange(8000) // 1000 % 2
+    lines = (f"{x + x * state:.2f},{'ab'[state]}" for x, state in zip(noise, states, strict=True))
+    Path("fast.csv").write_text("\n".join(["x,state", *lines, ""]))
+    windows = "--window", "128", "--front-end", "full"
+    ok("cluster", "create", "home", "--target", "state", "--like", "fast.csv", *windows)
+    operator = Operator(find_cluster(None))
+    assert operator.manifest.training.optimizer == "ridge"
+    ok(*DEFINE, "--hidden", "9")
+    assert operator.manifest.training.optimizer == "sgd"
