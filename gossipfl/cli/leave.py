@@ -43,8 +43,10 @@ def command(state: Path, erase: bool, yes: bool) -> None:
     Join another cluster:       gossipfl node --join INVITATION
     Give the device away:       gossipfl leave --erase
     """
+    from gossipfl.runtime.state.erasing import may_have_device
+
     path = expand(state)
-    if not path.is_dir():
+    if not path.is_dir() or not may_have_device(Home(path)):
         raise ConfigError(f"there is no device in {path}{_other_places()}")
     home = Home(path)
     if is_locked(path):
@@ -95,7 +97,7 @@ def _leave(home: Home) -> None:
 
 def _erase(home: Home, *, is_confirmed: bool) -> None:
     from gossipfl.operator.places import unlist_state
-    from gossipfl.runtime.state.erasing import erase
+    from gossipfl.runtime.state.erasing import erase, linked_elsewhere
 
     if not is_confirmed:
         if not sys.stdin.isatty():
@@ -113,6 +115,7 @@ def _erase(home: Home, *, is_confirmed: bool) -> None:
         from gossipfl.runtime.state.protections import note_leaving
 
         note_leaving(home)
+    elsewhere = linked_elsewhere(home)
     erase(home, files)
     click.echo(f"Erased the keys, settings, models, recordings, labels and logs in {home.path}.")
     named = f": {', '.join(map(str, files))}" if files else "."
@@ -122,7 +125,7 @@ def _erase(home: Home, *, is_confirmed: bool) -> None:
             "So the device remembers their protection, and the privacy budget that they have "
             f"spent. If it never gets these rows again, delete the rest of {home.path}."
         )
-    remaining = [*home.path.iterdir(), *_neighbours(home.path)]
+    remaining = [*home.path.iterdir(), *elsewhere, *_neighbours(home.path)]
     if remaining:
         click.echo(f"Not erased: {', '.join(map(str, sorted(remaining)))}")
     _name_services(home.path)

@@ -11,6 +11,7 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import DEFINER, Draft
 from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.cluster.privacy.terms import parse_privacy
+from gossipfl.cluster.protection import Protection
 from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import DataError, StateError, TooFewRows
@@ -24,8 +25,9 @@ from gossipfl.protocol.security.identity import encode_public
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.leaving import agreements_of, former_admission, former_agreements
 from gossipfl.runtime.state.moving import FORMER, stored_admission
+from gossipfl.runtime.state.protections import read_promise
 from gossipfl.sources.registry import open_source
-from gossipfl.tasks.draft_options import NAMED_COLUMNS, UNEQUAL, Options, name_of, split
+from gossipfl.tasks.draft_options import NAMED_COLUMNS, UNEQUAL, Options, given_only, name_of, split
 
 PROTECTIONS: Final = ("privacy", "secure_aggregation")
 
@@ -107,9 +109,16 @@ def _options_of(agreements: Sequence[Agreement]) -> list[Options]:
 def _former_tasks(home: Home, admission: Admission) -> list[Task]:
     """With the operator's options if its directory is here, or else with those that are known."""
     agreements = former_agreements(home)
-    if not agreements or isinstance(agreements[0], Draft):
-        return [*map(Task, _options_of(agreements))]
+    if not agreements:
+        return []
     joined = open_agreement(admission)
+    promised = read_promise(home, admission.authority) or joined.protection
+    if any(promised.lost_in(each.protection) for each in agreements):
+        # The device has refused this definition, which a thief of the key may have signed.
+        options = _without_protection(_options_of(agreements)[0])
+        return [Task(options | _options_for(promised))]
+    if isinstance(agreements[0], Draft):
+        return [*map(Task, _options_of(agreements))]
     drafted = split(joined.options) if isinstance(joined, Draft) else []
     chosen: dict[str, Options] = {}
     directory = find_directory(Home(home.path / FORMER), admission.authority)
@@ -122,11 +131,19 @@ def _former_tasks(home: Home, admission: Admission) -> list[Task]:
         for first in (each for each in drafted if _kind_of(each) == _kind_of(options)):
             options = {**_without_protection(first), **options}
             options.pop(NAMED_COLUMNS, None)  # so that devices can still add theirs
-        tasks.append(Task(chosen.get(agreement.task_name, options), agreement))
+        if stored := chosen.get(agreement.task_name):  # a thief can sign other ones
+            options = {key: value for key, value in stored.items() if key not in PROTECTIONS}
+            options |= _options_for(agreement.protection)
+        tasks.append(Task(options, agreement))
     return tasks
 
 
-def _without_protection(options: Options) -> Options:
+def _options_for(protection: Protection) -> dict[str, Any]:
+    privacy = protection.privacy.text or None
+    return given_only({"privacy": privacy, "secure_aggregation": protection.secure_aggregation})
+
+
+def _without_protection(options: Options) -> dict[str, Any]:
     """The newest manifest decides on these."""
     decided = *PROTECTIONS, "show_predictions"
     return {key: value for key, value in options.items() if key not in decided}

@@ -114,6 +114,17 @@ def test_a_protected_cluster_continues_with_its_protection_and_model(ok, home, s
     assert set(after.initial()) == {0.25}
 
 
+@pytest.mark.parametrize("stolen", [PLAIN, evolve(PRIVATE, privacy=parse_privacy("epsilon=9"))])
+def test_a_definition_with_the_stolen_key_does_not_weaken_the_new_cluster(ok, home, start, stolen):
+    thief = admit(home, PRIVATE)
+    start("--data", "rows.csv", "--save", learns=True)
+    home.adopted_definition.write_bytes(thief.define([stolen], {}).signed)
+    ok("leave")
+    after = start()
+    assert after.definitions.joined.protection == PRIVATE.protection
+    assert after.manifest.protection == PRIVATE.protection
+
+
 def test_another_task_needs_leaving_and_then_ignores_the_options_of_the_former(ok, home, start):
     admit(home, PLAIN)
     start("--data", "rows.csv", "--alarm", "state = busy", "--sure", "80", "--save", learns=True)
@@ -187,6 +198,23 @@ def test_erasing_keeps_only_the_files_of_the_owner_and_the_signing_key(ok, refus
     assert f"Your own data files stay: {data}" in said
     assert "only copy" in said
     assert len(list(home.path.parent.glob("clusters/*/authority.key"))) == 2
+
+
+def test_erasing_refuses_a_directory_without_a_device(refused, tmp_path):
+    (kept := tmp_path / "documents/archive/2025.pdf").parent.mkdir(parents=True)
+    kept.write_text("tax")
+    kept.parents[1].chmod(0o700)
+    assert "no device" in refused("leave", "--erase", "--yes", "--state", str(kept.parents[1]))
+    assert kept.exists()
+
+
+def test_erasing_names_recordings_that_a_link_has_put_on_another_disk(ok, home, tmp_path):
+    admit(home, PLAIN)
+    (disk := tmp_path / "usb").mkdir()
+    (disk / "day.csv").write_text("rows")
+    (home.path / "recording").symlink_to(disk)
+    assert str(disk) in ok("leave", "--erase", "--yes").partition("Not erased:")[2]
+    assert (disk / "day.csv").exists()
 
 
 def test_a_signing_key_in_the_state_directory_outlasts_leaving(ok, home, start, monkeypatch):

@@ -41,7 +41,7 @@ OF_MACHINES: Final = (
 # The membership goes first, so that no node starts with half of its files.
 NAMES: Final = (
     *(ARRIVING, f".{ARRIVING}", LEAVING, ADMISSION, JOINING, "enrolment", FORMER, EARLIER),
-    *(*FILES, *POINTERS, INVITER, "knocks", "replaced", "device.key", "state.db.*", LINK),
+    *(*FILES, *POINTERS, INVITER, "device.key", "state.db.*", LINK),
     *(*LABEL_FILES, "labels.damaged", WORDS_FILE, "recording", "event-pictures", "privacy.rows"),
     *OF_MACHINES,
     *(f"{name}-*" for name in OF_MACHINES),
@@ -79,6 +79,22 @@ def erase(home: Home, spared: Collection[Path] = ()) -> None:
     sync_directory(home.path)
 
 
+def may_have_device(home: Home) -> bool:
+    """False for a directory of the owner, whose files can have names such as "archive".
+
+    Ask before taking the lock, whose file shows that gossipfl has worked here.
+    """
+    marks = "lock", "device.key", ADMISSION
+    has_mark = any((home.path / name).exists() for name in marks)
+    return has_mark or is_gateway(home) or not any(_present(home))
+
+
+def linked_elsewhere(home: Home) -> list[Path]:
+    """The targets of the owner's links, such as for recordings on another disk. They stay."""
+    links = [path for path in _present(home) if path.is_symlink() and not _leads_to_memory(path)]
+    return [path.resolve() for path in links if path.exists()]
+
+
 def is_gateway(home: Home) -> bool:
     """Whether it is the directory of a gateway, which has a folder for each chip."""
     devices = home.path / OF_GATEWAY[0]
@@ -94,10 +110,14 @@ def _present(home: Home) -> Iterator[Path]:
         yield from (path for path in paths if fnmatchcase(path.name, pattern))
 
 
+def _leads_to_memory(link: Path) -> bool:
+    return link.name == LINK or link.name.startswith("latest")
+
+
 def _remove(path: Path) -> None:
     """Also the folders in memory to which links lead, but no other target of a link."""
     if path.is_symlink():
-        if path.name == LINK or path.name.startswith("latest"):
+        if _leads_to_memory(path):
             remove_folder(path.parent, path.name)
         path.unlink(missing_ok=True)
     elif path.is_dir():
