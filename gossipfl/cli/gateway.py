@@ -12,6 +12,8 @@ from gossipfl.cli.options.shared import AS_JSON, path_option, state_option
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.running import CONFIG, EVENTS, prepare_to_stay, say, warn_of_replaced
 from gossipfl.cli.support.sections import SectionedCommand
+from gossipfl.config import NodeConfig
+from gossipfl.errors import ConfigError
 from gossipfl.microcontrollers.gateway.register import GATEWAY, Register
 from gossipfl.microcontrollers.gateway.settings import (
     AGENT_KEYS,
@@ -53,6 +55,8 @@ def enrol(name: str, state: Path, any_size: bool) -> None:
     register = Register(state)
     if name not in register.names():
         register.check_model(any_size=any_size)
+        if not (any_size or register.has_seat or register.ready()):
+            _check_local_clusters()
     place, code = register.enrol(name)
     click.echo(f"code        {code}   (for the device, once)")
     if register.has_seat and not place.home.admission.exists():
@@ -66,6 +70,39 @@ def enrol(name: str, state: Path, any_size: bool) -> None:
         click.echo(f"Copy {name}.join to this gateway, and run here")
         click.echo(f"      gossipfl gateway admit {name}.join{state_flag(state, 'gateway')}")
         click.echo("That command also takes the line of `gossipfl cluster invite --role gateway`.")
+
+
+def _check_local_clusters() -> None:
+    """Raises ConfigError if the models on this computer are too large for a chip.
+
+    Other obstacles only cause a warning, because the chip can be for a cluster elsewhere.
+    """
+    from gossipfl.cluster.draft import Draft
+    from gossipfl.cluster.manifest import Manifest
+    from gossipfl.microcontrollers.gateway.suitability import plan_for
+    from gossipfl.microcontrollers.room import check_memory
+    from gossipfl.operator.beside import local_agreements
+
+    too_large = []
+    obstacles = []
+    for agreement in local_agreements():
+        if isinstance(agreement, Draft):
+            return
+        try:
+            plan_for(agreement, NodeConfig())
+        except ConfigError as error:
+            obstacles.append(f"cluster {agreement.cluster} takes no chips: {error}")
+            continue
+        assert isinstance(agreement, Manifest)
+        try:
+            check_memory(agreement)
+            return
+        except ConfigError as error:
+            too_large.append(f"in cluster {agreement.cluster}, {error}")
+    if too_large:
+        raise ConfigError(f"{too_large[0]}. Add it also if the chip is for another cluster")
+    if obstacles:
+        click.echo(f"Warning: {obstacles[0]}", err=True)
 
 
 @command.command()

@@ -1,15 +1,30 @@
-"""Finds the running nodes of a cluster on the computer that has its key."""
+"""Finds the clusters and the running nodes on this computer."""
 
 from contextlib import suppress
 from pathlib import Path
 
+from gossipfl.cluster.agreement import Agreement
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
-from gossipfl.errors import ConfigError, StateError
-from gossipfl.operator.directory import IN_STATE, Operator
-from gossipfl.operator.places import NODES, listed_states, read_path
-from gossipfl.runtime.state.home import is_locked
+from gossipfl.errors import ConfigError, StateError, Untrusted
+from gossipfl.operator.directory import IN_STATE, Operator, known_clusters
+from gossipfl.operator.places import NODES, admission_in, listed_states, read_path
+from gossipfl.runtime.state.definition import current_agreement
+from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.status_socket import ask
+
+
+def local_agreements() -> list[Agreement]:
+    """The first task of the node in the usual place, and of each known cluster."""
+    agreements = []
+    with suppress(ConfigError, StateError, Untrusted):
+        state = expand(NodeConfig().state)
+        if admission := admission_in(state):
+            agreements.append(current_agreement(Home(state), admission))
+    for directory in known_clusters():
+        with suppress(StateError, Untrusted):
+            agreements.append(Operator(directory).manifest)
+    return agreements
 
 
 def running_states(operator: Operator) -> list[Path]:

@@ -259,7 +259,7 @@ class SwarmGateway:
         join_file = self._directory / f"{name}.join"
         key = place.home.device_key().public
         write_private(join_file, self._operator.admit(name, key, ("peer",)))
-        self._register.admit(join_file)
+        self._register.admit(join_file, any_size=True)
         return code
 
 

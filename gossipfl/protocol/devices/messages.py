@@ -125,14 +125,17 @@ class Hello(Message):
     @property
     def parameters(self) -> int:
         """The maximum number of parameters."""
+        if not self.fingerprint:
+            return self.parameters_max
         return self.parameters_max & ((1 << FINGERPRINT_SHIFT) - 1)
 
     @property
     def fingerprint(self) -> int:
         """That of the header with which the firmware was built, or 0 if it states none."""
-        if self.parameters_max:
-            return self.parameters_max >> FINGERPRINT_SHIFT
-        return self.entries_max if self.entries_max > 1 else 0
+        upper_half = self.parameters_max >> FINGERPRINT_SHIFT
+        stated = upper_half if self.parameters_max else self.entries_max
+        # Earlier firmware has 1 there if it only sends samples, or has room for 100,000 parameters.
+        return stated if stated > 1 else 0
 
     @property
     def layers(self) -> int:

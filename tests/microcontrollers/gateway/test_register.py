@@ -8,6 +8,7 @@ import pytest
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.common.files import write_private
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, StateError, Untrusted
@@ -272,3 +273,23 @@ def test_a_model_that_no_esp32_can_train_is_refused_at_the_admission(tmp_path, o
         admitted(register, operator, "lamp")
     assert not register.ready()
     assert register.admit(register.home.path / "lamp.join", any_size=True) == "lamp"
+
+
+def test_enrolling_refuses_the_too_large_model_of_this_computer(ok, refused, tmp_path) -> None:
+    clusters = tmp_path / ".gossipfl/clusters"
+    Operator.create(clusters / "home", evolve(MANIFEST, layers=perceptron((150, 150))))
+    assert "cluster define --hidden 32" in refused("gateway", "enrol", "lamp")
+    assert not Register().names()
+    ok("gateway", "enrol", "lamp", "--any-size")
+    ok("gateway", "enrol", "lamp")  # it has lost its flash memory
+    Operator.create(clusters / "chips", MANIFEST)
+    ok("gateway", "enrol", "fan")
+
+
+def test_enrolling_warns_of_a_cluster_here_that_takes_no_chips(run, tmp_path) -> None:
+    schema = evolve(MANIFEST.schema, independent=True)
+    private = evolve(MANIFEST, schema=schema, privacy=parse_privacy("epsilon=3"))
+    Operator.create(tmp_path / ".gossipfl/clusters/home", private)
+    status, _, errors = run("gateway", "enrol", "lamp")
+    assert not status
+    assert "cluster home takes no chips" in errors

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from attrs import evolve
+from attrs import evolve, fields_dict
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.schema import Schema
@@ -16,6 +16,7 @@ from gossipfl.microcontrollers.gateway.suitability import (
     obstacle_for_chips,
 )
 from gossipfl.microcontrollers.room import check_memory, memory_warning
+from gossipfl.protocol.devices.messages import Hello
 
 SCHEMA = Schema(columns=("a", "b"), target="state", classes=("idle", "busy"))
 MANIFEST = Manifest(cluster="home", schema=SCHEMA)
@@ -41,6 +42,12 @@ def test_firmware_lasts_until_inputs_or_outputs_change_or_the_model_grows(change
 
 def test_the_fingerprint_that_chips_have_stays_the_same():
     assert fingerprint_of(MANIFEST) == 16236
+
+
+def test_earlier_firmware_with_room_for_many_parameters_states_no_fingerprint():
+    stated = dict.fromkeys(fields_dict(Hello), 1) | {"message_max": 320, "digest": bytes(8)}
+    hello = Hello(**stated | {"parameters_max": 100_000, "classes": 2})
+    assert (hello.parameters, hello.fingerprint) == (100_000, 0)
 
 
 def test_an_obstacle_names_the_definition_that_removes_it():
