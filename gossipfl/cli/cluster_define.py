@@ -133,14 +133,23 @@ def define(
         absent = list[str]()
     else:
         offers, absent = ({}, []) if is_fixed else read_offers(operator, devices.offers())
-    # The devices can have had a newer definition, from another holder of the key.
-    former = task_list.tasks_of(operator)
-    tasks = revised(former)
-    if given["secure_aggregation"] and not operator.manifest.has_groups:
-        check_group_size(operator)
-    plan = plan_for(operator, offers, absent, tasks, like)
-    print_columns(plan.proposal, offers)
-    is_new = _confirm(operator, former, tasks, plan, has_answers=bool(offers), yes=yes, now=now)
+    if devices.may_be_behind:
+        click.echo(
+            "No device has answered, so later definitions by other holders of the key are unknown "
+            "here. This one would undo them. To reach a device, add --peer HOST:PORT."
+        )
+    while True:
+        # The devices can have had a newer definition, from another holder of the key.
+        former = task_list.tasks_of(operator)
+        tasks = revised(former)
+        if given["secure_aggregation"] and not operator.manifest.has_groups:
+            check_group_size(operator)
+        plan = plan_for(operator, offers, absent, tasks, like)
+        print_columns(plan.proposal, offers)
+        is_new = _confirm(operator, former, tasks, plan, has_answers=bool(offers), yes=yes, now=now)
+        if task_list.tasks_of(operator) == former:
+            break
+        click.echo("A newer definition has arrived meanwhile. This is the change to that one:")
     newest = task_list.define(operator, plan.tasks) if is_new else operator.definition
     if newest is None:
         return

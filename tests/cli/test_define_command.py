@@ -1,6 +1,13 @@
 """`gossipfl cluster create` without a file, and `cluster define` without devices."""
 
+import shutil
+
+from attrs import evolve
+
+from gossipfl.cli import cluster_define
+from gossipfl.cli.support import devices
 from gossipfl.operator.directory import Operator, find_cluster
+from gossipfl.operator.ledger import write_ledger
 from tests.equipment.cold_room import cold_room, write_rows
 
 DEFINE = "cluster", "define", "--no-mdns"
@@ -25,6 +32,37 @@ def test_a_draft_remembers_its_options_and_each_correction(ok, refused, tmp_path
     assert "is for anomaly detection" in ok(*like, "--anomalies", "--yes")
     assert operator.manifest.schema.row_columns == ("air", "coil", "power")
     assert "definition 2" in ok("cluster", "show")
+
+
+def test_a_definition_that_arrives_during_the_question_is_not_undone(ok, tmp_path, monkeypatch):
+    ok("cluster", "create", "cold", "--target", "power")
+    like = *DEFINE, "--like", str(write_rows(tmp_path / "room.csv", cold_room(400))), "--yes"
+    ok(*like)
+    operator = Operator(find_cluster(None))
+    confirm = cluster_define._confirm
+
+    def confirm_slowly(*arguments, **options) -> bool:
+        if operator.definition.number == 1:
+            choices = {name: {**each, "trust": "open"} for name, each in operator.choices.items()}
+            operator.define([evolve(operator.manifest, trust="open")], choices)
+        return confirm(*arguments, **options)
+
+    monkeypatch.setattr(cluster_define, "_confirm", confirm_slowly)
+    assert "has arrived meanwhile" in ok(*like, "--hidden", "9")
+    assert (operator.manifest.trust, operator.manifest.layers[0].units) == ("open", 9)
+
+
+def test_a_copied_folder_that_reaches_no_device_says_what_it_can_undo(ok, tmp_path, monkeypatch):
+    ok("cluster", "create", "cold", "--target", "power")
+    like = "--like", str(write_rows(tmp_path / "room.csv", cold_room(400))), "--yes"
+    assert "undo" not in ok(*DEFINE, *like)
+    copy = Operator(shutil.copytree(find_cluster(None), tmp_path / "copy"))
+    write_ledger(copy.path, copy.ledger)  # as `cluster restore` does
+    searches = []
+    monkeypatch.setattr(devices, "catch_up", lambda _, flags: searches.append(flags["mdns"]))
+    monkeypatch.setattr(devices.Devices, "deliver", lambda *_: [])
+    assert "undo" in ok("cluster", "define", *like, "--hidden", "9", "--cluster", str(copy.path))
+    assert searches == [True]
 
 
 def test_yes_does_not_confirm_too_early(ok, refused, tmp_path):

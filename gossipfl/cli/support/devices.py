@@ -38,9 +38,14 @@ class Devices:
         is_restored = bool(operator.ledger.numbers_from)
         self._has_devices = is_restored or any(VIEWER not in e.roles for e in operator.members)
         self._offers: dict[str, bytes] = {}
-        if operator.ledger.has_copies:  # also for a definition that needs no offers
-            searches = flags.get("mdns") or (self._config.mdns and operator.ledger.restored)
-            catch_up(operator, {**flags, "mdns": searches})
+        # Also a definition that needs no offers must first find the devices that it will reach.
+        searching = {**flags, "mdns": self._config.mdns}
+        self._is_informed = not operator.ledger.has_copies or catch_up(operator, searching)
+
+    @property
+    def may_be_behind(self) -> bool:
+        """Whether another holder of the key can have signed a definition that is unknown here."""
+        return not (self._is_informed or self._offers)
 
     def offers(self) -> dict[str, bytes]:
         """The offers of the devices that answer, by name.
