@@ -30,6 +30,16 @@ some of them, and have others of their own. All nodes of a cluster share the set
 """
 CONFLICTS_HEAD = """# Features that do not combine
 
+The main features combine as follows, however a cluster began. All take invitations.
+
+| a cluster with | secure aggregation | differential privacy | a seed | microcontrollers |
+| --- | --- | --- | --- | --- |
+| classes or values | yes | yes | yes | yes |
+| anomaly detection | yes, without help from siblings | no | yes | no |
+| forecasts | yes | no | yes | no; [chips have their own](chip-forecasts.md) |
+| secure aggregation | | yes | yes, with `mean` | only with `--start` or `--standardise none` |
+| differential privacy | yes | | yes | no |
+
 gossipfl refuses these pairs with the reason and the remedy. An *impossible* pair contradicts itself
 or would break a promise. A pair that is *not built* could work, and one with *no gain* has been
 measured and does not help. Python functions refuse the same
