@@ -196,7 +196,9 @@ def _form_groups(operator: Operator, *, yes: bool) -> None:
         return
     plan = grouping.plan_groups(operator)
     asks = not yes and sys.stdin.isatty()
-    if not asks and Book(operator).has_issued():
+    # A backup has no invitations, and neither has the directory of another holder of the key.
+    may_have_invited = Book(operator).has_issued() or operator.ledger.has_copies
+    if may_have_invited and not asks:
         flag = cluster_flag(operator.path)
         raise ConfigError(
             f"invited devices enter no group unseen: check `gossipfl cluster show{flag}`, run "

@@ -157,7 +157,7 @@ def _kept_fields(former: Former, fresh: Manifest, spec: ModelSpec) -> dict[str, 
 
 
 def _training(old: Manifest, fresh: Manifest, named: Set[str]) -> TrainingSettings:
-    renewed = set(named.intersection(TRAINING))
+    renewed = {*TRAINING} & {*named}
     ends_ridge = old.training.is_implicit and not named.isdisjoint(_AGAINST_RIDGE)
     if old.training.optimizer != fresh.training.optimizer and ("optimizer" in named or ends_ridge):
         has_ridge = old.training.is_implicit or fresh.training.is_implicit

@@ -1,5 +1,6 @@
 """However a cluster began, it has the same model, and `cluster define` changes what is named."""
 
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -14,6 +15,9 @@ from gossipfl.config import build_config
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import OptionError
 from gossipfl.node.offering import Offering
+from gossipfl.operator.backups.archive import Backup
+from gossipfl.operator.backups.restoring import restore
+from gossipfl.operator.backups.saving import read_files
 from gossipfl.operator.chips import note_chips
 from gossipfl.operator.directory import CHOICES, Operator, find_cluster
 from gossipfl.operator.founding import open_alone
@@ -293,3 +297,13 @@ def test_a_hidden_layer_ends_the_ridge_regression_that_was_not_chosen(ok):
     assert operator.manifest.training.optimizer == "ridge"
     ok(*DEFINE, "--hidden", "9")
     assert operator.manifest.training.optimizer == "sgd"
+
+
+def test_a_restored_directory_forms_no_groups_without_a_question(ok, refused):
+    ok("cluster", "create", "home", "--target", "watts", "--secure-aggregation")
+    operator = Operator(find_cluster(None))
+    admit(operator, "a", "b", "c")
+    backup = Backup(name="home", made_s=1, files=dict(read_files(operator.path)))
+    shutil.rmtree(operator.path)
+    restore(backup, Path("state").absolute())
+    assert "enter no group unseen" in refused(*DEFINE, "--like", write("rows.csv"))
