@@ -3,20 +3,28 @@
 from collections.abc import Iterator
 
 import click
+import pytest
 
 from gossipfl.cli.main import gossipfl
 
 
-def paths(command: click.Command, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    yield path
+def commands(command: click.Command, *path: str) -> Iterator[tuple[tuple[str, ...], click.Command]]:
+    yield path, command
     if isinstance(command, click.Group):
         context = click.Context(command)
         for name in command.list_commands(context):
-            yield from paths(command.get_command(context, name), (*path, name))
+            yield from commands(command.get_command(context, name), *path, name)
+
+
+@pytest.fixture(autouse=True)
+def _as_in_a_new_process(monkeypatch):
+    """A command keeps its first help option, which lacks -h if a test has run it alone."""
+    for _, command in commands(gossipfl):
+        monkeypatch.setattr(command, "_help_option", None, raising=False)
 
 
 def test_each_command_has_a_help_of_at_most_40_lines(ok):
-    lines = {path: ok(*path, "-h").splitlines() for path in paths(gossipfl)}
+    lines = {path: ok(*path, "-h").splitlines() for path, _ in commands(gossipfl)}
     assert len(lines) > 70
     assert [path for path, own in lines.items() if not 2 < len(own) <= 40] == []
 
