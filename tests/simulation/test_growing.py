@@ -19,7 +19,7 @@ from gossipfl.operator.backups.restoring import restore
 from gossipfl.operator.backups.saving import read_files
 from gossipfl.operator.chips import note_chips
 from gossipfl.protocol.security.identity import DeviceKey
-from gossipfl.protocol.wire.definitions import JobFrame
+from gossipfl.protocol.wire.definitions import ADDITIONS_JOB, JobFrame
 from gossipfl.protocol.wire.messages import decode
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.service import running
@@ -71,7 +71,8 @@ def recognises(machine: Machine, *states: str) -> bool:
 
 
 def requests(sent: list[bytes]) -> list[bytes]:
-    return [frame for frame in sent if isinstance(decode(frame), JobFrame)]
+    jobs = (frame for frame in sent if isinstance(decode(frame), JobFrame))
+    return [frame for frame in jobs if decode(frame).job == ADDITIONS_JOB]
 
 
 @pytest.mark.long
