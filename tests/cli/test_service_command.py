@@ -97,7 +97,7 @@ def test_mistakes_are_found_before_a_service_exists(ok, refused, called, admitte
     unit = tmp_path / ".config/systemd/user/gossipfl-node.service"
     assert not unit.parent.exists()
     assert not called()
-    assert "gossipfl has installed no service 'node'" in refused("service", "remove", "node")
+    assert "no service 'node' is installed" in refused("service", "remove", "node")
     unit.parent.mkdir(parents=True)
     unit.write_text("[Unit]\n")
     assert "was not written by gossipfl" in refused(

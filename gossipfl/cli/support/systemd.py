@@ -125,6 +125,8 @@ class Manager:
     def remove(self, name: str) -> Path:
         """Raises ConfigError if there is no such unit of gossipfl."""
         path = self.path(name)
+        if not path.exists():
+            raise ConfigError(f"no service {name!r} is installed, so there is nothing to remove")
         if not is_ours(path):
             raise ConfigError(f"gossipfl has installed no service {name!r}: {path} is not its file")
         try:
