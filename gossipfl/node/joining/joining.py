@@ -12,7 +12,7 @@ import trio
 
 from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.config import NodeConfig
-from gossipfl.errors import ConfigError, Untrusted
+from gossipfl.errors import ConfigError, StateError, Unreachable, Untrusted
 from gossipfl.protocol.invitations.messages import NAME_MAX, write_knock
 from gossipfl.protocol.invitations.text import (
     GATEWAY,
@@ -26,6 +26,8 @@ from gossipfl.protocol.invitations.text import (
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, MAGIC, open_with
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import DeviceKey
+from gossipfl.protocol.security.revocations import KnownRevocations, split_lists
+from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import (
     ADMISSION,
@@ -39,8 +41,9 @@ from gossipfl.runtime.state.moving import (
 if TYPE_CHECKING:
     from gossipfl.node.joining.request import Reply
 
-# In a state directory: the knock of the last invitation by which this device has replaced one.
-REPLACED: Final = "replaced"
+# In a state directory: the knocks of the last invitations that have admitted this device.
+USED: Final = "used-invitations"
+KNOCKS_MAX: Final = 16
 # What takes an invitation of each role.
 JOIN_COMMANDS: Final = {
     PEER: "gossipfl node --join INVITATION",
@@ -68,7 +71,10 @@ def read_join(value: Path) -> Invitation | bytes:
 def join_cluster(
     config: NodeConfig, given: Invitation | bytes, say: Callable[[str], None], role: str = PEER
 ) -> None:
-    """Store the admission. A member of the invitation's cluster asks no other device.
+    """Store the admission. A member in good standing asks only for its own replacement, and once.
+
+    A device that has left asks the inviter. So does a revoked one, unless it has used this
+    invitation.
 
     say: gets sentences on the progress.  role: that of the program which is to run.
     Raises ConfigError, StateError, Unreachable or Untrusted.
@@ -78,19 +84,38 @@ def join_cluster(
         take_admission(home, given)
         return
     check_role(given, role)
-    # A member has to ask for its own replacement, but only once.
     knock = write_knock(given.key)
-    is_due = given.replaces and read_present(home.path / REPLACED, len(knock)) != knock
-    if not is_due and (stored := _stored_join_file(home, given.cluster_id)):
-        take_admission(home, stored)
+    is_used = knock in read_present(home.path / USED, KNOCKS_MAX * len(knock))
+    stored = _find_stored(home, given.cluster_id)
+    has_left = not home.admission.exists()
+    if stored is None or has_left or (given.replaces and not is_used):
+        _ask(home, config, given, say, role)
         return
+    is_former = stored == home.path / FORMER / ADMISSION
+    if not is_used and (is_former or _is_revoked(home, stored)):
+        try:
+            _ask(home, config, given, say, role)
+            return
+        except (Unreachable, Untrusted) as error:
+            if is_former and isinstance(error, Untrusted):
+                raise
+            # The invitation can be an old one in a service, whose alarms must continue.
+            say(f"{error}. This device starts with its former certificate")
+    take_admission(home, read_bytes(stored, JOIN_FILE_MAX))
+
+
+def _ask(
+    home: Home, config: NodeConfig, invitation: Invitation, say: Callable[[str], None], role: str
+) -> None:
     # The key is on the disk before the invitation is used for it.
     key = home.device_key()
-    reply = fetch(key, name_for(role, config), config, given, say)
-    note_inviter(home, given.cluster_id, reply.address)
+    reply = fetch(key, name_for(role, config), config, invitation, say)
+    note_inviter(home, invitation.cluster_id, reply.address)
     take_admission(home, reply.join_file)
-    if given.replaces:
-        write_private(home.path / REPLACED, knock)
+    knock = write_knock(invitation.key)
+    size = KNOCKS_MAX * len(knock)
+    earlier = read_present(home.path / USED, size)
+    write_private(home.path / USED, (earlier + knock)[-size:])
     say(f"this device is admitted as {open_with(key, reply.join_file).certificate_of(key).name}")
 
 
@@ -137,7 +162,7 @@ def fetch(
     return reply
 
 
-def _stored_join_file(home: Home, cluster_id: bytes) -> bytes | None:
+def _find_stored(home: Home, cluster_id: bytes) -> Path | None:
     """This device's join file for the cluster, unless its certificate has expired."""
     key = home.device_key()
     for path in (home.admission, home.path / JOINING, home.path / FORMER / ADMISSION):
@@ -145,5 +170,17 @@ def _stored_join_file(home: Home, cluster_id: bytes) -> bytes | None:
         if admission is None or cluster_id_of(admission.authority) != cluster_id:
             continue
         if time.time() <= admission.certificate_of(key).not_after_s:
-            return read_bytes(path, JOIN_FILE_MAX)
+            return path
     return None
+
+
+def _is_revoked(home: Home, join_file: Path) -> bool:
+    """Whether the device's stored revocation lists name the certificate in this file."""
+    key = home.device_key()
+    admission = open_with(key, read_bytes(join_file, JOIN_FILE_MAX))
+    try:
+        lists = split_lists(read_bytes(home.revocations, SIGNED_MAX))
+        revoked = KnownRevocations.open(lists, admission.authority).united.serials
+    except (StateError, Untrusted):  # missing, damaged, or of another cluster
+        return False
+    return admission.certificate_of(key).serial in revoked

@@ -63,7 +63,11 @@ REFUSALS: Final = {
         "the clock of the inviting device shows a time before the invitation",
         "set that clock, and repeat this command",
     ),
-    Verdict.REVOKED: ("the device was revoked", _BY_KEY),
+    Verdict.REVOKED: (
+        "the device was revoked",
+        "to return with all that it has learnt, it needs the invitation of `gossipfl cluster "
+        "invite --replace NAME`, with its former name",
+    ),
     Verdict.OTHER_ROLE: ("the device is a member with another role", _BY_KEY),
     Verdict.NOT_STORED: (
         "the inviting device cannot store the admission",

@@ -17,8 +17,8 @@ KIND = "revocations"
 SEVERAL = b"GFLREVS1"
 # What the owner of a revoked device can do.
 REJOIN = (
-    "run `gossipfl leave` here. To return, it needs a join file from `gossipfl cluster admit`, or "
-    "a new invitation after `gossipfl leave --erase`"
+    "run `gossipfl leave` here. To return with all that it has learnt, start it instead with "
+    "--join and the invitation of `gossipfl cluster invite --replace NAME`"
 )
 
 

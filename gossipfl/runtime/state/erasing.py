@@ -46,7 +46,7 @@ NAMES: Final = (
     *OF_MACHINES,
     *(f"{name}-*" for name in OF_MACHINES),
     *("events.jsonl", "events.jsonl.1", "clock", "sent", "stamp", "rotate", "kernels"),
-    *("knocks", "replaced", "unanswered", ".invited.join"),
+    *("knocks", "used-invitations", "unanswered", ".invited.join"),
     *("status.sock", ".*." + "[0-9a-f]" * 8),
 )
 # Only in the directory of a gateway.

@@ -33,7 +33,7 @@ from gossipfl.protocol.security.noise import Handshake
 from gossipfl.runtime.eventlog import EventLog
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.moving import stored_admission
+from gossipfl.runtime.state.moving import move, stored_admission
 from gossipfl.transports.base import Link
 from gossipfl.transports.memory import MemoryNetwork
 
@@ -408,8 +408,8 @@ def test_a_power_cut_at_any_step_loses_no_admission_and_allows_no_second(tmp_pat
         assert (member.name, member.serial) == (certificate.name, certificate.serial)
         assert "invitation.used" in (inviter.folder / "events.jsonl").read_text()
         assert "used up" in refusal_of(inviter, invitation)
-    # Six files (key, use, stamp, members, address, join file), and the log.
-    assert step == 6 * 2 + 1
+    # Seven files (key, use, stamp, members, address, join file, knock), and the log.
+    assert step == 7 * 2 + 1
     assert steps_after_use == list(range(3, step))
 
 
@@ -517,3 +517,51 @@ def test_the_inviting_node_decides_the_role(inviter, tmp_path, role):
         join_cluster(NodeConfig(state=tmp_path / "device"), invitation, print)
     inviter.join(evolve(invitation, role="peer"))
     assert [member.roles for member in inviter.operator.members] == [[role]]
+
+
+@pytest.fixture
+def member(inviter, tmp_path, monkeypatch):
+    """The device `pi`, which an invitation has admitted."""
+    monkeypatch.setattr("socket.gethostname", lambda: "pi")
+    monkeypatch.setattr(
+        "gossipfl.node.joining.request.fetch_over_network", lambda *given: inviter.fetch(*given)
+    )
+    config = NodeConfig(state=tmp_path / "device")
+    invitation = inviter.invite()
+    join_cluster(config, invitation, print)
+    return SimpleNamespace(config=config, home=Home(config.state), invitation=invitation)
+
+
+def certificate_in(home):
+    key = home.device_key()
+    return stored_admission(home.admission, key).certificate_of(key)
+
+
+def test_a_device_that_has_left_returns_by_a_new_invitation_under_its_name(inviter, member):
+    move(member.home, None)
+    join_cluster(member.config, inviter.invite(), print)
+    assert certificate_in(member.home).name == "pi"
+    assert inviter.names() == ["pi"]
+
+
+def test_a_device_that_has_left_and_is_revoked_learns_the_way_back(inviter, member):
+    (member.home.path / "release").write_bytes(b"kept")
+    move(member.home, None)
+    inviter.operator.revoke("pi")
+    with pytest.raises(Untrusted, match=r"was revoked.*invite --replace NAME"):
+        join_cluster(member.config, inviter.invite(), print)
+    assert not member.home.admission.exists()
+    join_cluster(member.config, replacing(inviter, "pi"), print)
+    certificate = certificate_in(member.home)
+    assert (certificate.name, certificate.serial) == ("pi", 2)
+    assert (member.home.path / "release").read_bytes() == b"kept"
+
+
+def test_a_revoked_device_asks_only_with_a_new_invitation_and_starts(inviter, member, monkeypatch):
+    member.home.revocations.write_bytes(inviter.operator.revoke("pi"))
+    said = []
+    join_cluster(member.config, inviter.invite(), said.append)
+    assert "invite --replace NAME" in said[-1]
+    assert certificate_in(member.home).serial == 1
+    monkeypatch.setattr(inviter, "fetch", None)
+    join_cluster(member.config, member.invitation, print)
