@@ -1,5 +1,6 @@
 """`gossipfl gateway`: connects microcontrollers to a cluster."""
 
+import re
 from pathlib import Path
 from typing import Any, Final
 
@@ -48,7 +49,8 @@ def enrol(name: str, state: Path, any_size: bool) -> None:
     """Add the device NAME to this gateway and print a one-time code for it.
 
     Repeat the command if the device has lost its flash memory. The previous code becomes invalid.
-    The device keeps its certificate and its place in the cluster.
+    The device keeps its certificate and its place in the cluster. A device that still has a key
+    takes the new code only after its flash memory is erased.
     """
     from gossipfl.protocol.security.identity import encode_public
 
@@ -122,10 +124,24 @@ def admit(join: Path, state: Path, any_size: bool, **flags: Any) -> None:
     register = Register(state)
     given = read_join(join)
     if isinstance(given, bytes):
-        click.echo(f"{register.admit(join, any_size=any_size)} is admitted")
+        _print_admitted(register, register.admit(join, any_size=any_size))
         return
     for name in admit_invited(register, given, given_config(None, flags), say, any_size=any_size):
+        _print_admitted(register, name)
+
+
+def _print_admitted(register: Register, name: str) -> None:
+    member = register.member_name(name)
+    if member == name:
         click.echo(f"{name} is admitted")
+        return
+    click.echo(f"{name} is admitted as {member}. The commands of this gateway call it {name}.")
+    if re.fullmatch(rf"{re.escape(name)}-\d+", member):
+        click.echo(
+            f"The cluster has or had another {name}. If that one is gone, run beside the key"
+        )
+        click.echo(f"      gossipfl cluster revoke {name}")
+        click.echo(f"`gossipfl cluster invite --replace {name} --role gateway` passes a name on.")
 
 
 @command.command()

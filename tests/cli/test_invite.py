@@ -136,6 +136,14 @@ def test_seeds_viewers_and_chips_join_by_invitations(rows, run, ok, refused, mon
         for name in ("lamp", "door"):
             ok("gateway", "enrol", name)
         assert run(*admit)[1] == "door is admitted\nlamp is admitted\n"
+        ok("gateway", "enrol", "lamp", "--state", "new")
+        printed = run("gateway", "admit", invite("gateway")[0], "--no-mdns", "--state", "new")[1]
+        assert "lamp is admitted as lamp-2" in printed
+        assert "gossipfl cluster revoke lamp\n" in printed
+        ok("gateway", "enrol", "door", "--state", "new")
+        text, _ = invite("gateway", "--replace", "door")
+        printed = run("gateway", "admit", text, "--no-mdns", "--state", "new")[1]
+        assert printed == "door is admitted\n"
         text, _ = invite("viewer")
         assert run("watch", "--join", text, "--text", "--no-mdns")[0] == 0
     roles = {member.name: member.roles for member in Operator(find_cluster(None)).members}

@@ -7,7 +7,7 @@ from rich.table import Column, Table
 from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.fleet_list import describe_errors
 from gossipfl.cli.output.terminal import make_console
-from gossipfl.microcontrollers.gateway.status import DeviceScore, GatewayStatus
+from gossipfl.microcontrollers.gateway.status import UNKNOWN_ADVICE, DeviceScore, GatewayStatus
 
 # Fewer readings outside the range are a glitch.
 OUTSIDE_MIN: Final = 3
@@ -25,7 +25,7 @@ def print_devices(gateway: GatewayStatus) -> None:
     for device in gateway.devices:
         state = device.state
         table.add_row(
-            device.name,
+            device.enrolled_as or device.name,
             f"asleep for {describe_duration(device.asleep_s)}" if state == "asleep" else state,
             "" if device.battery is None else f"{device.battery} %",
             device.link or "",
@@ -36,13 +36,19 @@ def print_devices(gateway: GatewayStatus) -> None:
         )
     console.print(table)
     for device in gateway.devices:
+        name = device.enrolled_as or device.name
+        if device.enrolled_as:
+            console.print(f"{name}: its name in the cluster is {device.name}", markup=False)
         if device.unfit:
-            console.print(f"{device.name}: {device.unfit}", markup=False)
+            console.print(f"{name}: {device.unfit}", markup=False)
         lines = _describe_score(device.score) if device.score else []
         if device.state == "collecting":
             lines.insert(0, "collects readings, and learns once they give examples")
         for line in lines:
-            console.print(f"{device.name}: {line}", markup=False)
+            console.print(f"{name}: {line}", markup=False)
+    if gateway.unknown:
+        links = ", ".join(gateway.unknown)
+        console.print(f"An unknown chip is calling from {links}. {UNKNOWN_ADVICE}.", markup=False)
     if gateway.note:
         console.print(gateway.note, markup=False)
     for name, reason in gateway.failures.items():

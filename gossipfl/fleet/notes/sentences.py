@@ -472,7 +472,8 @@ SENTENCES: Final[dict[str, Sentence]] = {
     ),
     "frame.unknown": _problem(
         "A device that is not enrolled here sent data to {link}.",
-        "If it is one of yours, enrol it with `gossipfl gateway enrol`.",
+        "If it is one of yours, enrol it with `gossipfl gateway enrol`. If it has had another "
+        "code, erase its flash memory first.",
         about=("link",),
     ),
     "device.enrolled": Sentence("This device has a new one-time code."),

@@ -22,7 +22,7 @@ from gossipfl.microcontrollers.gateway.hosted import Hosted, HostedDevice
 from gossipfl.microcontrollers.gateway.register import Register
 from gossipfl.microcontrollers.gateway.seat import HostedBoard, HostedSeat
 from gossipfl.microcontrollers.gateway.service import DeviceService
-from gossipfl.microcontrollers.gateway.status import GatewayStatus
+from gossipfl.microcontrollers.gateway.status import UNKNOWN_ADVICE, GatewayStatus
 from gossipfl.microcontrollers.gateway.wires import ReceivedFrame, Wire
 from gossipfl.protocol.devices.frames import read_head
 from gossipfl.runtime.environment import RunBlocking, run_in_thread
@@ -45,6 +45,9 @@ START_S: Final = 0.05
 START_MAX_S: Final = 1.0
 # Files and sockets of a device's agent, without its links.
 FILES_EACH: Final = 13
+# Unknown chips that the status shows, and for how many seconds. A chip calls again within 75 s.
+UNKNOWN_MAX: Final = 8
+UNKNOWN_S: Final = 300.0
 
 
 class Gateway:
@@ -86,6 +89,8 @@ class Gateway:
         self._failed_s: dict[str, float] = {}
         self._failures: dict[str, str] = {}
         self._addresses: dict[str, str] = {}  # of the nodes that are about to be opened again
+        self._unknown: dict[bytes, tuple[str, float]] = {}  # by id: link, and time of the last call
+        self._has_advised = False
 
     async def run(self) -> None:
         """Runs until SIGTERM or Ctrl-C. Raises ConfigError if a wire cannot work as configured."""
@@ -145,7 +150,31 @@ class Gateway:
             if service.session.keyring.identity.id == claimed:
                 service.take(received)
                 return
-        self._throttled.emit("frame.unknown", "", link=received.origin, id=claimed.hex())
+        self._note_unknown(claimed, received.origin)
+
+    def _note_unknown(self, claimed: bytes, link: str) -> None:
+        # The frame can be from a device whose service is about to start.
+        is_starting = bool(self._unserved() - self._failures.keys())
+        if not is_starting:
+            self._unknown.pop(claimed, None)
+            self._unknown[claimed] = (link, trio.current_time())
+            if len(self._unknown) > UNKNOWN_MAX:
+                del self._unknown[next(iter(self._unknown))]
+        advice = None if is_starting or self._has_advised else UNKNOWN_ADVICE
+        self._has_advised |= not is_starting
+        kind = "starting" if is_starting else ""
+        self._throttled.emit("frame.unknown", kind, link=link, id=claimed.hex(), advice=advice)
+
+    def _unknown_links(self) -> list[str]:
+        served = {service.session.keyring.identity.id for service in self._services.values()}
+        links = set()
+        for claimed, (link, called_s) in self._unknown.items():
+            if claimed not in served and trio.current_time() - called_s < UNKNOWN_S:
+                links.add(link)
+        return sorted(links)
+
+    def _unserved(self) -> set[str]:
+        return set[str]().union(*self._ready.values()) - self._services.keys()
 
     async def _hold_seat(self) -> None:
         """Runs the gateway's own node and its boards, once it is admitted."""
@@ -235,16 +264,20 @@ class Gateway:
 
     def status(self) -> GatewayStatus:
         services = sorted(self._services.items())
-        unserved = set[str]().union(*self._ready.values()) - self._services.keys()
+        unserved = self._unserved()
         return GatewayStatus(
             version=__version__,
             wires=[wire.name for wire in self._wires],
-            devices=[service.status() for _, service in services],
+            devices=[
+                evolve(service.status(), enrolled_as=None if name == service.name else name)
+                for name, service in services
+            ],
             starting=len(unserved),
             failures={name: why for name, why in self._failures.items() if name in unserved},
             seat=self._seat.agent.report_status() if self._seat else None,
             seat_failure=self._seat_failure,
             note=self._seat.note if self._seat else "",
+            unknown=self._unknown_links(),
             memory_bytes=peak_bytes(),
             events=dict(sorted(self._observer.counts.items())),
         )

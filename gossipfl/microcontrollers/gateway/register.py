@@ -184,6 +184,15 @@ class Register:
         self._admit_seat(given, sealed, any_size)
         return given.certificate_of(self.key()).name
 
+    def member_name(self, name: str) -> str:
+        """The name in the certificate of the device that is enrolled as `name`, or else `name`."""
+        if name not in self.names():
+            return name
+        home = self.place(name).home
+        key = home.device_key()
+        admission = stored_admission(home.admission, key)
+        return name if admission is None else admission.certificate_of(key).name
+
     def check_model(self, *, any_size: bool) -> None:
         """Raises ConfigError if the gateway is a member, and chips cannot train the model."""
         given = stored_admission(self.seat / ADMISSION, self.key()) if self.has_seat else None

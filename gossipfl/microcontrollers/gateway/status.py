@@ -1,8 +1,16 @@
 """The status of a gateway: the schema of `gossipfl gateway status --json`."""
 
+from typing import Final
+
 from attrs import Factory, frozen
 
 from gossipfl.fleet.status import NodeStatus
+
+UNKNOWN_ADVICE: Final = (
+    "A chip that has had another code ignores a new one. Erase its flash memory (ESP32: `esptool "
+    "erase_flash`; emulated: delete its flash file), flash it again, and give it the code of "
+    "`gossipfl gateway enrol NAME`"
+)
 
 
 @frozen(kw_only=True)
@@ -27,7 +35,10 @@ class DeviceScore:
 
 @frozen(kw_only=True)
 class DeviceStatus:
-    """key: number of its present key.  battery: percent.  unfit: why it cannot take part."""
+    """key: number of its present key.  battery: percent.  unfit: why it cannot take part.
+
+    enrolled_as: its name in the gateway's commands, if the cluster has given it another one.
+    """
 
     name: str
     id: str
@@ -43,6 +54,7 @@ class DeviceStatus:
     refused: int
     unfit: str | None
     score: DeviceScore | None = None
+    enrolled_as: str | None = None
 
 
 @frozen(kw_only=True)
@@ -52,6 +64,7 @@ class GatewayStatus:
     failures: the reason for each of those whose last start failed, by name.
     seat: the status of the gateway's own node, if it runs one.  seat_failure: why it does not.
     note: a remark on all devices, or "".
+    unknown: the links on which chips without a key of this gateway are calling.
     """
 
     version: str
@@ -62,5 +75,6 @@ class GatewayStatus:
     seat: NodeStatus | None = None
     seat_failure: str | None = None
     note: str = ""
+    unknown: list[str] = Factory(list)
     memory_bytes: int
     events: dict[str, int]

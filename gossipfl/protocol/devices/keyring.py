@@ -59,7 +59,9 @@ class Keyring:
             if identity is not None and (head.id, head.epoch) == (identity.id, identity.epoch):
                 return identity
         unknown = head.epoch > (self.granted or self.identity).epoch
-        advice = "; if this gateway was restored from a copy, enrol the device again"
+        advice = (
+            "; if this gateway was restored from a copy, erase the chip and enrol the device again"
+        )
         raise Untrusted(
             f"device {head.id.hex()}: key {head.epoch} is not in use{advice if unknown else ''}"
         )

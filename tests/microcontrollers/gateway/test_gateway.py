@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 import trio
 
+from gossipfl.cli.output.devices import print_devices
 from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.microcontrollers.gateway import gateway as gateway_module
 from gossipfl.microcontrollers.gateway.gateway import FILES_EACH, Gateway
@@ -70,6 +71,25 @@ async def test_unknown_frames_are_reported_once_and_a_lost_wire_is_opened_again(
     assert kinds.count("frame.refused") == kinds.count("frame.unknown") == 1
     assert cable.served == 3
     assert gateway.status().devices == []
+
+
+async def test_a_chip_with_another_code_is_shown_while_it_calls_and_advised_once(
+    autojump_clock: trio.testing.MockClock, register: Register, capsys: pytest.CaptureFixture[str]
+) -> None:
+    frame = seal(keyring_of(bytes(16)).identity, TO_GATEWAY, 1, b"\x05\0\0\0\0")
+    events: list[Event] = []
+    config, _ = load_settings(None, {})
+    gateway = Gateway(register, config, [], events.append, run_blocking=run_inline)
+    for _ in range(3):
+        gateway._dispatch(ReceivedFrame(frame, "cable", trio.sleep))
+        await trio.sleep(75)
+    assert ["erase_flash" in str(event) for event in events] == [True, False, False]
+    print_devices(gateway.status())
+    text = " ".join(capsys.readouterr().out.split())
+    assert "An unknown chip is calling from cable" in text
+    assert "Erase its flash memory" in text
+    await trio.sleep(300)
+    assert gateway.status().unknown == []
 
 
 async def test_a_gateway_waits_for_a_broker_that_starts_later(
