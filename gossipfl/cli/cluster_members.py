@@ -20,11 +20,15 @@ from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
 from gossipfl.operator.beside import running_states
 from gossipfl.operator.directory import (
+    PEER,
     Operator,
     cluster_flag,
     find_cluster,
 )
+from gossipfl.operator.ledger import Member
+from gossipfl.operator.places import NODES
 from gossipfl.protocol.security.identity import decode_public
+from gossipfl.protocol.security.revocations import KEY_STAYS
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.state.home import is_locked
 
@@ -132,6 +136,7 @@ def revoke(
             err=True,
         )
     known = read_bytes(output, SIGNED_MAX) if output.exists() else None
+    devices = operator.devices
     if name is not None:
         signed = operator.revoke(name, known)
     else:
@@ -144,7 +149,20 @@ def revoke(
         tell_where(output, "revocations", operator)
         search = f"gossipfl watch --text{cluster_flag(operator.path)}"
         click.echo(f"No device has confirmed it yet. `{search}` looks for them, and sends it.")
+    for member in devices:
+        if member.name == name or member.serial == serial:
+            _warn_of_key(operator, member)
     _print_advice(operator)
+
+
+def _warn_of_key(operator: Operator, revoked: Member) -> None:
+    first = next((member.serial for member in operator.members if PEER in member.roles), None)
+    if (operator.path / NODES / str(revoked.serial)).exists():
+        click.echo(f"{revoked.name} has run beside the cluster's folder. {KEY_STAYS}.")
+    elif revoked.serial == first and operator.ledger.has_copies:
+        click.echo(
+            f"{revoked.name} is the first device, and may have made the cluster. {KEY_STAYS}."
+        )
 
 
 def tell_where(file: Path, name: str, operator: Operator) -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 
@@ -86,9 +86,9 @@ def show_status(state: Path, *, as_json: bool, starts: str = "node") -> None:
             f"`gossipfl watch` runs in {state}, not a node. `gossipfl watch --text` shows all "
             "devices"
         )
-    backup = None if "devices" in answer else _advise_backup(expand(state))
+    advice = {} if "devices" in answer else _advise_on_key(expand(state), answer)
     if as_json:
-        print_json(answer | ({"backup": backup} if backup else {}))
+        print_json(answer | advice)
     elif "devices" in answer:
         gateway = read_answer(GatewayStatus, answer)
         print_devices(gateway)
@@ -96,24 +96,28 @@ def show_status(state: Path, *, as_json: bool, starts: str = "node") -> None:
             click.echo()
             _print(gateway.seat)
     else:
-        _print(read_answer(NodeStatus, answer), backup)
+        _print(read_answer(NodeStatus, answer), advice)
 
 
-def _advise_backup(state: Path) -> str | None:
-    """None unless the signing key is beside the node, and needs a backup."""
+def _advise_on_key(state: Path, answer: dict[str, Any]) -> dict[str, str]:
+    """Beside the signing key: a request for a backup, or a warning if the node is revoked."""
     from gossipfl.operator.places import admission_in, find_directory
     from gossipfl.runtime.state.home import Home
 
     admission = admission_in(state)
     directory = None if admission is None else find_directory(Home(state), admission.authority)
     if directory is None:
-        return None
+        return {}
     from gossipfl.operator.backups.reminder import advise_backup
+    from gossipfl.protocol.security.revocations import KEY_STAYS
 
-    return advise_backup(directory)
+    if "node.revoked" in answer.get("events", ()):
+        return {"key": f"This revoked device has the cluster's folder {directory}. {KEY_STAYS}."}
+    backup = advise_backup(directory)
+    return {"backup": backup} if backup else {}
 
 
-def _print(status: NodeStatus, backup: str | None = None) -> None:
+def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
     from rich.table import Table
     from rich.text import Text
 
@@ -121,7 +125,7 @@ def _print(status: NodeStatus, backup: str | None = None) -> None:
 
     console = make_console()
     facts = Table.grid(padding=(0, 2))
-    for label, value in [*_facts(status), *([("backup", backup)] if backup else [])]:
+    for label, value in [*_facts(status), *(advice or {}).items()]:
         # Names and classes come from files, so they must not control the terminal.
         lines = "\n".join(map(clean_text, value.split("\n")))
         facts.add_row(Text(label, "bold red" if label in FAULTS else "bold"), lines)

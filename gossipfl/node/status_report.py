@@ -48,6 +48,9 @@ def report_status(
     samples = replica.samples if claims_rows else training.learner.samples
     firsts = (each.context.progress.oldest_row_s for each in machines.values())
     oldest_s = min(filter(None, firsts), default=None)
+    members = peers.counts()
+    is_refused = context.credentials.is_revoked
+    out_of_reach = members["living"] if is_refused else peers.count_out_of_reach()
     return NodeStatus(
         version=__version__,
         name=certificate.name,
@@ -83,8 +86,8 @@ def report_status(
         events=dict(sorted(context.observer.counts.items())),
         release=releases.status(MODEL),
         settings_release=releases.status(SETTINGS),
-        members=peers.counts(),
-        members_out_of_reach=peers.count_out_of_reach(),
+        members=members,
+        members_out_of_reach=out_of_reach,
         neighbours=_neighbours(peers, first.model),
         tasks=[_task(job, oldest_s) for job in jobs if job.context.job.has_model],
     )

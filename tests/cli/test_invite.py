@@ -16,6 +16,7 @@ from gossipfl import Node
 from gossipfl.cli.support.running import INVITATION_VARIABLE
 from gossipfl.config import NodeConfig
 from gossipfl.errors import Untrusted
+from gossipfl.gossip.links.peers import Peers
 from gossipfl.node.joining.joining import join_cluster, read_join
 from gossipfl.operator.directory import Operator, find_cluster
 from gossipfl.operator.grouping import current_groups
@@ -278,3 +279,17 @@ def test_a_definition_without_a_question_puts_no_invited_device_into_a_group(ok,
     assert "pi-3" in ok("cluster", "show")
     ok("release", "groups")
     assert "missing.csv" in refused(*define)
+
+
+@pytest.mark.long
+def test_a_revoked_device_beside_the_key_says_so_and_counts_none_online(rows, ok, monkeypatch):
+    create(ok, "home")
+    with node("first", join="first.join"):
+        pass
+    Path("first/revocations").write_bytes(Operator(find_cluster(None)).revoke("first"))
+    monkeypatch.setattr(Peers, "counts", lambda _: {"living": 1, "suspect": 0, "dead": 0})
+    with node("first"):
+        text = " ".join(ok("status", "--state", "first").split())
+    assert "0 others online, 1 out of reach" in text
+    assert "does not take the signing key" in text
+    assert "invite --replace NAME" in text

@@ -29,6 +29,7 @@ from gossipfl.operator.places import (
 )
 from gossipfl.protocol.invitations.rules import unique_name
 from gossipfl.protocol.security.identity import encode_public
+from gossipfl.protocol.security.revocations import KEY_STAYS
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import note_inviter, take_admission
@@ -150,6 +151,8 @@ def _take_name(operator: Operator, wanted: str, key: str, say: Callable[[str], N
     if first == wanted and wanted in taken and _is_distinctive(wanted, members):
         operator.revoke(wanted)
         say(f"this device has the name of the first device, {wanted}, so the former one is revoked")
+        if operator.ledger.has_copies:  # otherwise this is the same computer
+            say(f"the former {wanted} still has its copy of the cluster's folder. {KEY_STAYS}")
         return wanted
     if first in taken:
         command = f"gossipfl cluster revoke {first}{cluster_flag(operator.path)}"

@@ -41,12 +41,14 @@ def admit_itself(state: Path, operator: Operator) -> None:
             return
     known = {each.name: each for each in operator.members if not each.revoked}
     ours = [each.name for each in known.values() if each.public_key == key.public.hex()]
-    name = ours[0] if ours else _free_name(set(known))
+    # A computer with the same host name can have admitted a viewer that this copy does not know.
+    mark = f"-{key.public.hex()[:4]}" if operator.ledger.has_copies else ""
+    name = ours[0] if ours else _free_name(set(known), mark)
     take_admission(home, operator.admit(name, key.public, (VIEWER,)))
 
 
-def _free_name(taken: set[str]) -> str:
-    host = re.sub("[^A-Za-z0-9_.-]", "-", socket.gethostname())[:_NAME_MAX]
+def _free_name(taken: set[str], mark: str) -> str:
+    host = re.sub("[^A-Za-z0-9_.-]", "-", socket.gethostname())[: _NAME_MAX - len(mark)] + mark
     names = (f"viewer-{host}{f'-{number}' if number else ''}" for number in range(len(taken) + 1))
     return next(name for name in names if name not in taken)
 

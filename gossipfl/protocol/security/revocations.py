@@ -15,6 +15,11 @@ VERSION_MAX = 2**32 - 1
 KIND = "revocations"
 # The start of a file with several lists. A file with one list starts with its signature.
 SEVERAL = b"GFLREVS1"
+# For a revoked device that has the signing key.
+KEY_STAYS = (
+    "Revoking does not take the signing key from it. If it is stolen, so is the key: move the "
+    "other devices to a new cluster, as the manual shows under 'A stolen signing key'"
+)
 # What the owner of a revoked device can do.
 REJOIN = (
     "run `gossipfl leave` here. To return with all that it has learnt, start it instead with "

@@ -26,6 +26,7 @@ from gossipfl.operator.invitations.book import Book
 from gossipfl.operator.places import admission_in, find_directory, list_state
 from gossipfl.operator.scan.files import scan
 from gossipfl.operator.task_list import define, tasks_of
+from gossipfl.operator.viewer.opening import admit_itself
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.fields import pack
 from gossipfl.protocol.security.revocations import open_revocations
@@ -262,7 +263,9 @@ def test_the_first_command_takes_the_place_of_the_dead_first_device(operator, is
         shutil.copytree("copy", ".gossipfl/clusters")
     else:
         restoring.restore(read_sealed(FILE).open(PHRASE), STATE.absolute())
-    assert "the former one is revoked" in first_command()
+    said = first_command()
+    assert "the former one is revoked" in said
+    assert "does not take the signing key" in said
     assert known_clusters() == [operator.path]
     assert (living(operator), signed_revocations(operator)) == (["shed", "barn", "hall"], {1})
     assert admission_in(STATE).definition == newest.signed
@@ -395,3 +398,21 @@ def test_wrong_content_under_the_right_passphrase_writes_nothing(refused, fields
     FILE.write_bytes(with_checksum(header + SecretBox(key).encrypt(pack(*fields))))
     assert "use another" in refused(*RESTORE)
     assert not Path(".gossipfl").exists()
+
+
+def test_a_restored_key_gives_its_viewer_another_name_than_the_lost_one(operator, ok):
+    ok(*BACK_UP, "hall.backup")
+    admit_itself(Path("lost"), operator)
+    lost = operator.members[-1].name
+    lose_card()
+    ok(*RESTORE)
+    admit_itself(Path("new"), operator)
+    assert operator.members[-1].name.startswith(f"{lost}-")
+
+
+def test_revoking_the_first_device_says_that_it_keeps_the_key(operator, ok):
+    ok(*BACK_UP, "hall.backup")
+    lose_card()
+    ok(*RESTORE)
+    assert "signing key" not in ok("cluster", "revoke", "shed")
+    assert "does not take the signing key" in ok("cluster", "revoke", "hall")
