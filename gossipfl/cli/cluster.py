@@ -375,12 +375,12 @@ def remove(name: str, yes: bool) -> None:
     states = listed_states(path)
     aside = operator.remove()
     click.echo(f"Removed {name}; its keys are in {aside}")
-    click.echo(f"To bring it back: mv {shlex.quote(str(aside))} {shlex.quote(str(path))}")
     click.echo(f"To erase the signing key here: rm -r {shlex.quote(str(aside))}")
     if not (aside / BACKED_UP).exists():
         click.echo("No backup was made of it. Without the key, no one can invite or revoke.")
     if any(map(is_locked, states)):
         click.echo("Restart the node of this computer, which has the key in its memory.")
+    click.echo(f"To bring it back: mv {shlex.quote(str(aside))} {shlex.quote(str(path))}")
 
 
 @command.command()

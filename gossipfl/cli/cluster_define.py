@@ -14,6 +14,7 @@ from gossipfl.cli.options.renamed import RenamedOption
 from gossipfl.cli.options.shared import CLUSTER, path_option, together
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.common.files import write_private
 from gossipfl.common.options import options_of
 from gossipfl.config import FORMAT_KEYS
@@ -144,6 +145,8 @@ def define(
         tasks = revised(former)
         if given["secure_aggregation"] and not operator.manifest.has_groups:
             check_group_size(operator)
+        if given["privacy"]:
+            check_course_size(operator, parse_privacy(given["privacy"]))
         plan = plan_for(operator, offers, absent, tasks, like)
         print_columns(plan.proposal, offers)
         is_new = _confirm(operator, former, tasks, plan, has_answers=bool(offers), yes=yes, now=now)
@@ -178,6 +181,15 @@ def check_group_size(operator: Operator) -> None:
             f"{operator.manifest.cluster} has {learners}: add {SIZE_MIN - learners} more first, "
             f"with `gossipfl cluster invite{cluster_flag(operator.path)}`"
         )
+
+
+def check_course_size(operator: Operator, terms: Privacy) -> None:
+    """Raises ConfigError if these terms would stop the training: too few devices share noise."""
+    from gossipfl.operator.publishing import check_members
+
+    old = operator.manifest
+    if terms and not terms.alone and isinstance(old, Manifest) and not old.has_courses:
+        check_members(operator, terms)
 
 
 def _lacking_releases(operator: Operator) -> list[str]:

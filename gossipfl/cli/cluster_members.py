@@ -83,6 +83,8 @@ def admit(
     write_private(path, join_file)
     click.echo(f"Wrote {path}. Copy it to {name}, and run there")
     click.echo(f"      {join_command(operator, path.name, role)}")
+    if "seed" in role:
+        click.echo("If the seed reaches no member, restart one node with --peer SEED:7411 --save")
     if not {"seed", "viewer"} & set(role) and takes_gateways(operator.draft or operator.manifest):
         click.echo("For a microcontroller, copy it to the gateway instead, and run there")
         click.echo(f"      gossipfl gateway admit {shlex.quote(path.name)}")

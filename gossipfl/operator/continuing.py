@@ -159,6 +159,10 @@ def _input_scale(
     if not new.input_scale:
         return []
     known = dict(zip(new.row_names, new.input_scale, strict=True))
+    for name, rule in merged.named_rules.items():  # an offer knows no offsets
+        own = find_name(name, known)
+        if own and rule.offset and not new.named_rules[own].offset:
+            known[own] = known[own][0] - rule.offset, known[own][1]
     if "range" not in named:
         known |= dict(zip(old.row_names, old.input_scale, strict=False))
     # A mark for missing readings is 0 or 1.

@@ -12,6 +12,7 @@ from attrs import evolve
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import DEFINER, Draft
 from gossipfl.cluster.manifest import open_agreement
+from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.files import read_present, write_private
 from gossipfl.common.options import flag_of
@@ -42,6 +43,8 @@ from gossipfl.operator.task_list import Task, define, tasks_of, usual_options
 from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import encode_public
+from gossipfl.protocol.wire.groups import SIZE_MIN
+from gossipfl.protocol.wire.releases import COURSE, GROUPS
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import JOINING, stored_admission, take_admission
@@ -58,6 +61,7 @@ from gossipfl.tasks.draft_options import (
 )
 
 PATH_BYTES_MAX: Final = 4096
+_LEARNERS_MIN: Final = {GROUPS: SIZE_MIN, COURSE: MEMBERS_MIN}
 FROM_FIRST_ROWS: Final = (
     "the model's classes and scales follow from this device's rows, and all members get them "
     "without protection. `gossipfl cluster create --like FILE` takes them from other rows"
@@ -173,9 +177,10 @@ def _found(
     if tasks:
         define(operator, [_of_cluster(each, operator.manifest.cluster) for each in tasks])
     take_admission(home, operator.admit(name, home.device_key().public, (PEER,)))
-    for release in operator.manifest.first_releases.values():
+    for subject, release in operator.manifest.first_releases.items():
+        least = _LEARNERS_MIN[subject]
         command = f"gossipfl release {release}{cluster_flag(path)}"
-        say(f"training begins when the other devices have joined, and after `{command}`")
+        say(f"training begins when at least {least} devices have joined, and after `{command}`")
 
 
 def _try_out(home: Home, config: NodeConfig, draft: Draft) -> list[Task]:

@@ -29,7 +29,13 @@ from gossipfl.operator.common_columns import (
 )
 from gossipfl.operator.continuing import with_used_columns
 from gossipfl.operator.deriving import Former, derive
-from gossipfl.operator.stated_ranges import ask_for_ranges, with_ranges, with_scales
+from gossipfl.operator.stated_ranges import (
+    ask_for_ranges,
+    former_ranges,
+    with_ranges,
+    with_scales,
+    without_range,
+)
 from gossipfl.protocol.groups.columns import CHANGES_MIN
 from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
@@ -104,6 +110,7 @@ def propose(name: str, offers: Offers, options: Options, former: Former | None =
     columns: list[Compared] = []
     needed = (*spec.target, *choices.known)
     is_protected = cluster.privacy or cluster.secure_aggregation
+    needs_scales = _needs_scales(spec, cluster, former)
     try:
         columns = compare(offers, choices, needed)
         if options.get(UNEQUAL) and not is_protected:
@@ -115,9 +122,10 @@ def propose(name: str, offers: Offers, options: Options, former: Former | None =
             columns = with_used_columns(columns, old, former.named, wanted)
             if options.get(NAMED_COLUMNS):
                 columns = _only_named(columns, old, wanted)
+            columns = with_ranges(columns, former_ranges(columns, old))
         used = {each.column.name: each.column for each in columns if not each.reason}
         if cluster.privacy:
-            notes += ask_for_ranges(columns, spec.target)
+            notes += ask_for_ranges(columns, spec.target, needs_scales=needs_scales)
         elif cluster.secure_aggregation:
             waits += _unsummed(columns, needed)
         notes += unhidden(columns, offers) if cluster.secure_aggregation else ()
@@ -132,7 +140,7 @@ def propose(name: str, offers: Offers, options: Options, former: Former | None =
         schema = proposer.schema()
         if optional := [each.column.name for each in columns if each.is_optional]:
             schema = proposer.optional_inputs().with_optional(schema, optional)
-        if _needs_scales(spec, cluster, former) and not schema.extractor:
+        if needs_scales and not schema.extractor and not without_range(columns):
             schema = with_scales(schema, used)
         manifest = derive(name, schema, options, former)
         notes += (*scale_hints(spec, manifest),)

@@ -12,7 +12,7 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.course import MEMBERS_MIN, Course, plan_course, read_course
 from gossipfl.cluster.privacy.course import SALT_BYTES as COURSE_SALT_BYTES
-from gossipfl.cluster.privacy.terms import STEPS
+from gossipfl.cluster.privacy.terms import STEPS, Privacy
 from gossipfl.cluster.releases.publishing import Plan, compose, compose_course, compose_settings
 from gossipfl.cluster.releases.release import Release
 from gossipfl.cluster.releases.settings import REASONS, change_settings, encode_settings
@@ -90,13 +90,7 @@ def release_course(
     if terms.alone:
         raise ConfigError("devices of this cluster add their noise alone, so they need no course")
     members = [(each.serial, bytes.fromhex(each.public_key)) for each in operator.learners]
-    if len(members) < MEMBERS_MIN:
-        raise ConfigError(
-            f"a course needs at least {MEMBERS_MIN} devices, and {len(members)} are admitted: "
-            "admit more with `gossipfl cluster admit NAME --public-key KEY"
-            f"{cluster_flag(operator.path)}`, or create a cluster with "
-            "--privacy epsilon=8,alone"
-        )
+    check_members(operator, terms)
     newest = operator.newest_release(COURSE)
     if newest is not None and steps == STEPS and not has_new_rows:
         _refuse_spent(read_course(newest.settings), newest.number, members)
@@ -107,6 +101,18 @@ def release_course(
         return compose_course(number, manifest.id, course.body, os.urandom(SALT_BYTES)), b""
 
     return operator.release(COURSE, composed), course
+
+
+def check_members(operator: Operator, terms: Privacy) -> None:
+    """Raises ConfigError if the cluster's devices are too few to share the noise of a course."""
+    count = len(operator.learners)
+    if count < MEMBERS_MIN:
+        flag = cluster_flag(operator.path)
+        raise ConfigError(
+            f"a course needs at least {MEMBERS_MIN} devices, and {count} are admitted: admit more "
+            f"with `gossipfl cluster invite{flag}`, or let each device add all the noise, with "
+            f"`gossipfl cluster define --privacy epsilon={terms.epsilon:g},alone{flag}`"
+        )
 
 
 def _refuse_spent(former: Course, number: int, members: list[tuple[int, bytes]]) -> None:

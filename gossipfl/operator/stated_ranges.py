@@ -1,5 +1,6 @@
 """Ranges that the operator states with --range, and the scales of a private model from them."""
 
+import math
 import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -36,6 +37,26 @@ def with_ranges(columns: Sequence[Compared], ranges: Mapping[str, Range]) -> lis
     return found
 
 
+def former_ranges(columns: Sequence[Compared], old: Schema) -> dict[str, Range]:
+    """For used columns whose range the devices withhold: the one that gives the present scale."""
+    known = {}
+    for name, (mean, deviation) in zip(old.target, old.target_scale, strict=False):
+        known[name] = mean - 2 * deviation, mean + 2 * deviation
+    scales = dict(zip(old.row_names, old.input_scale, strict=False))
+    for name, rule in old.named_rules.items():
+        if rule.kind == "number" and name in scales:
+            mean, deviation = scales[name]
+            reach = math.sqrt(3) * deviation  # of a uniform distribution
+            known.setdefault(name, (rule.offset + mean - reach, rule.offset + mean + reach))
+    return {name: known[own] for name in without_range(columns) if (own := find_name(name, known))}
+
+
+def without_range(columns: Sequence[Compared]) -> list[str]:
+    """The names of the used numbers whose range is unknown."""
+    used = (each.column for each in columns if not each.reason)
+    return [each.name for each in used if each.form == "number" and not each.has_range]
+
+
 def _completed(column: ColumnOutline, ends: Range | None) -> ColumnOutline:
     if column.form != "number":
         return column
@@ -50,12 +71,15 @@ def _completed(column: ColumnOutline, ends: Range | None) -> ColumnOutline:
     return evolve(column, bounds=ends, rises=ends, has_range=True, known_s=known_s)
 
 
-def ask_for_ranges(columns: Sequence[Compared], targets: Sequence[str]) -> list[str]:
+def ask_for_ranges(
+    columns: Sequence[Compared], targets: Sequence[str], *, needs_scales: bool
+) -> list[str]:
     """The remark on columns without a range. Raises ConfigError if the model needs one of them."""
-    names = [each.column.name for each in columns if each.reason == NO_RANGE]
+    needed = without_range(columns) if needs_scales else []
+    names = [*needed, *(each.column.name for each in columns if each.reason == NO_RANGE)]
     if not names:
         return []
-    wanted = [name for name in names if find_name(name, targets)]
+    wanted = [name for name in names if find_name(name, targets)] + needed
     first = (wanted or names)[0]
     advice = (
         f"a private cluster keeps the ranges of {first_names(names, NAMED_MAX)} on the devices: "

@@ -76,7 +76,8 @@ def test_each_command_with_a_table_takes_addresses():
     }
     # These listen themselves, or read a database or the files of several devices.
     listening = {"node", "doctor", "service install node", "data show"}
-    assert others == {*listening, "data homeassistant", "compare"}
+    backups = {"cluster backup", "cluster restore"}  # their file is no table
+    assert others == {*listening, *backups, "data homeassistant", "compare"}
 
 
 def test_several_addresses_are_recorded_and_the_rows_outlast_a_refusal(hosts):

@@ -57,6 +57,7 @@ def test_an_operator_can_create_admit_show_and_revoke(ok, tmp_path):
     admitted = ok("cluster", "admit", "pi", "--public-key", key, "--role", "seed")
     assert admitted == (
         "Wrote pi.join. Copy it to pi, and run there\n      gossipfl seed --join pi.join\n"
+        "If the seed reaches no member, restart one node with --peer SEED:7411 --save\n"
     )
     device = Home(tmp_path / ".gossipfl" / "node").device_key()
     admission = open_with(device, (tmp_path / "pi.join").read_bytes())

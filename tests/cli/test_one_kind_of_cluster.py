@@ -173,7 +173,10 @@ def test_each_cluster_takes_both_protections_and_says_what_has_left(ok, refused,
     assert carry_over(old, new, old.initial()) is None
 
     assert "--allow-downgrade" in ok(*DEFINE, "--no-secure-aggregation")
-    assert "release course" in ok(*DEFINE, "--like", "rows.csv", "--privacy", "epsilon=3")
+    private = *DEFINE, "--like", "rows.csv", "--privacy", "epsilon=3"
+    assert "--privacy epsilon=3,alone" in refused(*private)
+    admit(operator, *"defgh")
+    assert "release course" in ok(*private)
     assert operator.manifest.privacy.epsilon == 3
     assert "--allow-downgrade" not in ok(*DEFINE, "--privacy", "epsilon=2")
     assert "--allow-downgrade" in ok(*DEFINE, "--privacy", "epsilon=2.5")
@@ -261,7 +264,7 @@ def test_an_edited_architecture_counts_and_outlasts_a_protection(ok):
         assert operator.manifest.layers[0].units == units
     layers = operator.manifest.layers
     for epsilon in (3, 2):
-        ok(*DEFINE, "--like", "rows.csv", "--privacy", f"epsilon={epsilon}")
+        ok(*DEFINE, "--like", "rows.csv", "--privacy", f"epsilon={epsilon},alone")
         assert operator.manifest.layers == layers
 
 

@@ -19,6 +19,7 @@ from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.node.offering import Offering
 from gossipfl.operator.changes import changes
 from gossipfl.operator.common_columns import NO_RANGE, NO_STATES
+from gossipfl.operator.deriving import Former
 from gossipfl.operator.proposing import Proposal, propose
 from gossipfl.runtime.environment import run_inline
 from gossipfl.tasks.draft_options import corrected, specs_of
@@ -101,6 +102,24 @@ def test_the_operator_names_the_classes_that_bare_offers_lack() -> None:
     assert "no device has" in proposal(offer, states=["mood=a,b"], **options).problem
     with pytest.raises(ConfigError, match="such as mode=eco,boost"):
         proposal(offer, states=["mode=eco"], **options)
+
+
+def test_withheld_ranges_follow_from_the_present_scales_or_are_asked_for() -> None:
+    wet = evolve(AIR, name="wet", unit="%", bounds=(30.0, 90.0))
+    offer = outline(evolve(AIR, bounds=(2.0, 8.0)), wet, evolve(POWER, bounds=(0.0, 900.0)))
+    private = {"target": ["power"], "privacy": "epsilon=3,alone"}
+
+    def after(old: Manifest, **given: Any) -> Proposal:
+        options = corrected({}, private | given)
+        return propose("cold", {"room": bare(offer)}, options, Former(old, frozenset(given)))
+
+    old = manifest_of(offer, **private)
+    new = after(old, range=["air=0:100"]).manifest.schema
+    assert new.input_scale[0][0] == pytest.approx(50)
+    assert new.input_scale[1] == pytest.approx(old.schema.input_scale[1], rel=0.05)
+    assert new.target_scale[0] == pytest.approx(old.schema.target_scale[0])
+    plain = manifest_of(offer, target=["power"])
+    assert "--range air=LOW:HIGH" in after(plain, privacy="epsilon=3,alone").problem
 
 
 def test_a_column_that_sums_cannot_hide_is_left_out_or_named() -> None:

@@ -33,7 +33,7 @@ SETTINGS = {
 }
 FLAGS = {
     "secure aggregation": ("--secure-aggregation",),
-    "differential privacy": ("--privacy", "epsilon=3"),
+    "differential privacy": ("--privacy", "epsilon=3,alone"),
 }
 DEFINE = "cluster", "define", "--yes", "--now", "--like", "rows.csv"
 

@@ -100,7 +100,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "definition.unusable": _problem(
         "This device cannot use definition {number}: {reason}.",
         "It keeps recording, and passes the definition on. Correct this, or let the operator "
-        "define other columns.",
+        "change the definition.",
         solved_by=("definition.used",),
     ),
     "task.unusable": _problem(
