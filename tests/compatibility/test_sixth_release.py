@@ -22,8 +22,8 @@ NEWCOMER = ("node", "--state", "press3", "--data", "data/press3.csv", "--listen"
 
 
 @pytest.fixture
-def stored(tmp_path):
-    return sixth.unpack(tmp_path)
+def stored(tmp_path_factory):
+    return sixth.unpack(tmp_path_factory.mktemp("s"))  # short enough for the path of a socket
 
 
 def assert_whole(name: str, node: Running, folder: Path) -> None:

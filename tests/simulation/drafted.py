@@ -195,4 +195,5 @@ class Drafted:
         device = Device(config, run_blocking=run_inline, opener=lambda _, found, *__: Job(found))
         viewer = Viewer(device.make_context(), History(device.home.events))
         self._nursery.start_soon(device.live, viewer)
+        self.viewing_device = device
         return viewer

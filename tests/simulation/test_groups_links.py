@@ -126,7 +126,8 @@ async def test_a_blocked_link_gets_few_messages_and_ends(
         monkeypatch.setattr(SecureLink, "drain", lambda x: never.wait() if x is link else drain(x))
         messages.clear()
         await until(lambda: host.count("link.down"), within_s=30)
-        assert sum(name == last.name and isinstance(x, GroupSum) for name, x in messages) == 2
+        sums = sum(name == last.name and isinstance(x, GroupSum) for name, x in messages)
+        assert sums in (2, 3)  # one can have been on its way
         await more_sums(cluster.devices)
 
 

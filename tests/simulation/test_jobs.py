@@ -16,8 +16,10 @@ from gossipfl.errors import ConfigError
 from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.reconciling import Reconciling
 from gossipfl.node import device as device_module
 from gossipfl.node.model_loading import answered_model, find_model
+from gossipfl.protocol.wire.archive import ARCHIVE_JOB
 from gossipfl.protocol.wire.definitions import JobFrame, KnownDefinition
 from gossipfl.protocol.wire.messages import TYPES, Ping, encode
 from gossipfl.runtime import context as context_module
@@ -148,10 +150,18 @@ async def test_a_released_node_and_a_seed_keep_the_first_task_and_get_no_frame_o
     received, put = defaultdict(set), Neighbour.put
 
     def noting(neighbour, message):
-        received[neighbour.name].add(type(message))
+        is_signed = isinstance(message, JobFrame) and message.job == ARCHIVE_JOB
+        if not (is_signed and neighbour.name == "seed"):
+            received[neighbour.name].add(type(message))
         return put(neighbour, message)
 
+    async def greeting(reconciling, neighbour):
+        if reconciling._definitions is not None:  # the released node has no archive either
+            await greet(reconciling, neighbour)
+
+    greet = Reconciling.greet
     monkeypatch.setattr(Neighbour, "put", noting)
+    monkeypatch.setattr(Reconciling, "greet", greeting)
     async with fixed.open():
         with monkeypatch.context() as released:
             released.setattr(

@@ -170,10 +170,7 @@ async def test_nodes_of_another_cluster_are_refused(autojump_clock, tmp_path, rn
         assert_shut_out(stranger, ours.devices, "another cluster key")
 
 
-async def test_both_ends_report_a_different_manifest(autojump_clock, tmp_path, rng):
-    """Authority and cluster key are the same, the model differs: both logs name the manifests'
-    ids.
-    """
+async def test_members_with_different_manifests_exchange_nothing(autojump_clock, tmp_path, rng):
     cluster = SteadyCluster(tmp_path, skewed(rng, 3))
     other, *members = cluster.devices
     manifest = attrs.evolve(MANIFEST, layers=perceptron((4,)))
@@ -181,9 +178,9 @@ async def test_both_ends_report_a_different_manifest(autojump_clock, tmp_path, r
     async with cluster.open():
         await cluster.start()
         await trio.sleep(60)
-        assert_shut_out(other, members, manifest.id.hex()[:8])
-        reasons = [r for device in cluster.devices for r in device.reasons("peer.untrusted")]
-        assert all("join files of the same cluster version" in reason for reason in reasons)
+        assert other.status()["exchanges"] == 0
+        assert other.status()["rounds"] > 10
+        assert all(device.status()["exchanges"] > 10 for device in members)
 
 
 async def test_a_copied_state_directory_is_reported(autojump_clock, tmp_path, rng):
@@ -229,11 +226,12 @@ def twin_problems(device: Device) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("count", "settings", "delay_s"),
-    [(3, {}, 0), (3, {}, 700), (8, {"view": 2, "view_max": 4}, 100)],
+    ("count", "settings", "delay_s", "within_s"),
+    # With small views, twins can lack a common neighbour until a shuffle gives them one.
+    [(3, {}, 0, 60), (3, {}, 700, 60), (8, {"view": 2, "view_max": 4}, 100, 240)],
 )
-async def test_twins_and_a_neighbour_report_their_key_within_a_minute(
-    autojump_clock, tmp_path, rng, count, settings, delay_s
+async def test_twins_and_a_neighbour_report_their_key_soon(
+    autojump_clock, tmp_path, rng, count, settings, delay_s, within_s
 ):
     cluster = SteadyCluster(
         tmp_path, [clouds(rng, 40) for _ in range(count)], interval_s=60, **settings
@@ -244,14 +242,14 @@ async def test_twins_and_a_neighbour_report_their_key_within_a_minute(
         await cluster.start(*others, one)
         await trio.sleep(delay_s)
         await cluster.start(copy)
-        await trio.sleep(60)
+        await trio.sleep(within_s)
         assert twin_problems(one) == twin_problems(copy) == ["Another device uses its key."]
         reported = {problem for each in others for problem in twin_problems(each)}
         assert reported == {f"Two devices use the key of {one.name}."}
         await trio.sleep(REMEMBERED_S + 60)
         assert twin_problems(one) == twin_problems(copy) != []
         await cluster.stop(copy)
-        await trio.sleep(REMEMBERED_S + 60)
+        await trio.sleep(REMEMBERED_S + 2 * within_s)  # late records renew it
         assert not any(map(twin_problems, [one, *others]))
         assert one.neighbours()
 

@@ -125,7 +125,8 @@ async def test_machines_are_shown_labelled_and_reported_once(
         found = [each for each in map(json.loads, sent) if each.get("source") == "device"]
         assert sorted(each["machine"] for each in found) == ["pi1", "pi2"]
 
-        assert "pi1 is excluded" in await OperatorSteering(cluster.operator, viewer).revoke("room1")
+        steering = OperatorSteering(cluster.operator, viewer, cluster.viewing_device)
+        assert "pi1 is excluded" in await steering.revoke("room1")
         await until(lambda: shown(viewer).keys() == {"room2", "room3"}, within_s=10)
 
 
