@@ -27,7 +27,7 @@ from gossipfl.cli.output.next_commands import join_command
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cli.support.delivering import print_disputes
 from gossipfl.cli.support.lazy import Group
-from gossipfl.cli.support.watching import ask_fleet, watch_state
+from gossipfl.cli.support.watching import ask_fleet, usual_watch_state, watch_state
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
@@ -373,9 +373,11 @@ def remove(name: str, yes: bool) -> None:
         click.confirm(f"Remove cluster {name} with {_devices(operator)}?", abort=True)
     path = operator.path
     states = listed_states(path)
+    viewer = usual_watch_state(operator)
     aside = operator.remove()
+    erased = [aside, viewer] if viewer.exists() else [aside]
     click.echo(f"Removed {name}; its keys are in {aside}")
-    click.echo(f"To erase the signing key here: rm -r {shlex.quote(str(aside))}")
+    click.echo(f"To erase its keys here: rm -r {shlex.join(map(str, erased))}")
     if not (aside / BACKED_UP).exists():
         click.echo("No backup was made of it. Without the key, no one can invite or revoke.")
     if any(map(is_locked, states)):

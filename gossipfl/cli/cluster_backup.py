@@ -126,6 +126,11 @@ def _read_passphrase(file: Path | None, *, is_new: bool) -> str:
         raise ConfigError("there is no passphrase: use a terminal, or name a --passphrase-file")
     if len(passphrase.encode(errors="surrogateescape")) > PASSPHRASE_BYTES_MAX:
         raise ConfigError(f"a passphrase has at most {PASSPHRASE_BYTES_MAX} bytes, on one line")
+    if is_new and not passphrase.isprintable():  # such as bytes of another encoding
+        raise ConfigError(
+            "the passphrase has characters that no one could type again: save it as UTF-8, or "
+            "take words of the letters a to z"
+        )
     if is_new and len(passphrase) < PASSPHRASE_MIN:
         raise ConfigError(
             f"the passphrase needs at least {PASSPHRASE_MIN} characters: take five random words"

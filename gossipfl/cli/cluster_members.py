@@ -1,5 +1,6 @@
 """`gossipfl cluster admit` and `revoke`."""
 
+import re
 import shlex
 import sys
 from pathlib import Path
@@ -30,7 +31,7 @@ from gossipfl.operator.places import NODES
 from gossipfl.protocol.security.identity import decode_public
 from gossipfl.protocol.security.revocations import KEY_STAYS
 from gossipfl.protocol.security.signed import SIGNED_MAX
-from gossipfl.runtime.state.home import is_locked
+from gossipfl.runtime.state.home import Home, is_locked
 
 
 @click.command()
@@ -151,6 +152,7 @@ def revoke(
         tell_where(output, "revocations", operator)
         search = f"gossipfl watch --text{cluster_flag(operator.path)}"
         click.echo(f"No device has confirmed it yet. `{search}` looks for them, and sends it.")
+    _name_viewers(operator, name)
     for member in devices:
         if member.name == name or member.serial == serial:
             _warn_of_key(operator, member)
@@ -165,6 +167,19 @@ def _warn_of_key(operator: Operator, revoked: Member) -> None:
         click.echo(
             f"{revoked.name} is the first device, and may have made the cluster. {KEY_STAYS}."
         )
+
+
+def _name_viewers(operator: Operator, name: str | None) -> None:
+    """A computer that has had the signing key has admitted a viewer under its host name."""
+    if name is None:
+        return
+    state = watch_state(operator)
+    own = Home(state).device_key().public.hex() if state.exists() else ""
+    for member in operator.members:
+        is_its = re.fullmatch(rf"viewer-{re.escape(name)}(-[0-9a-f]{{4}})?", member.name)
+        if is_its and not member.revoked and member.public_key != own:
+            click.echo("That computer has a viewer too, which can still watch. To end that, run")
+            click.echo(f"      gossipfl cluster revoke {member.name}{cluster_flag(operator.path)}")
 
 
 def tell_where(file: Path, name: str, operator: Operator) -> None:

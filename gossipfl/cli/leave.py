@@ -11,6 +11,7 @@ import click
 
 from gossipfl.cli.options.shared import state_option
 from gossipfl.cli.support.systemd import PREFIX, Manager, find_services
+from gossipfl.cli.support.watching import usual_watch_state
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import read_toml
 from gossipfl.errors import ConfigError, StateError, Untrusted
@@ -160,7 +161,7 @@ def _key_directory(home: Home, admission: Admission) -> Path | None:
 def _advise_owner(
     home: Home, admission: Admission, directory: Path | None, *, is_erased: bool
 ) -> None:
-    from gossipfl.operator.directory import cluster_flag
+    from gossipfl.operator.directory import Operator, cluster_flag
 
     name = admission.certificate_of(home.device_key()).name
     flag = "" if directory is None else cluster_flag(directory)
@@ -174,8 +175,11 @@ def _advise_owner(
     )
     click.echo(f"      gossipfl cluster backup{flag}")
     if is_erased:
-        click.echo("Then delete it, before you give this computer away:")
-        click.echo(f"      rm -r {shlex.quote(str(directory))}")
+        folders = [directory]
+        with suppress(ConfigError, StateError, Untrusted):  # a damaged one admits no viewer
+            folders.append(usual_watch_state(Operator(directory)))
+        click.echo("Then delete it and the key of its viewer, before you give this computer away:")
+        click.echo(f"      rm -rf {shlex.join(map(str, folders))}")
 
 
 def _data_files(home: Home) -> list[Path]:
@@ -203,6 +207,7 @@ def _other_places() -> str:
     found = list[Path]()
     with suppress(ConfigError, OSError):
         found = [*expand(USUAL).glob(f"*/{ADMISSION}"), *expand(USUAL).glob(f"watch/*/{ADMISSION}")]
+        found += expand(USUAL).glob("gateway/devices")
     flags = sorted(f"--state {shlex.quote(str(path.parent))}" for path in found)
     return f": add {' or '.join(flags)}" if flags else ": name its directory with --state"
 

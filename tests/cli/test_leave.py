@@ -197,6 +197,8 @@ def test_erasing_keeps_only_the_files_of_the_owner_and_the_signing_key(ok, refus
     assert {path.name for path in home.path.iterdir()} == {"split-rows.csv", "notes.txt"}
     assert f"Your own data files stay: {data}" in said
     assert "only copy" in said
+    (removal,) = (line for line in said.splitlines() if "rm -rf" in line)
+    assert f"{home.path.parent}/watch/" in removal
     assert len(list(home.path.parent.glob("clusters/*/authority.key"))) == 2
 
 

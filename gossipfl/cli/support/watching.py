@@ -17,14 +17,16 @@ WATCH_NAME_MAX: Final = 16
 
 
 def watch_state(operator: "Operator") -> Path:
-    """The state directory of `gossipfl watch` for a cluster that was created here.
-
-    Paths of sockets are limited, so long names are cut.
-    """
+    """The state directory of `gossipfl watch` for a cluster that was created here."""
     from gossipfl.operator.directory import IN_STATE
 
     if operator.path.name == IN_STATE and (operator.path.parent / "device.key").exists():
         return operator.path / "watch"
+    return usual_watch_state(operator)
+
+
+def usual_watch_state(operator: "Operator") -> Path:
+    """The same outside the cluster's directory. Socket paths are limited, so long names are cut."""
     name = operator.path.name
     if len(name) > WATCH_NAME_MAX:
         name = f"{name[:WATCH_NAME_MAX]}-{operator.cluster_id.hex()[:8]}"

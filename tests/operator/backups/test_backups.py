@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 from nacl.secret import SecretBox
 
+from gossipfl.cli.support.watching import watch_state
 from gossipfl.config import build_config
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.operator.backups import archive, restoring
@@ -29,6 +30,7 @@ from gossipfl.operator.task_list import define, tasks_of
 from gossipfl.operator.viewer.opening import admit_itself
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.fields import pack
+from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.revocations import open_revocations
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import noted_inviter, take_admission
@@ -128,6 +130,21 @@ def test_a_backup_is_asked_for_from_the_second_device_until_it_is_made(ok):
     removed = ok("cluster", "remove", "hall", "--yes")
     assert "rm -r " in removed
     assert "No backup" not in removed
+
+
+def test_a_passphrase_that_cannot_be_typed_again_makes_no_backup(operator, refused):
+    Path("phrase").write_bytes(PHRASE.encode("cp1252"))
+    assert "UTF-8" in refused(*BACK_UP)
+    assert not FILE.exists()
+
+
+def test_the_viewer_of_a_computer_does_not_stay_unseen(operator, ok):
+    admit(operator, "attic")
+    operator.admit("viewer-attic-0a1f", DeviceKey.generate().public, ("viewer",))
+    admit_itself(watch_state(operator), operator)
+    assert "revoke viewer-attic-0a1f" in ok("cluster", "revoke", "attic", "--no-mdns")
+    assert "viewer too" not in ok("cluster", "revoke", "hall", "--no-mdns")
+    assert str(watch_state(operator)) in ok("cluster", "remove", "hall", "--yes")
 
 
 def test_bad_backups_change_nothing(operator, ok, refused):
