@@ -40,8 +40,10 @@ def with_ranges(columns: Sequence[Compared], ranges: Mapping[str, Range]) -> lis
 def former_ranges(columns: Sequence[Compared], old: Schema) -> dict[str, Range]:
     """For used columns whose range the devices withhold: the one that gives the present scale."""
     known = {}
-    for name, (mean, deviation) in zip(old.target, old.target_scale, strict=False):
-        known[name] = mean - 2 * deviation, mean + 2 * deviation
+    # The targets of these models are differences, whose scale says nothing of the readings.
+    if not old.ahead and old.anomalies != "changes":
+        for name, (mean, deviation) in zip(old.target, old.target_scale, strict=False):
+            known[name] = mean - 2 * deviation, mean + 2 * deviation
     scales = dict(zip(old.row_names, old.input_scale, strict=False))
     for name, rule in old.named_rules.items():
         if rule.kind == "number" and name in scales:

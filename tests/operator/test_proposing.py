@@ -122,6 +122,16 @@ def test_withheld_ranges_follow_from_the_present_scales_or_are_asked_for() -> No
     assert "--range air=LOW:HIGH" in after(plain, privacy="epsilon=3,alone").problem
 
 
+def test_the_withheld_range_of_a_forecast_follows_from_its_readings() -> None:
+    power = evolve(POWER, bounds=(0.0, 900.0), known_s=20 * DAY_S)
+    offer = outline(power, evolve(power, name="air", unit="°C"), span_s=20 * DAY_S)
+    task = {"target": ["power"], "ahead": 4, "secure_aggregation": True}
+    old = manifest_of(offer, **task)
+    options = corrected({}, task | {"range": ["air=0:100"]})
+    new = propose("cold", {"room": bare(offer)}, options, Former(old, frozenset({"range"})))
+    assert new.manifest.schema.input_scale[0] == pytest.approx(old.schema.input_scale[0], rel=0.05)
+
+
 def test_a_column_that_sums_cannot_hide_is_left_out_or_named() -> None:
     offers = outline(AIR, evolve(AIR, name="attic")), outline(AIR), outline(AIR)
 
