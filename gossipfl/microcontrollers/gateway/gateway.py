@@ -91,6 +91,8 @@ class Gateway:
         self._addresses: dict[str, str] = {}  # of the nodes that are about to be opened again
         self._unknown: dict[bytes, tuple[str, float]] = {}  # by id: link, and time of the last call
         self._has_advised = False
+        self._waiting: set[bytes] = set()
+        self._waiting_s = -POLL_S
 
     async def run(self) -> None:
         """Runs until SIGTERM or Ctrl-C. Raises ConfigError if a wire cannot work as configured."""
@@ -155,15 +157,25 @@ class Gateway:
     def _note_unknown(self, claimed: bytes, link: str) -> None:
         # The frame can be from a device whose service is about to start.
         is_starting = bool(self._unserved() - self._failures.keys())
-        if not is_starting:
+        is_known = is_starting or claimed in self._waiting_ids()
+        if not is_known:
             self._unknown.pop(claimed, None)
             self._unknown[claimed] = (link, trio.current_time())
             if len(self._unknown) > UNKNOWN_MAX:
                 del self._unknown[next(iter(self._unknown))]
-        advice = None if is_starting or self._has_advised else UNKNOWN_ADVICE
-        self._has_advised |= not is_starting
-        kind = "starting" if is_starting else ""
+        advice = None if is_known or self._has_advised else UNKNOWN_ADVICE
+        self._has_advised |= not is_known
+        kind = "known" if is_known else ""
         self._throttled.emit("frame.unknown", kind, link=link, id=claimed.hex(), advice=advice)
+
+    def _waiting_ids(self) -> set[bytes]:
+        """The ids of enrolled chips without a service: not admitted yet, or failed to start."""
+        # Strangers cause this call, so it rarely reads the disk.
+        if trio.current_time() - self._waiting_s >= POLL_S:
+            self._waiting_s = trio.current_time()
+            with suppress(OSError):
+                self._waiting = self._register.chip_ids(without=self._services.keys())
+        return self._waiting
 
     def _unknown_links(self) -> list[str]:
         served = {service.session.keyring.identity.id for service in self._services.values()}

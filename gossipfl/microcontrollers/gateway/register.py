@@ -9,13 +9,15 @@ With secure aggregation the gateway itself is admitted. Its node has the folder 
 
 import re
 import secrets
+from collections.abc import Container
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
-from gossipfl.errors import ConfigError, Untrusted
+from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.protocol.devices.keyring import Keyring, decode_keyring, keyring_of
 from gossipfl.protocol.devices.keys import CODE_BYTES, print_code
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
@@ -124,6 +126,16 @@ class Register:
     def ready(self) -> list[str]:
         """Names of the devices that should be served."""
         return [name for name in self.names() if is_ready(self._devices / name)]
+
+    def chip_ids(self, *, without: Container[str]) -> set[bytes]:
+        """The ids that the chips have from their newest codes.  without: names to skip."""
+        ids = set()
+        for name in self.names():
+            path = self._devices / name
+            if name not in without and _is_served(path):
+                with suppress(StateError):  # the start of that device reports it
+                    ids.add(DeviceFolder(path).enrolment().identity.id)
+        return ids
 
     @property
     def has_seat(self) -> bool:

@@ -92,6 +92,23 @@ async def test_a_chip_with_another_code_is_shown_while_it_calls_and_advised_once
     assert gateway.status().unknown == []
 
 
+async def test_an_enrolled_chip_that_waits_for_its_admission_is_not_to_be_erased(
+    autojump_clock: trio.testing.MockClock, register: Register
+) -> None:
+    folder, _ = register.enrol("lamp")
+    frame = seal(folder.enrolment().identity, TO_GATEWAY, 1, b"\x05\0\0\0\0")
+    events: list[Event] = []
+    config, _ = load_settings(None, {})
+    gateway = Gateway(register, config, [], events.append, run_blocking=run_inline)
+    gateway._dispatch(ReceivedFrame(frame, "cable", trio.sleep))
+    assert gateway.status().unknown == []
+    assert "erase_flash" not in str(events)
+    register.enrol("lamp")
+    await trio.sleep(75)
+    gateway._dispatch(ReceivedFrame(frame, "cable", trio.sleep))
+    assert gateway.status().unknown == ["cable"]
+
+
 async def test_a_gateway_waits_for_a_broker_that_starts_later(
     autojump_clock: trio.testing.MockClock, register: Register
 ) -> None:
