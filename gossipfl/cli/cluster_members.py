@@ -22,6 +22,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.operator.beside import running_states
 from gossipfl.operator.directory import (
     PEER,
+    VIEWER,
     Operator,
     cluster_flag,
     find_cluster,
@@ -176,7 +177,9 @@ def _name_viewers(operator: Operator, name: str | None) -> None:
     state = watch_state(operator)
     own = Home(state).device_key().public.hex() if state.exists() else ""
     for member in operator.members:
-        is_its = re.fullmatch(rf"viewer-{re.escape(name)}(-[0-9a-f]{{4}})?", member.name)
+        # The viewer's name can also have the host's domain, and the start of its own key.
+        pattern = rf"viewer-{re.escape(name)}(\..+)?(-{member.public_key[:4]})?"
+        is_its = VIEWER in member.roles and re.fullmatch(pattern, member.name)
         if is_its and not member.revoked and member.public_key != own:
             click.echo("That computer has a viewer too, which can still watch. To end that, run")
             click.echo(f"      gossipfl cluster revoke {member.name}{cluster_flag(operator.path)}")

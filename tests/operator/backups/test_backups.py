@@ -140,9 +140,14 @@ def test_a_passphrase_that_cannot_be_typed_again_makes_no_backup(operator, refus
 
 def test_the_viewer_of_a_computer_does_not_stay_unseen(operator, ok):
     admit(operator, "attic")
-    operator.admit("viewer-attic-0a1f", DeviceKey.generate().public, ("viewer",))
+    key = DeviceKey.generate().public
+    names = [f"viewer-attic-{key.hex()[:4]}", "viewer-attic.local"]
+    operator.admit(names[0], key, ("viewer",))
+    operator.admit(names[1], DeviceKey.generate().public, ("viewer",))
+    operator.admit("viewer-attic-0001", DeviceKey(bytes(32)).public, ("viewer",))  # another host
     admit_itself(watch_state(operator), operator)
-    assert "revoke viewer-attic-0a1f" in ok("cluster", "revoke", "attic", "--no-mdns")
+    said = ok("cluster", "revoke", "attic", "--no-mdns")
+    assert [word for word in said.split() if word.startswith("viewer-")] == names
     assert "viewer too" not in ok("cluster", "revoke", "hall", "--no-mdns")
     assert str(watch_state(operator)) in ok("cluster", "remove", "hall", "--yes")
 
