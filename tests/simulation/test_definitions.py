@@ -9,6 +9,7 @@ from msgpack import packb
 
 from gossipfl.cluster.draft import Draft, sign_definition
 from gossipfl.cluster.lineage import digest_of
+from gossipfl.cluster.manifest import KIND
 from gossipfl.cluster.offer import decode_offer
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.data.schema import Schema
@@ -179,6 +180,21 @@ async def test_a_definition_that_the_disk_refuses_is_adopted_later(cluster, auto
         assert a.status()["definition"]["number"] == 0
         a.home.adopted_definition.rmdir()
         await until(lambda: a.status()["rounds"] > 0, within_s=120)
+
+
+async def test_both_ends_report_join_files_with_different_manifests(
+    tmp_path, monkeypatch, autojump_clock
+):
+    cluster = Drafted(tmp_path, monkeypatch, FIRST)
+    (a,) = admit(cluster, "a")
+    other = cluster.authority.sign(KIND, evolve(FIRST, seed=1).body)
+    (cluster.operator.path / "manifest").write_bytes(other)
+    (b,) = admit(cluster, "b")
+    async with cluster.open():
+        await trio.sleep(20)
+        for own, peer in ((a, b), (b, a)):
+            assert own.found("definition.differs")[0]["peer"] == peer.name
+            assert not own.agent.mixer.applied
 
 
 async def test_two_definitions_with_one_number_are_reported_and_one_of_them_wins(
