@@ -104,6 +104,15 @@ def unfrozen() -> Iterator[None]:
     gc.unfreeze()
 
 
+@pytest.fixture(autouse=True)
+def with_compiled_code() -> Iterator[None]:
+    """Commands that link as a viewer give up compiled code for the rest of their process."""
+    from gossipfl.kernels.toolchain import executable  # not before `tests.chance`
+
+    yield
+    executable.declined.clear()
+
+
 class ByFolder(LoadScopeScheduling):
     """How workers share tests out: by file, and the folders of WHOLE in one piece.
 

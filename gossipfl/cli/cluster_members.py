@@ -118,7 +118,12 @@ def _print_advice(operator: Operator) -> None:
 @CLUSTER
 @config_options(*NETWORK_KEYS, mdns="in a terminal")
 def revoke(
-    name: str | None, serial: int | None, output: Path, cluster: str | None, **flags: Any
+    name: str | None,
+    serial: int | None,
+    output: Path,
+    cluster: str | None,
+    mdns: bool | None,
+    **flags: Any,
 ) -> None:
     """Revoke the device NAME, and send the new list to all devices that can be reached.
 
@@ -129,8 +134,9 @@ def revoke(
     if (name is None) == (serial is None):
         raise ConfigError("name the device, or give its --serial")
     operator = open_cluster(cluster)
-    if flags["mdns"] is None:
-        flags["mdns"] = sys.stdout.isatty() and not running_states(operator)
+    if mdns is None:
+        mdns = sys.stdout.isatty() and not running_states(operator)
+    flags |= {"mdns": mdns}
     has_answer = catch_up(operator, flags)
     is_unknown = name is not None and name not in {each.name for each in operator.members}
     if is_unknown and operator.ledger.has_copies and not has_answer:

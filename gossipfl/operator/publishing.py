@@ -110,7 +110,8 @@ def check_members(operator: Operator, terms: Privacy) -> None:
         flag = cluster_flag(operator.path)
         raise ConfigError(
             f"a course needs at least {MEMBERS_MIN} devices, and {count} are admitted: admit more "
-            f"with `gossipfl cluster invite{flag}`, or let each device add all the noise, with "
+            f"with invitations or `gossipfl cluster admit NAME --public-key KEY{flag}`, or let "
+            "each device add all the noise, with "
             f"`gossipfl cluster define --privacy epsilon={terms.epsilon:g},alone{flag}`"
         )
 

@@ -14,6 +14,7 @@ from attrs import frozen
 from gossipfl.cli.support.watching import watch_state
 from gossipfl.common.listing import first_names
 from gossipfl.errors import StateError, Untrusted
+from gossipfl.node.settings import given_config
 from gossipfl.operator.beside import local_addresses
 from gossipfl.operator.directory import Operator
 from gossipfl.runtime.state.home import is_locked
@@ -28,7 +29,7 @@ DELIVERY_S: Final = 20.0
 LOOK_S: Final = 0.1
 # Seconds without a new link after which no further one is expected: at least, and during a search.
 QUIET_S: Final = 1.0
-SEARCH_S: Final = 6.0
+SEARCH_S: Final = 3.0
 # A file in the viewer's state. For REST_S after no device has answered, scripts dial none again.
 UNANSWERED: Final = "unanswered"
 REST_S: Final = 60.0
@@ -100,10 +101,10 @@ def _collect(
 ) -> "list[Receipt]":
     """Through `gossipfl watch` if it runs, and else as a viewer if a member can be found."""
     state = watch_state(operator)
+    is_asked = bool(given_config(None, flags).peer) or _searches(**flags)
     try:
         if is_locked(state):
             return trio.run(await_receipts, _asker(operator), news, awaited, QUIET_S)
-        is_asked = bool(flags.get("peer") or flags.get("mdns"))
         if is_asked or trio.run(local_addresses, operator):
             return _visit(operator, flags, news, awaited)
         if not _may_remember(operator):
@@ -116,6 +117,11 @@ def _collect(
         with suppress(OSError):
             (state / UNANSWERED).touch(0o600)
     return receipts
+
+
+def _searches(mdns: bool | None = None, **_: Any) -> bool:
+    """Unlike a node, a command uses mDNS only on request."""
+    return bool(mdns)
 
 
 def _may_remember(operator: Operator) -> bool:
@@ -144,8 +150,8 @@ def _visit(
         visit,  # it takes a second to import
     )
 
-    searches = bool(flags.get("mdns"))
-    quiet_s = SEARCH_S / 2 if searches else QUIET_S
+    searches = _searches(**flags)
+    quiet_s = SEARCH_S if searches else QUIET_S
     return visit(
         operator,
         {**flags, "mdns": searches},
@@ -171,7 +177,8 @@ async def await_receipts(
         # Older members confirm nothing, so they get a moment to read it.
         is_complete = bool(serials) and serials.issuperset(awaited)
         is_complete &= not any(each.is_older for each in receipts.members)
-        is_quiet = now_s - grown_s >= (SEARCH_S if receipts.is_dialling else quiet_s)
+        # A dial turns to a seed's relay only after the direct addresses have timed out.
+        is_quiet = now_s - grown_s >= quiet_s and not receipts.is_dialling
         if now_s >= until_s or (is_answered and (is_complete or is_quiet)):
             return receipts.members
         await trio.sleep(LOOK_S)

@@ -199,9 +199,9 @@ def find_services(state: Path) -> Iterator[tuple[Manager, str]]:
 def _state_of(unit: Path) -> Path:
     """By the flag, or the default of the program. It can raise for a unit that was edited."""
     lines = unit.read_text("utf-8").replace("%%", "%").replace("$$", "$").splitlines()
-    settings = dict(line.split("=", 1) for line in lines if "=" in line)
-    words = shlex.split(settings["ExecStart"])
+    keys = dict(line.split("=", 1) for line in lines if "=" in line)
+    words = shlex.split(keys["ExecStart"])
     if "--state" in words:
-        return Path(settings["WorkingDirectory"]) / words[words.index("--state") + 1]
-    program = settings["Description"].removeprefix("gossipfl ")
-    return Path(f"~{settings.get('User', '')}/.gossipfl/{program}").expanduser()
+        return Path(keys["WorkingDirectory"]) / words[words.index("--state") + 1]
+    program = keys["Description"].removeprefix("gossipfl ")
+    return Path(f"~{keys.get('User', '')}/.gossipfl/{program}").expanduser()

@@ -418,7 +418,7 @@ async def test_the_page_has_the_sensors_and_no_password(node, autojump_clock, tm
             name="attic", serial=1, roles=(), not_after_s=2**32, is_seed=False
         )
         vars(node.context).update(
-            credentials=SimpleNamespace(certificate=certificate),
+            credentials=SimpleNamespace(certificate=certificate, is_revoked=False),
             unknown_classes={},
             definitions=None,
             job=SimpleNamespace(recorder=node.recorder, task=SimpleNamespace(targets=None)),
