@@ -1,6 +1,7 @@
 """Evaluates model outputs in float64."""
 
 import numpy as np
+from attrs import evolve
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Exact, Floats
@@ -38,6 +39,13 @@ def evaluate_outputs(
         samples=len(targets),
         errors=tuple((squares**0.5).tolist()),
     )
+
+
+def with_errors(evaluation: Evaluation, answers: Floats, values: Floats) -> Evaluation:
+    """With the errors of these answers for these values, both f32[n, k] in their unit."""
+    squares = np.square(answers.astype(np.float64) - values).mean(0)
+    errors = tuple(np.sqrt(squares).tolist())
+    return evolve(evaluation, error=float(squares.mean()) ** 0.5, errors=errors)
 
 
 def row_losses(loss: Loss, outputs: Exact, targets: Floats) -> Exact:

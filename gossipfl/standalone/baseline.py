@@ -32,6 +32,7 @@ from gossipfl.data.schema_inference.rows import ALIKE, likeness
 from gossipfl.data.table import Table
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.errors import DataError
+from gossipfl.learning.evaluation import with_errors
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.baseline import Baseline, Progress, steps_per_epoch
@@ -115,6 +116,7 @@ def train_baseline(
     rng = np.random.default_rng(manifest.seed)
     groups = data.groups if isinstance(data, Arrays) and readings.groups is None else None
     findings: Sequence[Finding] = ()
+    logged = None
     if isinstance(data, Path):  # arrays need not be in the order of time
         screened = screen_file(readings, manifest.schema, is_supervised=task.is_supervised)
         findings = screened.findings
@@ -122,18 +124,22 @@ def train_baseline(
             raise DataError(f"{data}: all are {findings[-1].text}; correct the labels")
         if screened.skipped.any() or screened.limited.any():
             readings = screened.usable
+            logged = screened.logged.take(screened.places) if screened.limited.any() else None
             reference = None if reference is None else reference[screened.places]
             if manifest.start is None:
                 manifest = attrs.evolve(manifest, schema=scaled_for(readings, manifest.schema))
     kept, later = fitter.split(readings, course.validation, rng, groups)
     train = readings
     held = None
+    shown = None  # limited values would hide the largest errors
     naive = None
     if kept.size and later.size:
         train = readings.take(kept)
         held = readings.take(later)
-        naive = fitter.naive_guess(train, held, None if reference is None else reference[later])
-    fitted = _fit(manifest, train, held, course, known)
+        shown = None if logged is None else logged.take(later)
+        reference = None if reference is None else reference[later]
+        naive = fitter.naive_guess(train, shown or held, reference)
+    fitted = _fit(manifest, train, held, course, known, shown)
     model, assessment = fitter.finish(
         fitted.model, readings, held, data, given, sensitivity=course.sensitivity
     )
@@ -171,7 +177,7 @@ def train_baseline(
         validation=validation,
         held=held,
         naive=naive,
-        linear=_judge_linear(manifest, train, held, course) if schema.is_tabular else None,
+        linear=_judge_linear(manifest, train, held, course, shown) if schema.is_tabular else None,
         assessment=assessment,
         learning_rate=rate,
         warnings=tuple(warnings),
@@ -198,18 +204,32 @@ def train_examples(
 
 
 def _fit(
-    manifest: Manifest, train: Dataset, held: Dataset | None, course: Course, known: KnownFormat
+    manifest: Manifest,
+    train: Dataset,
+    held: Dataset | None,
+    course: Course,
+    known: KnownFormat,
+    shown: Dataset | None = None,
 ) -> _Fitted:
+    """shown: `held` as it was logged, if screening has limited values."""
     scale = manifest.given_scale or own_scale(manifest.standardise, train)
     basis = manifest.input_basis()
     finished = attrs.evolve(manifest, start=None)
     rows = prepare(basis, train, scale), None if held is None else prepare(basis, held, scale)
     first = TrainedModel(finished, manifest.initial_model(), scale, known)
     fitted = _solve(first, rows) if course.is_solved else _descend(manifest, first, rows, course)
+    judged = fitted.judged or fitted.model
+    fitted = attrs.evolve(fitted, validation=_as_logged(fitted.validation, judged, shown))
     if not has_plain_outputs(manifest.schema):
         return fitted
-    experience = with_experience(fitted.judged or fitted.model, train, held).experience
+    experience = with_experience(judged, train, shown or held).experience
     return attrs.evolve(fitted, model=attrs.evolve(fitted.model, experience=experience))
+
+
+def _as_logged(evaluation: Evaluation, model: TrainedModel, shown: Dataset | None) -> Evaluation:
+    if shown is None or evaluation.error is None:
+        return evaluation
+    return with_errors(evaluation, model.outputs(shown.features), shown.targets.astype(np.float32))
 
 
 def _solve(first: TrainedModel, rows: Rows) -> _Fitted:
@@ -252,7 +272,7 @@ def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course
 
 
 def _judge_linear(
-    manifest: Manifest, train: Dataset, held: Dataset | None, course: Course
+    manifest: Manifest, train: Dataset, held: Dataset | None, course: Course, shown: Dataset | None
 ) -> Evaluation | None:
     """The result of the simplest rival for a table: a weighted sum of its columns."""
     if held is None or not manifest.layers:
@@ -271,7 +291,8 @@ def _judge_linear(
     trainer = Trainer(linear.model(), rows, judged, steps, seed=manifest.seed)
     baseline = Baseline(trainer, linear.initial_model(), course.patience)
     deque(baseline.run(min(course.fits, EPOCHS)), maxlen=0)
-    return trainer.evaluate(baseline.parameters)
+    model = TrainedModel(linear, baseline.parameters, scale)
+    return _as_logged(trainer.evaluate(baseline.parameters), model, shown)
 
 
 def _watch(baseline: Baseline, course: Course, name: str = "") -> Progress:

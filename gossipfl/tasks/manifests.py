@@ -37,6 +37,7 @@ from gossipfl.protocol.groups.census import USUAL_ROWS, unsummable
 from gossipfl.tasks.conflicts import check, explained, features_of, refuse
 from gossipfl.tasks.reading import propose_schema, read
 from gossipfl.tasks.registry import chosen_task, fitter_of, task_of, with_plugin
+from gossipfl.tasks.sound_rows import rows_for_scales
 from gossipfl.tasks.spec import BALANCED, ClusterSpec, ModelSpec
 
 if TYPE_CHECKING:
@@ -318,6 +319,9 @@ def schema_like(
     if show is not None:
         show(proposal)
     usable = fitter_of(proposal.schema).usable_rows(proposal.examples.dataset)
+    is_supervised = task_of(proposal.schema).is_supervised
+    if not (cluster.privacy or cluster.secure_aggregation):  # protected nodes leave out no row
+        usable = rows_for_scales(usable, proposal.schema, is_supervised=is_supervised)
     schema = _with_scales(proposal.schema, usable, spec, cluster)
     return fitter_of(schema).measured(like, spec.format)
 

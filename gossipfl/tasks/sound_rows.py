@@ -31,6 +31,12 @@ def screen_file(
     return screen(rows, schema, Reference(others=others, stuck=rows.stuck))
 
 
+def rows_for_scales(rows: Dataset, schema: Schema, *, is_supervised: bool) -> Dataset:
+    """The rows of a file as they teach, or all if none does. Faults must set no scale."""
+    screened = screen_file(rows, schema, is_supervised=is_supervised)
+    return rows if screened.skipped.all() else screened.usable
+
+
 def scaled_for(rows: Dataset, schema: Schema) -> Schema:
     """The schema with the scale of these values. That of a whole file includes its faults."""
     if not schema.target_scale:

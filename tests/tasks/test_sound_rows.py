@@ -13,7 +13,9 @@ from gossipfl.common.options import read_options
 from gossipfl.data.quality.finding import Cause
 from gossipfl.data.quality.policy import POLICY
 from gossipfl.lab.gains.fleet import read_fleet
+from gossipfl.learning.own.training import FIRST_ROUND
 from gossipfl.standalone.spec import TrainSpec
+from gossipfl.tasks.manifests import make_manifest
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted
 from tests.simulation.unlike import problems
@@ -41,6 +43,11 @@ def write(path: Path, cells=np.s_[:0], damage=lambda x: x) -> str:
     path.parent.mkdir(exist_ok=True)
     np.savetxt(path, table, "%.6g", ",", header="outside,flow,heat", comments="")
     return str(path)
+
+
+def append(log: str, other: str) -> None:
+    with Path(log).open("a") as file:
+        file.write(Path(other).read_text().partition("\n")[2])
 
 
 def run(module, *arguments: str) -> str:
@@ -97,3 +104,34 @@ def test_compare_names_another_unit_than_that_of_the_first_device(tmp_path):
     write(tmp_path / "a.csv")
     write(tmp_path / "b.csv", np.s_[:, 0], lambda x: 3.6 * x)
     assert "b: outside is 3." in str(read_fleet(tmp_path, None, HEAT).notes)
+
+
+@pytest.mark.parametrize("fault", ["broken meter", "stuck meter", "input unit", "target unit"])
+def test_rows_that_are_left_out_set_no_scale(tmp_path, fault):
+    log = Path(write(tmp_path / "b.csv", *FAULTS[fault][:2]))
+    spec = read_options(TrainSpec, {"target": "heat", "standardise": "example"})
+    schema = make_manifest("hall", spec, like=log).schema
+    assert schema.target_scale[0] == pytest.approx((186, 58), rel=0.1)
+    assert schema.input_scale[1] == pytest.approx((2, 0.58), rel=0.1)
+
+
+@pytest.mark.long
+async def test_the_shown_error_counts_limited_values(tmp_path, monkeypatch, autojump_clock):
+    """100 more in one row of twenty make an error of 22. The other rows have 3."""
+    log = write(tmp_path / "b.csv", np.s_[7::20, 2], lambda x: x + 100)
+    said = run(train, log, "--target", "heat", "--models", "1", "--validation", "0.3")
+    assert "training limits 25 rows" in said
+    for phrase in ("validation error", "a linear model gives"):
+        assert 14 < float(re.search(rf"{phrase} ([\d.]+)", said)[1]) < 30
+
+    monkeypatch.setenv("HOME", str(tmp_path))
+    cluster = Drafted(tmp_path, monkeypatch)
+    node = cluster.found_by("b", data=log, target="heat")
+    async with cluster.open():
+        await until(lambda: node.status()["rounds"] > 2 * FIRST_ROUND, within_s=3600)
+        assert min(each["error"] for each in node.found("round")) > 14
+        assert node.status()["error"] < 35
+        append(log, write(tmp_path / "c.csv", np.s_[7::20, 2], lambda x: x + 100))
+        await until(lambda: node.status()["basis"] in ("last", "recent"), within_s=3600)
+        assert 14 < node.status()["error"] < 30
+        assert not problems(node)

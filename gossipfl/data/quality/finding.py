@@ -30,6 +30,7 @@ class Finding:
     rows: bool[n], those of the checked rows that it concerns. None if it is about the column.
     among: finds such rows among others of the same machine, such as held-out ones.
     limited: for such rows, the nearest values that their inputs explain.
+    are_codes: which of such rows have a number that the machine cannot have measured.
     """
 
     cause: Cause
@@ -39,6 +40,7 @@ class Finding:
     rows: Flags | None = None
     among: Callable[[Dataset], Flags] | None = None
     limited: Callable[[Dataset], Floats] | None = None
+    are_codes: Callable[[Dataset], Flags] | None = None
 
 
 @frozen(kw_only=True, eq=False)

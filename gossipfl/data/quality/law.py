@@ -3,6 +3,7 @@
 from typing import Final, Self
 
 import numpy as np
+from attrs import evolve
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices
@@ -36,6 +37,8 @@ LAWFUL: Final = 0.5
 # The share of the values within a `Band`. Normal noise reaches FAR widths at 8 deviations.
 WITHIN: Final = 0.9
 FAR: Final = 5.0
+# A band knows inputs up to this many deviations beyond those of its rows.
+BEYOND: Final = 0.5
 
 
 @frozen(eq=False, kw_only=True)
@@ -173,26 +176,51 @@ class Band:
     """A law of values that a few faults do not move.
 
     width: f64[k], the errors of most rows.  lowest, highest: f64[k], of the fitted values.
+    known: f64[2, d], the range of each input within which it can judge a value.
     """
 
     law: Law
     width: Exact
     lowest: Exact
     highest: Exact
+    known: Exact
 
     @classmethod
     def fit(cls, rows: Dataset) -> Self:
+        """Clipped values only name the suspects, because they bend the law away from true peaks.
+
+        The law of the other rows judges these, and then learns those that it explains.
+        """
         labels = rows.targets.astype(np.float64)
-        taught = np.clip(labels, *np.quantile(labels, (1 - WITHIN, WITHIN), axis=0))
+        clipped = np.clip(labels, *np.quantile(labels, (1 - WITHIN, WITHIN), axis=0))
+        band = cls._taught_by(rows.features, clipped, rows)
+        taught = np.zeros(len(rows), np.bool_)
         for _ in range(2):
-            law = Law.fit(rows.features, taught, has_classes=False)
-            expected = law.answer(rows.features)
-            errors = np.abs(labels - expected)
-            width = np.quantile(errors, WITHIN, axis=0)
-            width = np.maximum(width, np.sqrt(USUAL_MIN * taught.var(0)))
-            taught = np.where(errors > FAR * width, expected, labels)
+            errors = np.abs(labels - band.law.answer(rows.features))
+            is_near = np.asarray((errors <= FAR * band.width).all(1))
+            # With many targets, most rows can have a far one.
+            if is_near.mean() < 0.5 or np.array_equal(is_near, taught):
+                break
+            taught = is_near
+            band = cls._taught_by(rows.features[taught], labels[taught], rows)
         # A value that is nearly always the same has no usual error.
-        return cls(law, np.where(width > 0, width, np.inf), labels.min(0), labels.max(0))
+        return evolve(band, width=np.where(band.width > 0, band.width, np.inf))
+
+    @classmethod
+    def _taught_by(cls, inputs: Floats, values: Exact, rows: Dataset) -> Self:
+        """The law of these inputs and values, with the width that it has on all rows."""
+        law = Law.fit(inputs, values, has_classes=False)
+        labels = rows.targets.astype(np.float64)
+        width = np.quantile(np.abs(labels - law.answer(rows.features)), WITHIN, axis=0)
+        width = np.maximum(width, np.sqrt(USUAL_MIN * values.var(0)))
+        margin = BEYOND / law.factors
+        known = np.array([inputs.min(0) - margin, inputs.max(0) + margin])
+        return cls(law, width, labels.min(0), labels.max(0), known)
+
+    def knows(self, inputs: Floats) -> Flags:
+        """Whether sound rows have such inputs. Elsewhere, the machine can follow any law."""
+        lowest, highest = self.known
+        return np.asarray(((lowest <= inputs) & (inputs <= highest)).all(1))
 
     def errors(self, rows: Dataset) -> Exact:
         """f64[n, k], in widths. Far ones shrink where the inputs are unlike the known ones."""

@@ -22,17 +22,23 @@ from gossipfl.data.schema import Schema
 
 @frozen(eq=False)
 class Screened:
-    """rows: all that were screened, with limited values.  skipped, limited: bool[n]."""
+    """rows: all that were screened, with limited values.  skipped, limited: bool[n].
+
+    logged: the same rows for a shown error. A limited value can be true, so only codes stay so.
+    codes: bool[n], these rows.
+    """
 
     rows: Dataset
     skipped: Flags
     limited: Flags
+    logged: Dataset
+    codes: Flags
     findings: tuple[Finding, ...] = ()
 
     @classmethod
     def of(cls, rows: Dataset) -> "Screened":
         none = np.zeros(len(rows), np.bool_)
-        return cls(rows, none, none)
+        return cls(rows, none, none, rows, none)
 
     @property
     def places(self) -> Indices:
@@ -48,9 +54,15 @@ class Screened:
 
     @property
     def sound(self) -> Dataset | None:
-        """The rows whose labels can judge an answer."""
+        """The rows without any finding."""
         places = np.flatnonzero(~(self.skipped | self.limited))
         return self.rows.take(places) if places.size else None
+
+    @property
+    def answerable(self) -> Dataset | None:
+        """The rows whose labels can judge an answer, as they were logged."""
+        places = np.flatnonzero(~(self.skipped | self.codes))
+        return self.logged.take(places) if places.size else None
 
     def after(self, finding: Finding, flags: Flags) -> "Screened":
         """With the policy applied to the rows that `flags` marks among the usable ones."""
@@ -62,11 +74,24 @@ class Screened:
         noted = evolve(self, findings=(*self.findings, finding))
         if Action.SKIP in POLICY[finding.cause]:
             return evolve(noted, skipped=self.skipped | marked)
-        if Action.LIMIT in POLICY[finding.cause] and finding.limited is not None:
-            targets = self.rows.targets.copy()
-            targets[places] = finding.limited(self.rows.take(places))
-            return evolve(noted, rows=evolve(self.rows, targets=targets), limited=marked)
+        if Action.LIMIT in POLICY[finding.cause]:
+            return noted._with_limits(finding, marked)
         return noted
+
+    def _with_limits(self, finding: Finding, marked: Flags) -> "Screened":
+        assert finding.limited is not None
+        assert finding.are_codes is not None
+        rows = self.rows
+        targets = rows.targets.copy()
+        targets[marked] = finding.limited(rows.take(np.flatnonzero(marked)))
+        codes = marked & finding.are_codes(rows)
+        return evolve(
+            self,
+            rows=evolve(rows, targets=targets),
+            limited=marked,
+            logged=evolve(rows, targets=np.where(codes[:, None], targets, rows.targets)),
+            codes=codes,
+        )
 
 
 class Screen:

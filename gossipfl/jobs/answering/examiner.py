@@ -22,6 +22,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.answers.record import Figures, Record
 from gossipfl.learning.answers.scoring import Scorer
+from gossipfl.learning.evaluation import with_errors
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.training import FIRST_ROUND, Moment, OwnTraining
 from gossipfl.learning.own.weights import Kind, Weights
@@ -243,6 +244,10 @@ class RowExaminer:
         outputs = self._own.held_outputs
         is_lone = self._own.is_held_lone
         answers = record.scorer.held_answers(held, moments, *outputs, is_lone=is_lone)
+        if (logged := inputs.logged_values) is not None:
+            answers = attrs.evolve(answers, targets=logged)
+            if self._own.evaluation is not None:
+                self._own.evaluation = with_errors(self._own.evaluation, answers.together, logged)
         self._figures = record.note_held_out(answers, is_newest=self._basis == "newest")
         self._is_saved = False
 

@@ -16,9 +16,11 @@ from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
+from gossipfl.learning.evaluation import with_errors
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.training import Moment
 from gossipfl.learning.rehearsal.claims import Claim
+from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.offsets import with_offsets
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.tasks.registry import has_plain_outputs
@@ -137,7 +139,18 @@ class Quality:
         offsets = self._answering.find_offsets(average)
         adapted = with_offsets(average, offsets) if len(offsets) else average
         evaluation = training.learner.evaluate(adapted)
-        return offsets, training.learner.complete(adapted), evaluation
+        whole = training.learner.complete(adapted)
+        return offsets, whole, self._as_logged(evaluation, whole)
+
+    def _as_logged(self, evaluation: Evaluation, whole: Vector) -> Evaluation:
+        """The learner has limited values, which would hide the largest errors of this model."""
+        rows = rows_of(self._training)
+        if rows is None or rows.logged_values is None or evaluation.error is None:
+            return evaluation
+        assert self._manifest is not None
+        assert rows.held_back is not None
+        answers = execution.predict(self._manifest.model(), whole, rows.held_back.features)
+        return with_errors(evaluation, answers, rows.logged_values)
 
     def _note(self, evaluation: Evaluation) -> None:
         progress = self._progress

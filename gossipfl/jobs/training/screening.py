@@ -248,6 +248,11 @@ class Screening:
         return any(machine.must(Action.SKIP) for machine in self._machines.values())
 
     @property
+    def limits(self) -> bool:
+        """Whether some values are limited."""
+        return any(machine.limited for machine in self._machines.values())
+
+    @property
     def state(self) -> dict[str, tuple[bool, set[Cause]]]:
         """`is_sound`, and the causes for which other rows than new ones are left out."""
         causes = {Cause.SENSELESS, Cause.FORMER_UNIT}
@@ -273,7 +278,7 @@ class Screening:
 
     def answerable(self, name: str, rows: Dataset) -> Dataset | None:
         """Those of these new rows whose labels can judge an answer."""
-        return self.apply(name, rows, is_training=False).sound if self.teaches(name) else None
+        return self.apply(name, rows, is_training=False).answerable if self.teaches(name) else None
 
     def wants_model(self, rounds: int) -> bool:
         """Whether `review` is due. Only the shared model can judge some machines."""

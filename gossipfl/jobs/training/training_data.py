@@ -367,6 +367,7 @@ class TrainingData(Inputs):
         self.train = self._model_inputs(self._training_rows(former), scale)
         if judge_anew:
             self.held_back = self._model_inputs(self._validation_rows(), scale)
+            self.logged_values = self._find_logged_values()
             self._judges, self._judged_at = self._seen_held_back, self.seen
             self._has_left_out = self.screening.leaves_out
 
@@ -374,16 +375,30 @@ class TrainingData(Inputs):
         found = {name: each.train for name, each in self._readings.items()}
         return self._allowed("training", found, former)
 
-    def _validation_rows(self) -> Dataset | None:
+    def _find_logged_values(self) -> Floats | None:
+        """The targets of `held_back` for a shown error. None unless screening has limited some."""
+        if self.held_back is None or not self.screening.limits:
+            return None
+        logged = self._validation_rows(as_logged=True)
+        if logged is None or np.array_equal(logged.targets, self.held_back.targets):
+            return None
+        return np.asarray(logged.targets, np.float32)
+
+    def _validation_rows(self, *, as_logged: bool = False) -> Dataset | None:
         most = self._judges_max
         found = {}
         for name, each in self._readings.items():
             held = each.held_back
             found[name] = held.newest(most) if held and most else held
-        return self._allowed("validation", found)
+        return self._allowed("validation", found, as_logged=as_logged)
 
     def _allowed(
-        self, purpose: str, machines: Mapping[str, Dataset | None], former: Dataset | None = None
+        self,
+        purpose: str,
+        machines: Mapping[str, Dataset | None],
+        former: Dataset | None = None,
+        *,
+        as_logged: bool = False,
     ) -> Dataset | None:
         """A copy of the rows of all machines, without the excluded ones. See `mixed_rows`."""
         parts = []
@@ -397,7 +412,7 @@ class TrainingData(Inputs):
                     self._excluded[key] = find(raw)
                 screened = self.screening.apply(name, raw, is_training=purpose == "training")
                 left_out = self._excluded[key] if find else screened.skipped
-                parts.append(screened.rows)
+                parts.append(screened.logged if as_logged else screened.rows)
                 chosen.append(np.flatnonzero(~left_out))
         return mixed_rows(parts, chosen, former)
 

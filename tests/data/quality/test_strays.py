@@ -56,3 +56,43 @@ def test_failed_readings_get_values_near_the_true_ones(value, places):
 def test_a_change_of_the_machine_is_not_limited(kind, rows):
     log = changed(heat(np.random.default_rng(0)), HONEST[kind], slice(-rows, None))
     assert screen(log, HEAT, Reference()).limited.sum() <= (kind == "noise") * 5
+
+
+def compressor(seed: int, law, loads, count: int = 100):
+    """It mostly runs at a load below 15."""
+    rng = np.random.default_rng(seed)
+    rows = heat(rng, count)
+    rows.features[:, 0] = rng.uniform(0, 15, count)
+    rows.features[np.linspace(5, 0.8 * count, len(loads)).astype(int), 0] = loads
+    rows.targets[:, 0] = rng.normal(law(rows.features[:, 0]), 2)
+    return rows
+
+
+@pytest.mark.parametrize("loads", [[80], [20, 33], [60, 100, 80], [-60, -100, -80]])
+@pytest.mark.parametrize("law", [lambda x: 100 + 2 * x, lambda x: 100 + x**3 / 100])
+def test_rare_peak_loads_stay_beside_a_failed_reading(law, loads):
+    for seed in range(4):
+        rows = compressor(seed, law, loads)
+        rows.targets[50] = 0
+        assert np.flatnonzero(screen(rows, HEAT, Reference()).limited).tolist() == [50]
+
+
+def test_three_rows_of_a_resonance_stay():
+    rows = heat(np.random.default_rng(0), 200)
+    rows.targets[np.argsort(rows.features[:, 1])[100:103]] += 200
+    assert not screen(rows, HEAT, Reference()).findings
+
+
+def test_the_long_tail_of_noise_stays():
+    rows = heat(np.random.default_rng(0))
+    rows.targets[50::100, 0] += np.linspace(15, 38, 7)
+    assert not screen(rows, HEAT, Reference()).findings
+
+
+def test_limited_values_judge_answers_as_logged_unless_they_are_codes():
+    rows = heat(np.random.default_rng(0))
+    rows.targets[[100, 200], 0] = 600, 65535
+    screened = screen(rows, HEAT, Reference())
+    assert screened.limited.sum() == 2
+    assert np.array_equal(screened.answerable.targets, np.delete(rows.targets, 200, 0))
+    assert screened.logged.targets.max() == 600

@@ -1,8 +1,8 @@
 """Finds single values that their inputs do not explain, such as the 0 of a failed reading.
 
-A rare value is right if such values come with like inputs, or if the rows around it share its
-error. The others are limited to the usual error. That makes any squared loss a robust one, as
-Huber's pseudo-observations do, and needs no other model, kernel or manifest.
+A rare value is right if no sound row has such inputs, if such values come with like inputs, or if
+the rows around it share its error. The others are limited to the usual error. That makes any
+squared loss a robust one, as Huber's pseudo-observations do, and needs no other model or kernel.
 """
 
 import math
@@ -27,6 +27,10 @@ GAP: Final = 2.0
 # The probability that chance gathers errors in one input, and their least share of the rows there.
 ALPHA: Final = 0.05
 SHARE_MIN: Final = 0.25
+# The fewest separate events that show a rare state of the machine.
+EVENTS_MIN: Final = 3
+# A stray of this many times the size of all right values is no reading, such as 65535.
+CODE_TIMES: Final = 10.0
 
 
 class Strays(Check):
@@ -39,28 +43,41 @@ class Strays(Check):
         if band is None or not rows.is_labelled:
             return
         errors = band.errors(rows)
-        is_stray = _are_alone(errors, rows)
+        # Real noise has long tails, so a stray has to stand apart from the largest usual error.
+        usual = np.where(np.abs(errors) > FAR, 0, errors)
+        is_stray = _are_strays(band, usual.min(0), usual.max(0), rows, errors)
         for column in errors.T:
             for kind in _kinds(column):
-                if is_stray[kind].any() and _have_like_inputs(rows.features, kind):
+                if not is_stray[kind].any():
+                    continue
+                if _have_like_inputs(rows.features, kind) or _fill_a_range(rows.features, kind):
                     is_stray[kind] = False
-        right = errors[~is_stray]
+        right = errors[~is_stray & band.knows(rows.features)]
         count = count_rows(int(is_stray.sum()))
         yield Finding(
             cause=Cause.STRAY,
             column=self._column,
             text=f"{count} in which the inputs do not explain {self._column}",
             rows=is_stray,
-            among=partial(_among, band, right.min(0, initial=0), right.max(0, initial=0)),
+            among=partial(_are_strays, band, right.min(0, initial=0), right.max(0, initial=0)),
             limited=band.limit,
+            are_codes=partial(_are_codes, np.abs(rows.targets[~is_stray]).max(0, initial=0)),
         )
 
 
-def _among(band: Band, lowest: Exact, highest: Exact, rows: Dataset) -> Flags:
-    """lowest, highest: f64[k], the errors that were found right."""
-    errors = band.errors(rows)
+def _are_codes(sizes: Floats, rows: Dataset) -> Flags:
+    """sizes: f32[k], the largest of the right values."""
+    return np.asarray((np.abs(rows.targets) / CODE_TIMES > sizes).any(1))
+
+
+def _are_strays(
+    band: Band, lowest: Exact, highest: Exact, rows: Dataset, errors: Exact | None = None
+) -> Flags:
+    """lowest, highest: f64[k], the errors that were found right.  errors: the rows', if known."""
+    if errors is None:
+        errors = band.errors(rows)
     is_new = (errors < GAP * lowest) | (errors > GAP * highest)
-    return _are_alone(errors, rows) & is_new.any(1)
+    return _are_alone(errors, rows) & is_new.any(1) & band.knows(rows.features)
 
 
 def _are_alone(errors: Exact, rows: Dataset) -> Flags:
@@ -103,3 +120,13 @@ def _have_like_inputs(features: Floats, places: Indices) -> bool:
         if half * math.log(4 * share * (1 - share)) < math.log(ALPHA / half / features.shape[1]):
             is_inside &= (own[first] <= readings) & (readings <= own[first + half])
     return not is_inside.all() and bool(is_inside[places].sum() >= SHARE_MIN * is_inside.sum())
+
+
+def _fill_a_range(features: Floats, places: Indices) -> bool:
+    """`_have_like_inputs` for a few rows: all of them lie in one narrow range of an input."""
+    # Successive rows have like inputs anyway.
+    events = 1 + np.count_nonzero(np.diff(np.sort(places)) > AROUND)
+    own = features[places]
+    inside = int(((own.min(0) <= features) & (features <= own.max(0))).sum(0).min())
+    chance = features.shape[1] * events * (inside / len(features)) ** (events - 1)
+    return bool(events >= EVENTS_MIN and chance < ALPHA and len(places) >= SHARE_MIN * inside)
