@@ -1,7 +1,6 @@
 """Keys of what the importable gossipfl prints as JSON, and of what its running nodes answer."""
 
 import json
-import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -11,6 +10,7 @@ from typing import Any
 from attrs import frozen
 
 from tests.compatibility.nodes import HERE, LOCAL, Running, ask, call, running, unpack
+from tests.equipment.archives import extract
 from tests.equipment.mosquitto import free_port
 
 CLASSES = ("--data", "data/kitchen.csv", "--target", "activity", "--hidden", "8")
@@ -105,8 +105,7 @@ def printed(folder: Path, *arguments: str) -> Any:
 
 def unpack_for_commands(folder: Path) -> Path:
     """All state that COMMANDS name."""
-    with tarfile.open(HERE / "sixth.tar.xz") as archive:
-        archive.extractall(folder, filter="tar")
+    extract((HERE / "sixth.tar.xz").read_bytes(), folder)
     return unpack(folder)
 
 

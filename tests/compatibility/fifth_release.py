@@ -5,7 +5,6 @@ import json
 import os
 import subprocess
 import sys
-import tarfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,6 +17,7 @@ import msgpack
 import gossipfl
 from tests.compatibility.nodes import HERE, LOCAL, Running, ask, call, running
 from tests.compatibility.third_release import UTC, last_printed
+from tests.equipment.archives import extract
 
 # Where the nodes ran. Their `format` files name the data by its path.
 FORMER_HOME = "/home/user"
@@ -59,8 +59,7 @@ NODES = {
 @contextmanager
 def opened(place: Path) -> Iterator[Path]:
     """Yields a copy of the state. Child processes can import its `packages`."""
-    with tarfile.open(HERE / "fifth.tar.xz") as archive:
-        archive.extractall(place, filter="tar")
+    extract((HERE / "fifth.tar.xz").read_bytes(), place)
     folder = place.resolve() / "fifth"
     for path in folder.rglob("format*"):
         data, *rest = msgpack.unpackb(path.read_bytes())

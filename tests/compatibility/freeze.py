@@ -14,6 +14,7 @@ from typing import Any
 from tests.compatibility.answers import answers
 from tests.compatibility.command_line import command_line
 from tests.compatibility.defaults import defaults
+from tests.compatibility.eighth_release import eighth_release
 from tests.compatibility.events import events
 from tests.compatibility.fifth_release import fifth_release
 from tests.compatibility.fourth_release import fourth_release
@@ -38,6 +39,7 @@ SUBJECTS = {
     "commands": (command_line, 3),
     "defaults": (defaults, 2),
     "documented": (documented, 2),
+    "eighth": (eighth_release, 1),
     "events": (named_events, 1),
     "fifth": (fifth_release, 1),
     "fourth": (fourth_release, 1),

@@ -7,13 +7,13 @@ import os
 import socket
 import subprocess
 import sys
-import tarfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
 from gossipfl.node.cli.main import gossipfl
+from tests.equipment.archives import extract
 
 HERE = Path(__file__).parent
 # State of 0.1.0. That of each later release is in a folder with the name of its archive.
@@ -27,8 +27,7 @@ T = TypeVar("T")
 def unpack(folder: Path) -> Path:
     """A copy of the state, with the modes that its owner gave it."""
     for state in STATES:
-        with tarfile.open(state) as archive:
-            archive.extractall(folder, filter="tar")
+        extract(state.read_bytes(), folder)
     return folder
 
 

@@ -1,7 +1,6 @@
 """What the importable gossipfl makes of the backups, archives and answers that 0.7.0 stored."""
 
 import re
-import tarfile
 from collections import defaultdict
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -12,6 +11,7 @@ import msgpack
 from tests.compatibility.nodes import HERE, Running, running
 from tests.compatibility.sixth_release import kept_by, measured, renew_stamp
 from tests.compatibility.third_release import last_printed
+from tests.equipment.archives import extract
 from tests.equipment.mosquitto import free_port
 
 FORMER_HOME = "/home/user"
@@ -27,10 +27,13 @@ COMMANDS = (
 
 
 def unpack(place: Path) -> Path:
-    """Returns a copy of the state, as if it had been made here, on free ports."""
     folder = place.resolve() / "7"  # short enough for the path of a socket
-    with tarfile.open(HERE / "seventh.tar.xz") as archive:
-        archive.extractall(folder, filter="tar")
+    return unpack_homes("seventh.tar.xz", folder)
+
+
+def unpack_homes(archive: str, folder: Path) -> Path:
+    """Returns a copy of the state, as if it had been made here, on free ports."""
+    extract((HERE / archive).read_bytes(), folder)
     addresses: dict[bytes, bytes] = defaultdict(lambda: b"127.0.0.1:%d" % free_port())
     for pattern in ("saved.toml", "inviter", "inviting", "own-cluster", "nodes/*", "contacts"):
         for path in folder.rglob(pattern):

@@ -1,7 +1,6 @@
 """What the importable gossipfl makes of the clusters and own models that 0.6.0 stored."""
 
 import json
-import tarfile
 import time
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -14,6 +13,7 @@ from gossipfl.protocol.invitations.text import read_invitation, write_invitation
 from tests.compatibility.fifth_release import first_event, status_when
 from tests.compatibility.nodes import HERE, Running, running
 from tests.compatibility.third_release import last_printed
+from tests.equipment.archives import extract
 from tests.equipment.mosquitto import free_port
 
 # Where and when the nodes ran, and the address of the first one.
@@ -33,8 +33,7 @@ COMMANDS = (
 
 def unpack(place: Path) -> Path:
     """Returns a copy of the state, as if it had been made here two hours ago, on a free port."""
-    with tarfile.open(HERE / "sixth.tar.xz") as archive:
-        archive.extractall(place, filter="tar")
+    extract((HERE / "sixth.tar.xz").read_bytes(), place)
     folder = place.resolve() / "sixth"
     _move(folder, f"127.0.0.1:{free_port()}")
     _shift_invitations(folder / CLUSTER, time.time() - 7200 - FORMER_TIME_S)

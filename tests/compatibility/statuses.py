@@ -6,6 +6,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import gossipfl
+from tests.compatibility import eighth_release as eighth
 from tests.compatibility import fifth_release as fifth
 from tests.compatibility import seventh_release as seventh
 from tests.compatibility import sixth_release as sixth
@@ -25,6 +26,7 @@ def statuses() -> dict[str, Any]:
         answers["gateway for values"] = _of_gateway(folder)
         answers["invited"] = _of_invited(sixth.unpack(Path(place)))
         answers["with answers"] = _of_answering(seventh.unpack(Path(place)) / "pump2")
+        answers["adapted"] = _of_answering(eighth.unpack(Path(place)) / "dryer2")
     release = gossipfl.__version__.rpartition(".")[0]
     return {f"{release} {name}": answer for name, answer in answers.items()}
 

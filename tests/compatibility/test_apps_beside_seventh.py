@@ -1,8 +1,6 @@
 """A stored cluster of an app goes on while one of its nodes still runs 0.7.0."""
 
-import io
 import subprocess
-import tarfile
 
 import pytest
 
@@ -11,6 +9,7 @@ from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import take_admission
 from tests.compatibility import fifth_release as fifth
 from tests.compatibility.nodes import HERE, LOCAL, running
+from tests.equipment.archives import extract
 
 SEVENTH = "45907ad9"
 FAULTS = {"link.down", "exchange.refused", "training.restored", "training.failed", "state.damaged"}
@@ -23,8 +22,7 @@ def test_a_node_of_the_release_learns_with_a_stored_one_and_is_then_updated(tmp_
     if archive.returncode:
         pytest.skip(f"needs a clone with the commit {SEVENTH}")
     release = tmp_path / "release"  # `python -m` prefers the package in the working directory
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(release, filter="data")
+    extract(archive.stdout, release)
     with fifth.opened(tmp_path) as folder, fifth.resumed(folder, "stall") as stored:
         assert fifth.first_event(stored, "node.starting")["resumed_rounds"] > 0
         home = Home(folder / "old")

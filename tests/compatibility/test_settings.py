@@ -1,4 +1,7 @@
-"""Settings files of the release are read today; defaults are the released ones."""
+"""Settings files of the release are read today; defaults are the released ones.
+
+The files need each key of today, so that freezing a new one cannot fail a release.
+"""
 
 import json
 import tomllib
@@ -19,6 +22,7 @@ from gossipfl.node.seeding import load_settings as load_seed
 from gossipfl.transports.fault_scripts.script import read_script
 from tests.compatibility.defaults import as_json, defaults, plain
 
+pytestmark = pytest.mark.smoke
 HERE = Path(__file__).parent
 FILES = HERE / "settings"
 RELEASED = json.loads((HERE / "frozen" / "defaults.json").read_text())
@@ -55,10 +59,10 @@ def as_pairs(value: Any) -> Any:
 @pytest.mark.parametrize(
     ("name", "load"), [("node", load_config), ("seed", load_seed), ("gateway", load_gateway)]
 )
-def test_every_key_of_a_service_is_taken(name, load):
+def test_every_key_of_a_service_is_taken(name, load, today):
     path, written = read(name)
-    released = set(RELEASED[name]) - (set(OTHER_SOURCES) if name == "node" else set())
-    assert released - set(written) == set()  # the file can have those of the next release too
+    keys = set(today[name]) - (set(OTHER_SOURCES) if name == "node" else set())
+    assert keys - set(written) == set(), f"add these keys to {path}"
     loaded = load(path, {})
     parts = loaded if isinstance(loaded, tuple) else (loaded,)
     taken = {key: value for part in parts for key, value in plain(part).items()}
@@ -74,21 +78,21 @@ def test_a_node_learns_from_an_app(source, tmp_path):
     assert getattr(load_config(path, {}), source) == "package.module:name"
 
 
-def test_every_key_of_a_model_file_is_taken():
+def test_every_key_of_a_model_file_is_taken(today):
     path, written = read("model")
     model = read_model(path)
-    assert set(written["training"]) == set(RELEASED["training"])
+    assert set(written["training"]) == set(today["training"])
     assert as_json(tuple(model.shape)) == written["shape"]
     assert plain(TrainingSettings(**model.training)) == written["training"]
     beside = {key: written[key] for key in ("standardise", "basis", "quantise")}
     assert model.settings == beside | {"loss_function": written["loss"]} | written["personal"]
 
 
-def test_every_layer_is_taken():
+def test_every_layer_is_taken(today):
     path, written = read("model")
     layers = {f"layer {layer['layer']}": set(layer) - {"layer"} for layer in written["layers"]}
-    released = {name: set(keys) for name, keys in RELEASED.items() if name.startswith("layer ")}
-    assert layers == released
+    known = {name: set(keys) for name, keys in today.items() if name.startswith("layer ")}
+    assert layers == known
     assert [describe(layer) for layer in read_model(path).layers or ()] == written["layers"]
 
 
@@ -99,10 +103,10 @@ def test_every_setting_of_a_release_is_taken():
     assert {key: getattr(settings, key) for key in written["training"]} == written["training"]
 
 
-def test_every_fault_is_taken():
+def test_every_fault_is_taken(today):
     path, written = read("faults")
     names = {f"fault {event['do']}" for event in written["events"]}
-    assert names == {name for name in RELEASED if name.startswith("fault ")}
+    assert names == {name for name in today if name.startswith("fault ")}
     events = read_script(path).events
     assert [type(event).__name__.lower() for event in events] == [
         e["do"] for e in written["events"]

@@ -15,8 +15,11 @@ from gossipfl.cluster.releases.envelope import decode_file
 from gossipfl.data.transforms.statistics import Moments, MomentSet
 from gossipfl.fleet import vitals
 from gossipfl.fleet.report import decode_label, decode_report, encode_label, encode_report
+from gossipfl.jobs.apps.statistics import HEAD, StatisticsSharing
+from gossipfl.jobs.apps.weights import WeightTransfer
 from gossipfl.protocol.compression.dense import DenseCodec
 from gossipfl.protocol.compression.sparse import SparseCodec
+from gossipfl.protocol.gossip.summaries import job_of_summaries
 from gossipfl.protocol.invitations import messages as invited
 from gossipfl.protocol.invitations.text import Invitation
 from gossipfl.protocol.membership.records import Obituary, Presence, id_of, is_by, read_obituary
@@ -74,6 +77,7 @@ from gossipfl.runtime.credentials import DeviceCredentials
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import decode_profile
 from tests.compatibility.group import transcript
 from tests.compatibility.nodes import unpack
+from tests.protocol.gossip.test_summary_set import set_of
 
 pytestmark = pytest.mark.smoke
 RELEASED = json.loads((Path(__file__).parent / "frozen" / "wire.json").read_text())
@@ -320,6 +324,20 @@ def test_members_reconcile_their_archives_with_the_same_bytes(name):
     frame = bytes.fromhex(RELEASED[name])
     assert encode(archive.wrap(ARCHIVE_MESSAGES[name])) == frame
     assert archive.unwrap(decode(frame).frame) == ARCHIVE_MESSAGES[name]
+
+
+def test_summaries_that_the_release_has_signed_are_accepted():
+    signed = bytes.fromhex(RELEASED["signed summaries"])
+    (entry,) = set_of(signed).entries()
+    assert (entry.content, entry.topics, entry.version) == (b"rows", (3, 5), 7)
+    assert entry.digest().hex() == RELEASED["digest of summaries"]
+
+
+def test_summaries_and_the_arrays_of_apps_travel_in_the_same_frames():
+    assert job_of_summaries("state").hex() == "4da21be6"
+    assert WeightTransfer.job == b"\0wts"
+    assert StatisticsSharing.job == b"\0run"
+    assert HEAD.pack(1, 2, 3).hex() == "000000010200000003"
 
 
 def test_the_tag_in_an_instance_id_is_recognised():

@@ -24,7 +24,7 @@ from tests.operator.scan.images import entry, page, text
 ROOT = Path(__file__).parents[3]
 STATES = (
     "state.tar.gz",
-    *(f"{x}.tar.xz" for x in ("second", "third", "fourth", "fifth", "sixth", "seventh")),
+    *(f"{x}.tar.xz" for x in ("second", "third", "fourth", "fifth", "sixth", "seventh", "eighth")),
 )
 CODE = print_code(bytes(range(7, 23, 2)) + bytes(range(8)))
 PIECE = 64 * 1024
@@ -119,11 +119,13 @@ def test_examples_and_references_give_no_alarm(tmp_path, name, content):
     assert found(write(tmp_path / name, content)) == []
 
 
+@pytest.mark.skipif(not (ROOT / ".git").exists(), reason="this is no clone")
 def test_this_repository_gives_no_alarm(tmp_path):
     """Except for the released state, whose keys are real and public."""
     listed = subprocess.run(
         ["git", "ls-files", "-z"], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False
     ).stdout.split("\0")
+    assert "README.md" in listed
     # The list of released signatures has one for a method named `secret`.
     exempt = *STATES, "frozen/documented.json"
     paths = [ROOT / name for name in listed if name and not name.endswith(exempt)]

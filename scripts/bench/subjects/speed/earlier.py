@@ -10,13 +10,11 @@ The parts pace (26 minutes), demo (2 minutes), memory (1 minute), rehearsal (4 m
 (5 minutes) and start (1 minute) run only with --only. The last two need release 0.6 or later.
 """
 
-import io
 import itertools
 import os
 import statistics
 import subprocess
 import sys
-import tarfile
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
@@ -42,6 +40,7 @@ from scripts.bench.subjects.speed.rounds import compare_rehearsal, compare_round
 from scripts.bench.subjects.speed.training.models import MODELS
 from scripts.bench.subjects.speed.training.trainers import Contest, Worker
 from scripts.bench.subjects.traffic.mesh import NODES, digits_swarm
+from tests.equipment.archives import extract
 
 RELEASE: Final = "4992fbe8"  # 0.6.0
 FIFTH_RELEASE: Final = "5499a335"  # 0.5.0, the last one with a fixed pace
@@ -115,8 +114,7 @@ def unpack(commit: str) -> Path:
         raise Unavailable(f"a clone with the commit {commit}") from error
     tree = CACHE / "earlier" / name.strip()
     for archive in (package, tests):
-        with tarfile.open(fileobj=io.BytesIO(archive)) as files:
-            files.extractall(tree, filter="data")
+        extract(archive, tree)
     return tree
 
 
