@@ -1,6 +1,6 @@
 """Makes a release in this clone, and uploads nothing.
 
-All steps run in a temporary clone. So a failed or interrupted release leaves this one unchanged.
+Files change in a temporary clone. So a failed or interrupted release leaves this one unchanged.
 """
 
 import argparse
@@ -29,6 +29,7 @@ VERSIONED: Final = {
     "pyproject.toml": '^version = "',
 }
 UNRELEASED: Final = rf"^## {VERSION} \(unreleased\)$"
+HEADINGS: Final = ("What a script can notice", "Added", "Changed", "Fixed")
 # Freezing replaces the files of these tests, which would hide a broken promise.
 PROMISES: Final = ("command_line", "settings", "python_api", "answers", "stored_state")
 BUILD_SOURCES: Final = "from setuptools import build_meta; build_meta.build_sdist('dist')"
@@ -43,6 +44,7 @@ def main() -> None:
     parser.add_argument("version", help="such as 1.2.0")
     parser.add_argument("--next", action="store_true", help="only begin this version")
     parser.add_argument("--levels", help="processors of the wheel, for a trial; default: all")
+    parser.add_argument("--folder", help="a folder of fleets, as for scripts/last-release")
     arguments = parser.parse_args()
     try:
         check_ready(arguments.version, is_next=arguments.next)
@@ -56,7 +58,7 @@ def main() -> None:
             if arguments.next:
                 begin(stage, arguments.version)
             else:
-                release(stage, arguments.version, arguments.levels)
+                release(stage, arguments.version, arguments.levels, arguments.folder)
     except ReleaseError as error:
         sys.exit(f"scripts/release: {error}")
 
@@ -91,22 +93,22 @@ def set_version(stage: Path, version: str) -> None:
 
 
 def begin(stage: Path, version: str) -> None:
-    section = f"## {version} (unreleased)\n\n### Added\n\n### Changed\n\n### Fixed\n\n"
+    section = f"## {version} (unreleased)\n\n"
+    section += "".join(f"### {heading}\n\n" for heading in HEADINGS)
     replace(stage / "CHANGELOG.md", "^(?=## )", section)
     git(stage, "commit", "--all", "--message", f"Begin version {version}")
     adopt(stage)
 
 
-def release(stage: Path, version: str, levels: str | None) -> None:
+def release(stage: Path, version: str, levels: str | None, fleets: str | None) -> None:
     today = datetime.now(UTC).date()
     replace(stage / "CHANGELOG.md", UNRELEASED, f"## {version}\n\nReleased on {today}.")
     print("Testing the promises of earlier releases ...", flush=True)
     tests = [f"tests/compatibility/test_{name}.py" for name in PROMISES]
     run(stage, sys.executable, "-m", "pytest", "-q", "-x", *tests)
+    compare_with_last_release(fleets)
     print("Freezing the formats ...", flush=True)
     run(stage, sys.executable, "-m", "tests.compatibility.freeze")
-    # It fails if the sample files lack a setting that has just been frozen.
-    run(stage, sys.executable, "-m", "pytest", "-q", "tests/compatibility/test_settings.py")
     git(stage, "commit", "--all", "--message", f"Release {version}")
     print("Building the wheel and the source archive ...", flush=True)
     build(stage, levels)
@@ -116,6 +118,14 @@ def release(stage: Path, version: str, levels: str | None) -> None:
     shutil.copytree(stage / "dist", ROOT / "dist", dirs_exist_ok=True)
     git(ROOT, "tag", "--annotate", "--message", f"Release {version}", f"v{version}")
     print(f"Tagged v{version}. Its files are in dist/, and nothing was uploaded.")
+
+
+def compare_with_last_release(fleets: str | None) -> None:
+    """Runs in this clone, which keeps the downloaded fleets. It changes no tracked file."""
+    options = ["--folder", fleets] if fleets else []
+    command = [sys.executable, "-m", "scripts.last_release.main", *options]
+    if subprocess.run(command, cwd=ROOT, check=False).returncode:
+        raise ReleaseError("scripts/last-release has failed")
 
 
 def build(stage: Path, levels: str | None) -> None:

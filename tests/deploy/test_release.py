@@ -12,12 +12,21 @@ from pathlib import Path
 import pytest
 
 from gossipfl.kernels.toolchain import cache
-from scripts.release import ROOT, UNRELEASED, VERSIONED, git, replace
+from scripts.release import (
+    ROOT,
+    UNRELEASED,
+    VERSIONED,
+    ReleaseError,
+    compare_with_last_release,
+    git,
+    replace,
+)
 
 pytestmark = [
     pytest.mark.long,
     pytest.mark.skipif(not (ROOT / ".git").exists(), reason="this is no clone"),
 ]
+COMPARISON = "scripts/last_release/main.py"
 LEVEL = "x86-64-v3"
 
 
@@ -65,6 +74,11 @@ def test_a_broken_promise_is_not_frozen_and_leaves_the_clone_unchanged(clone):
     assert git(clone, "tag") == ""
 
 
+def test_a_failed_comparison_with_the_last_release_stops_a_release(tmp_path):
+    with pytest.raises(ReleaseError, match="last-release has failed"):
+        compare_with_last_release(str(tmp_path / "no fleets"))
+
+
 @pytest.mark.skipif(
     not any(ROOT.glob(f"build/packaged/{cache.sources()}-*/{LEVEL}")),
     reason="it needs the package index and machine code: run scripts/test-wheel first",
@@ -74,8 +88,11 @@ def test_a_release_is_dated_frozen_built_and_tagged(clone):
     # test_answers.py runs the other commands, which train and simulate.
     with (clone / "tests/compatibility/answers.py").open("a") as file:
         file.write('COMMANDS = {"scan": COMMANDS["scan"]}\n')
+    # test_last_release.py tests the comparison.
+    (clone / COMPARISON).write_text("import pathlib; pathlib.Path('build/compared').touch()")
     git(clone, "commit", "--all", "--message", "Freeze the answer of one command")
     assert release(clone, "99.0.0", "--levels", LEVEL) == ""
+    assert (clone / "build/compared").exists()
     assert git(clone, "describe", "--dirty") == "v99.0.0"
     assert re.search(r"## 99\.0\.0\n\nReleased on 2\d{3}-", (clone / "CHANGELOG.md").read_text())
     assert [name for name in VERSIONED if "99.0.0" not in (clone / name).read_text()] == []

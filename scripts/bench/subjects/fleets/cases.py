@@ -95,6 +95,13 @@ def _shortened_series(holdout: ForecastHoldout, rows: int, kind: type[ForecastHo
     return kind.at(series, rows, holdout.schema, holdout.later)
 
 
+def error_ratio(errors: Exact, others: Exact, *, is_share: bool) -> float:
+    """One ratio for the errors of all devices, f64[devices]."""
+    if is_share:
+        return float(np.maximum(errors.mean(), LEAST)) / max(others.mean(), LEAST)
+    return float(np.exp(np.log(errors / others).mean()))
+
+
 @frozen
 class Errors:
     """f64[devices] each.  lone: of a node without any neighbour.  cloud: see cloud.py."""
@@ -109,9 +116,7 @@ class Errors:
 
     def ratio(self, errors: Exact) -> float:
         """These errors divided by those alone."""
-        if self.is_share:
-            return float(np.maximum(errors.mean(), LEAST)) / max(self.alone.mean(), LEAST)
-        return float(np.exp(np.log(errors / self.alone).mean()))
+        return error_ratio(errors, self.alone, is_share=self.is_share)
 
     def worse(self, errors: Exact) -> int:
         """Number of devices that are worse off with these errors than alone."""

@@ -82,7 +82,7 @@ def main() -> None:
             cloud = cloud_python() if source.is_table and not seed else None
             has_controls = (asked.controls or SMOKE) and not seed
             measurer = Measurer(fleet, rounds, has_controls=has_controls, cloud=cloud)
-            for case, errors in _cases(measurer, source):
+            for case, errors in measure_cases(measurer, source):
                 results[case][name].append(errors)
                 lines.append(_line(name, case, *_cells(errors)))
                 progress(lines[-1])
@@ -109,7 +109,7 @@ def read_source(name: str, source: Source, seed: int, devices: int | None) -> Fl
     return evolve(fleet, holdouts=dict(islice(fleet.holdouts.items(), devices)))
 
 
-def _cases(measurer: Measurer, source: Source) -> Iterator[tuple[str, Errors]]:
+def measure_cases(measurer: Measurer, source: Source) -> Iterator[tuple[str, Errors]]:
     whole = measurer.fleet.holdouts
     few = {
         name: shortened(each, source.few, is_by_class=source.is_by_class)
