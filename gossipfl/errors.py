@@ -83,3 +83,10 @@ def first_error(error: BaseException) -> BaseException:
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     return error
+
+
+def all_errors(error: BaseException) -> list[BaseException]:
+    """The errors inside nested groups. Python prints none that is more than ten groups deep."""
+    if not isinstance(error, BaseExceptionGroup):
+        return [error]
+    return [leaf for inner in error.exceptions for leaf in all_errors(inner)]

@@ -8,6 +8,8 @@ from typing import Any, Final
 
 import trio
 
+from gossipfl.errors import all_errors
+
 
 class NodeThread(threading.Thread):
     """A thread with a trio loop for one service.
@@ -49,7 +51,7 @@ class NodeThread(threading.Thread):
         try:
             trio.run(self._run)
         except BaseException as error:
-            self._error = _only(error)
+            self._error = _flattened(error)
         finally:
             self._begun.set()
             self._ready.set()
@@ -99,8 +101,7 @@ class _AtExit:
 _AT_EXIT: Final = _AtExit()
 
 
-def _only(error: BaseException) -> BaseException:
-    """The error inside the groups that nurseries make, if it is the only one."""
-    while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
-        (error,) = error.exceptions
-    return error
+def _flattened(error: BaseException) -> BaseException:
+    """The error inside the groups that nurseries make, or one group of several."""
+    errors = all_errors(error)
+    return errors[0] if len(errors) == 1 else BaseExceptionGroup("the node has failed", errors)

@@ -12,7 +12,7 @@ import click
 from gossipfl import __version__
 from gossipfl.cli.summaries import SUMMARIES
 from gossipfl.cli.support.lazy import LazyGroup
-from gossipfl.errors import GossipFLError, first_error
+from gossipfl.errors import GossipFLError, all_errors
 from gossipfl.runtime.starting import lasting_imports, spare_collections
 
 # For encodings that lack these signs. Double quotes would change the fields of CSV.
@@ -138,13 +138,27 @@ def main() -> None:
     except BaseExceptionGroup as group:  # from a trio nursery
         if group.subgroup(KeyboardInterrupt):
             sys.exit(130)
-        if (bugs := group.split(GossipFLError)[1]) is not None:
-            _exit_if_of_plugin(first_error(bugs))
-            raise
-        _exit_with(first_error(group))
+        errors = all_errors(group)
     except Exception as error:
         _exit_if_of_plugin(error)
         raise
+    else:
+        return
+    _end_with_cause(errors)  # in the handler, the group would replace the cause's own context
+
+
+def _end_with_cause(errors: list[BaseException]) -> NoReturn:
+    """Raises the first bug without its groups, so that the last lines of the output name it."""
+    import traceback
+
+    bugs = [error for error in errors if not isinstance(error, GossipFLError)]
+    if not bugs:
+        _exit_with(errors[0])
+    _exit_if_of_plugin(bugs[0])
+    for error in errors:
+        if error is not bugs[0]:
+            click.echo(_hide_invitations("".join(traceback.format_exception(error))), err=True)
+    raise bugs[0]
 
 
 def _load_command(arguments: list[str]) -> None:

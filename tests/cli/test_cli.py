@@ -412,8 +412,20 @@ def test_each_kind_of_error_has_its_exit_status(run, monkeypatch, error, status,
 )
 def test_bugs_are_not_hidden(run, monkeypatch, error):
     monkeypatch.setattr(cli, "gossipfl", fail_with(error))
-    with pytest.raises(type(error)):
+    with pytest.raises(ValueError, match="a bug"):
         run()
+
+
+def test_a_crash_ends_with_its_cause_however_deep_its_groups_are(run, monkeypatch, capsys):
+    error = OSError("the cause")
+    error.__context__ = KeyError("before it")
+    for _ in range(15):
+        error = ExceptionGroup("", [error])
+    monkeypatch.setattr(cli, "gossipfl", fail_with(ExceptionGroup("", [error, TypeError("too")])))
+    with pytest.raises(OSError, match="the cause") as caught:
+        run()
+    assert isinstance(caught.value.__context__, KeyError)
+    assert "TypeError: too" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("chosen", [None, "4"])

@@ -8,7 +8,7 @@ from typing import Any
 import cattrs
 
 from gossipfl import errors
-from gossipfl.errors import GossipFLError
+from gossipfl.errors import GossipFLError, first_error
 from gossipfl.lab.simulation.experiment import Result, converter, follow
 from gossipfl.lab.simulation.measurement import Point
 from gossipfl.lab.studies.study import Case
@@ -33,7 +33,8 @@ def run_case(case: Case) -> Iterator[bytes]:
         yield _message("error", [type(error).__name__, str(error)])
     except Exception as error:  # the user's own algorithm can raise anything
         traceback.print_exc()
-        yield _message("error", [GossipFLError.__name__, f"{type(error).__name__}: {error}"])
+        cause = first_error(error)
+        yield _message("error", [GossipFLError.__name__, f"{type(cause).__name__}: {cause}"])
 
 
 def read_message(
