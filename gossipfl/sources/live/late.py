@@ -1,8 +1,14 @@
-"""Keeps a target out of the present rows if its message is stamped with another time."""
+"""Keeps a target out of the present rows if its message is stamped with another time.
+
+A wrong clock or time zone delays all messages alike, whereas a laboratory's delays vary. So a
+sender that lags steadily counts by arrival.
+"""
 
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
+
+from attrs import define
 
 from gossipfl.data.cells.counts import span
 from gossipfl.sources.live.feed import Notice
@@ -12,9 +18,22 @@ from gossipfl.sources.live.tracks import Track
 
 # Seconds that a message can take without being late, unless a row is longer.
 DELAY_S: Final = 10.0
+# Messages with the same delay that show a wrong clock.
+STEADY_MESSAGES: Final = 3
+# Seconds by which these delays can differ if rows are as long. Some stamps have only minutes.
+SPREAD_MAX_S: Final = 60.0
 WAITING_MAX: Final = 10_000
 # The column, the Unix time that it is for, and the value.
 LateValue = tuple[str, float, float | str]
+
+
+@define
+class _Streak:
+    """The latest messages of a sender, as far as they have the delay of the first of them."""
+
+    delay_s: float
+    since_s: float
+    messages: int = 0
 
 
 class LateValues:
@@ -30,7 +49,8 @@ class LateValues:
         self._listener = listener
         self._targets: dict[str, Callable[[], Sequence[str]]] = {}
         self._waiting: dict[str, deque[LateValue]] = {}
-        self._reported: set[str] = set()
+        self._reported: set[tuple[str, bool]] = set()
+        self._streaks: dict[str, _Streak] = {}
         listener.subscribers.append(self._examine)
 
     def follow(self, task: str, targets: Callable[[], Sequence[str]]) -> None:
@@ -46,7 +66,11 @@ class LateValues:
         return values
 
     def _examine(self, track: Track) -> None:
-        if not track.delay_s or track.value is None or track.at_s is None:
+        if track.value is None or track.at_s is None:
+            return
+        if not track.delay_s:
+            track.lag_s = 0.0
+            self._streaks.pop(track.name, None)
             return
         claims = [
             (self._waiting[task], name)
@@ -58,21 +82,51 @@ class LateValues:
             claims = [(self.unclaimed, track.name)]
         if not claims:
             return
-        delay_s = track.delay_s - self._usual_delay_s(track)
-        if delay_s <= max(DELAY_S, self._listener.row_s):
+        prompt_s = max(DELAY_S, self._listener.row_s)
+        self._follow_clock(track, track.at_s, prompt_s)
+        if track.delay_s - self._usual_delay_s(track) <= prompt_s:
             return
-        track.is_late = True
-        if track.name not in self._reported:
-            self._reported.add(track.name)
-            sentence = (
-                f"{track.name} is stamped {span(round(delay_s))} before its arrival, so it labels "
-                "the row of that time; if it is a present value, correct its sender's clock "
-                "or time zone"
-            )
-            self._listener.on_notice(Notice("warning", "", sentence))
+        delay_s = track.delay_s - track.lag_s
+        track.is_late = delay_s > prompt_s
+        self._report_once(track)
+        if not track.is_late:
+            return
         value = track.value if isinstance(track.value, str) else float(track.value)
         for queue, name in claims:
             queue.append((name, round(track.at_s - delay_s, 3), value))
+
+    def _follow_clock(self, track: Track, now_s: float, prompt_s: float) -> None:
+        """Updates `track.lag_s`.  prompt_s: the longest delay that is not late."""
+        spread_s = min(prompt_s, SPREAD_MAX_S)
+        streak = self._streaks.get(track.name)
+        if streak is None or abs(track.delay_s - streak.delay_s) > spread_s:
+            streak = self._streaks[track.name] = _Streak(track.delay_s, now_s)
+        streak.messages += 1
+        # Results in one batch, and repetitions of one result, have similar delays for a moment.
+        has_lasted = now_s - streak.since_s > 2 * spread_s
+        if track.is_sample:
+            track.lag_s = 0.0
+        elif has_lasted and streak.messages >= STEADY_MESSAGES:
+            track.lag_s = track.delay_s
+        elif track.delay_s < track.lag_s - 2 * spread_s:  # the clock was set
+            track.lag_s = 0.0
+
+    def _report_once(self, track: Track) -> None:
+        if (track.name, track.is_late) in self._reported:
+            return
+        self._reported.add((track.name, track.is_late))
+        stamped = f"stamped {span(round(track.delay_s))} before its arrival"
+        if track.is_late:
+            sentence = (
+                f"{track.name} is {stamped}, so it labels the row of that time; if it is a "
+                "present value, correct its sender's clock or time zone"
+            )
+        else:
+            sentence = (
+                f"{track.name} is always {stamped}, as by a wrong clock, so it counts by arrival; "
+                "if it is a result for that earlier time, name the time sampled_at"
+            )
+        self._listener.on_notice(Notice("warning", "", sentence))
 
     def _means(self, name: str, track: Track) -> bool:
         return find_sensor(name, {track.name: track}, [self._listener.machine]) is not None

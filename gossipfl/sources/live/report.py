@@ -39,6 +39,8 @@ def _view(track: Track, now_s: float) -> SensorView:
         text = "on" if value else "off"
     else:
         text = value if isinstance(value, str) else f"{value:.8g} {track.unit}".strip()
+    if value is not None and track.is_late:
+        text += ", for the earlier row of its time stamp"
     reading_s = track.at_s
     if value is not None and track.retained and track.retained.until_s is None:
         reading_s = track.retained.stated_s

@@ -88,6 +88,7 @@ def decode_track(plain: dict[str, Any]) -> Track:
         memo=tuple(tuple(map(str, each)) for each in plain.get("memo", ())),
         topics=tuple(map(str, plain.get("topics", ()))),
         hardware=str(plain.get("hardware", "")),
+        lag_s=_number(plain.get("lag_s", 0.0)),
         is_late=bool(plain.get("is_late")),
     )
     track.summary = next((x for x in get_args(Summary) if x == plain.get("summary")), "")

@@ -75,7 +75,9 @@ class Track:
     stale: a value of unknown age, to show only.
     retained: the latest value that counted although it was not new.
     delay_s: seconds by which the latest reading is older than its arrival, by its own stamp.
-    is_late: whether that reading is a target for earlier rows, and so in no present one.
+    is_sample: see `Sensor`.
+    lag_s: the delay that its sender has steadily, which is taken for an error of its clock.
+    is_late: whether the latest reading is a target for earlier rows, and so in no present one.
     code: the error code that the sensor sends now.
     own_codes: its only error codes, if `--missing` names it. NaN stands for none.
     why_missing: what the driver has said about the latest reading, if that is None.
@@ -119,6 +121,8 @@ class Track:
     summary: Summary = ""
     hardware: str = ""
     delay_s: float = 0.0
+    is_sample: bool = False
+    lag_s: float = 0.0
     is_late: bool = False
 
     @property
@@ -150,6 +154,7 @@ class Track:
     def note_age(self, sensor: Sensor, value: Value, now_s: float) -> None:
         """Call it before `put`."""
         self.delay_s = 0.0 if sensor.measured_s is None else now_s - sensor.measured_s
+        self.is_sample = sensor.is_sample
         lasting = self.retained if self.retained and self.retained.until_s is None else None
         if sensor.is_retained:
             from_s = lasting.from_s if lasting and self.value in (None, value) else now_s

@@ -328,6 +328,7 @@ class Columns:
             cycle=column.sensor.cycle,
             topics=column.sensor.topics,
             measured_s=column.sensor.measured_s,
+            is_sample=column.sensor.is_sample,
             memo=(
                 () if trait.sleeps else column.scopes,
                 tuple(each for each in told if each in self.retained),

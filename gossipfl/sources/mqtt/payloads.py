@@ -107,6 +107,14 @@ def _sample_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(filter(_SAMPLE_TIME.fullmatch, keys))
 
 
+def is_of_sample(document: object) -> bool:
+    """Whether its time has a key such as `sampled_at`. Meters write `measured_at` too."""
+    if not isinstance(document, dict):
+        return False
+    keys = (key for key in _sample_keys(tuple(document)) if is_moment(document[key]))
+    return next(keys, "").lower().startswith(("sampl", "collect"))
+
+
 def stated_time(document: object) -> float | None:
     """The Unix time that a document states for itself. One without a zone is local."""
     if not isinstance(document, dict):

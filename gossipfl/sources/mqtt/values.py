@@ -21,6 +21,7 @@ from gossipfl.sources.mqtt.directory import OWN_LEVEL, Directory, Topic, is_used
 from gossipfl.sources.mqtt.payloads import (
     BINARY,
     TOO_LONG,
+    is_of_sample,
     read_binary,
     read_payload,
     read_text,
@@ -68,6 +69,7 @@ class Values:
         if route.is_repeated is not None:
             is_old = route.is_repeated(document, retained, now_s) or retained
         stated_s = stated_time(document) if is_old or not route.owner else None
+        is_sample = stated_s is not None and is_of_sample(document)
         if route.shape is not None and not isinstance(document, LeftOut):
             document = route.shape(document)
         if isinstance(document, str):
@@ -82,7 +84,7 @@ class Values:
             leaves = self._with_texts(topic, leaves, payload)
         if not leaves and not topic.columns:
             leaves = {"": LeftOut(NO_VALUES)}
-        self._take_leaves(topic, leaves, is_old, payload, stated_s)
+        self._take_leaves(topic, leaves, is_old, payload, stated_s, is_sample=is_sample)
         if not is_old and route.name and not topic.columns.keys() <= leaves.keys():
             for parent in _replaced(topic, leaves, document):
                 for key, column in topic.columns.items():
@@ -178,6 +180,8 @@ class Values:
         is_old: bool,
         payload: bytes,
         stated_s: float | None = None,
+        *,
+        is_sample: bool = False,
     ) -> None:
         route = topic.route
         columns = self._columns
@@ -203,7 +207,9 @@ class Values:
                 cycle = column.trait.reset.render(read_text(payload) or "") or column.sensor.cycle
                 column.sensor = attrs.evolve(column.sensor, cycle=cycle)
             if column.sensor.measured_s != measured_s:
-                column.sensor = attrs.evolve(column.sensor, measured_s=measured_s)
+                column.sensor = attrs.evolve(
+                    column.sensor, measured_s=measured_s, is_sample=is_sample
+                )
             is_doubtful = route.repeats_offline or topic.text in self._availability
             if is_old or (is_doubtful and columns.is_offline(column)):
                 columns.hold(column, raw, stated_s)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from gossipfl.sources.live.report import sensor_views
 from gossipfl.sources.live.rows import time_text
 from gossipfl.sources.mqtt import values
 from gossipfl.sources.mqtt.decoder import Decoder
@@ -67,3 +68,60 @@ async def test_a_whole_row_from_a_wrong_clock_stays_together(rig, autojump_clock
         publish(rig, "lab", time=START_S - 3600, flow=3.5, moisture=22.2)
         await rig.minute({})
     assert cells(rig.card, "lab.moisture")[0] == "22.2"
+
+
+async def send(rig, delays_s, key="time"):
+    """One message in each row."""
+    for delay_s in delays_s:
+        publish(rig, "lab", **{key: round(rig.clock() - delay_s)}, moisture=22.2)
+        await record(rig, 1)
+
+
+@pytest.mark.parametrize("key", ["time", "measured_at"])
+@pytest.mark.parametrize("lag_s", [90, 3600, 400 * 86_400])
+async def test_a_steady_lag_counts_by_arrival_also_after_a_restart(rig, autojump_clock, lag_s, key):
+    async with rig.run():
+        await send(rig, [lag_s, lag_s + 4, lag_s - 3, lag_s, lag_s + 1], key)
+    assert "counts by arrival" in rig.named("source.warning")[-1]["warning"]
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        await send(rig, [lag_s, lag_s], key)
+        assert not recorder.late.take("")
+    assert cells(rig.card, "lab.moisture")[3:7] == ["22.2"] * 4
+
+
+@pytest.mark.parametrize(
+    ("key", "delays_s"),
+    [
+        ("time", [3600, 4000, 3700, 5000, 3600]),
+        ("time", [3600, 3660, 3720, 3780, 3840]),  # one result, repeated
+        ("sampled_at", [3600] * 5),
+    ],
+)
+async def test_many_results_stay_late_and_the_status_says_so(rig, autojump_clock, key, delays_s):
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        await send(rig, delays_s, key)
+        assert len(recorder.late.take("")) == 5
+        assert any("earlier row" in view.text for view in sensor_views(recorder))
+    assert not any(cells(rig.card, "lab.moisture"))
+
+
+async def test_a_batch_of_results_is_no_steady_lag(rig, autojump_clock):
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        for second in range(9):
+            publish(rig, "lab", time=START_S - 3600 + second, moisture=20.5 + second)
+        assert len(recorder.late.take("")) == 9
+
+
+@pytest.mark.parametrize(("before_s", "delay_s"), [([], 4200), ([0], 600), ([], 600)])
+async def test_a_late_result_goes_by_the_present_clock_of_its_sender(
+    rig, autojump_clock, before_s, delay_s
+):
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        await send(rig, [3600] * 5 + before_s)
+        sample_s = rig.clock() - 600
+        await send(rig, [delay_s])
+        assert recorder.late.take("")[-1][1] == pytest.approx(sample_s, abs=1)
