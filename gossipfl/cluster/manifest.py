@@ -16,11 +16,13 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.protection import Protection
+from gossipfl.cluster.signed_rules import read_rule, write_rule
 from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import unpack_floats
 from gossipfl.common.conversion import Reader
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import without_unit
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis, ExampleScale, UnitRows, parse_basis
 from gossipfl.data.transforms.pieces import Pieces
@@ -408,8 +410,11 @@ def _read_columns(columns: Any) -> tuple[str, ...] | int:
     return columns if isinstance(columns, int) else tuple(map(str, columns))
 
 
-_READER: Final = Reader({Start: Start, Layer: declare, tuple[str, ...] | int: _read_columns})
+_READER: Final = Reader(
+    {Start: Start, Layer: declare, ColumnRule: read_rule, tuple[str, ...] | int: _read_columns}
+)
 WRITER.special[Layer] = describe
+WRITER.special[ColumnRule] = write_rule
 # The signed body omits later fields that have their defaults. So manifests of format 1 keep their
 # bytes, and older nodes can read all manifests without new features.
 _FIRST_FIELDS: Final = {"columns", "target", "classes", "values", "windowing", "dimensions"}

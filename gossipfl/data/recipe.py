@@ -53,6 +53,7 @@ class ColumnRule:
     marked: whether an additional input is 1 for a missing reading.
     values: labels of a category, in the order of their inputs.
     unit: numbers in other units are converted to this one. "" disables conversion.
+    is_fill_given: whether the owner has chosen `fill`, so that no estimate replaces it.
     Raises ConfigError.
     """
 
@@ -62,6 +63,7 @@ class ColumnRule:
     marked: bool = False
     values: tuple[str, ...] = attrs.field(default=(), converter=_strings)
     unit: str = ""
+    is_fill_given: bool = False
 
     @classmethod
     def of_texts(cls, values: Sequence[str], *, marked: bool = False) -> Self:
@@ -89,6 +91,12 @@ class ColumnRule:
     def is_plain(self) -> bool:
         """Whether the input equals the reading, unless that is missing."""
         return self.kind in ("number", "flag") and not self.marked and not self.offset
+
+    def filled_with(self, reading: float | None) -> Self:
+        """This rule with the owner's replacement for missing readings, if there is one."""
+        if reading is None:
+            return self
+        return attrs.evolve(self, fill=reading - self.offset, is_fill_given=True)
 
     def names(self, column: str) -> tuple[str, ...]:
         """Names of the inputs from this column."""

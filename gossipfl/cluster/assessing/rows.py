@@ -47,7 +47,7 @@ def fit_imputer(schema: Schema, rows: Exact, extent: Floats) -> Imputer | None:
     """None for windows, which hold their last reading, and if nothing can be estimated.
 
     A model has learnt the gaps of a marked column, so these are not estimated. Neither are those
-    that a recipe reads as 0: with `--fill heating=0`, an owner says that a gap means "off".
+    with a number from --fill. Recipes up to release 0.8 do not name these, but it is often 0.
     """
     width = schema.width
     if schema.inputs != width or not 2 <= width <= min(IMPUTED_MAX, len(rows) // 2):
@@ -55,7 +55,8 @@ def fit_imputer(schema: Schema, rows: Exact, extent: Floats) -> Imputer | None:
     estimated = np.zeros(width, np.float32)
     for rule, places in zip(schema.rules, schema.places, strict=True):
         means_zero = bool(schema.recipe) and rule.fill + rule.offset == 0
-        estimated[places[0]] = rule.kind in ("number", "flag") and not (rule.marked or means_zero)
+        is_fixed = rule.marked or rule.is_fill_given or means_zero
+        estimated[places[0]] = rule.kind in ("number", "flag") and not is_fixed
     if not estimated.any():
         return None
     mean = rows.mean(0)

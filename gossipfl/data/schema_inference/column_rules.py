@@ -22,8 +22,9 @@ def rule_for(finding: Finding, choices: Choices) -> ColumnRule:
     column = finding.column
     missing = float(column.missing.mean())
     marked = missing > MARKED_SHARE
+    fill = choices.fills.get(finding.name)
     if finding.kind == "flag":
-        return ColumnRule(kind="flag", fill=0.5, marked=marked)
+        return ColumnRule(kind="flag", fill=0.5, marked=marked).filled_with(fill)
     if column.kind == "words" or _has_stages(finding, choices):
         values = one_spelling(*labels_of(column), name_key)
         return ColumnRule.of_texts(sorted(values), marked=marked)
@@ -37,11 +38,10 @@ def rule_for(finding: Finding, choices: Choices) -> ColumnRule:
         unit = unit or DEGREES
     elif not named:
         unit = unit or column.unit
-    fill = choices.fills.get(finding.name)
     if fill is None and not (missing or column.offset):
         return ColumnRule(unit=unit)
-    own = _median(column, unit) if fill is None else fill - column.offset
-    return ColumnRule(fill=own, offset=column.offset, marked=marked, unit=unit)
+    usual = _median(column, unit) if fill is None else 0.0
+    return ColumnRule(fill=usual, offset=column.offset, marked=marked, unit=unit).filled_with(fill)
 
 
 def _has_stages(finding: Finding, choices: Choices) -> bool:

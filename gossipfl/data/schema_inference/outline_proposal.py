@@ -106,12 +106,13 @@ class OutlineProposer:
     def rule(self, column: ColumnOutline) -> ColumnRule:
         """How a column becomes inputs."""
         marked = column.share < 1 - MARKED_SHARE
+        fill = self.choices.fills.get(column.name)
         if column.form == "switch":
-            return ColumnRule(kind="flag", fill=0.5, marked=marked)
+            return ColumnRule(kind="flag", fill=0.5, marked=marked).filled_with(fill)
         if column.form == "words":
             return ColumnRule.of_texts(column.words, marked=marked)
-        fill = self.choices.fills.get(column.name, sum(column.used_range) / 2)
-        return ColumnRule(fill=fill, marked=marked, unit=column.unit)
+        middle = sum(column.used_range) / 2
+        return ColumnRule(fill=middle, marked=marked, unit=column.unit).filled_with(fill)
 
     def scale(self, column: ColumnOutline) -> tuple[float, float]:
         """(mean, deviation) of what is predicted of a column."""

@@ -261,6 +261,9 @@ class Proposer:
 
     def hints(self, timeline: Timeline, found: Proposal) -> Iterator[str]:
         """Remarks on what is probably not meant."""
+        for name in self.choices.fills:
+            if found.schema.named_rules.get(name, ColumnRule()).kind == "category":
+                yield f"--fill has no effect on {name}, because it has texts or stages"
         yield from rising_targets(timeline, found.schema)
         yield from find_hints(timeline, found.findings, found.schema, is_one_source=self.is_series)
 

@@ -259,11 +259,15 @@ def _rule(old: Schema, name: str, proposed: ColumnRule, named: Set[str]) -> Colu
     rule = old.named_rules.get(name)
     if rule is None or ("kind" in named and rule.kind != proposed.kind):
         return proposed
+    is_given = proposed.is_fill_given
+    fill = proposed.fill + (proposed.offset - rule.offset)
+    refilled = evolve(rule, fill=fill, is_fill_given=is_given)
     if not old.recipe:  # there, a missing reading follows from the others
-        return evolve(rule, fill=proposed.fill)
-    if rule.kind in ("flag", "category"):
-        return with_texts(rule, proposed.values)
-    return evolve(rule, fill=proposed.fill) if "fill" in named and rule.kind == "number" else rule
+        return refilled
+    has_chosen_state = rule.kind == "flag" and (is_given or rule.is_fill_given)
+    if "fill" in named and (rule.kind == "number" or has_chosen_state):
+        rule = refilled
+    return with_texts(rule, proposed.values) if rule.kind in ("flag", "category") else rule
 
 
 def _input_scale(

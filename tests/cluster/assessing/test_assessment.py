@@ -124,14 +124,15 @@ def test_an_evaluation_judges_the_estimates_of_predictions(train, tmp_path):
         assert train("power").evaluate(data).rmse == pytest.approx([error], rel=1e-3)
 
 
-def test_a_gap_that_the_owner_reads_as_0_is_not_estimated(tmp_path):
+@pytest.mark.parametrize(("fill", "gaps"), [(0, 3), (0, 0), (2, 0)])
+def test_a_gap_that_the_owner_fills_is_not_estimated(tmp_path, fill, gaps):
     features, power = readings(300, 0)
-    features[:3, 3] = NAN
+    features[:gaps, 3] = NAN
     path = tmp_path / "rows.csv"
     header = ",".join([*COLUMNS, "power"])
     np.savetxt(path, np.column_stack([features, power]), "%s", ",", header=header, comments="")
-    model = gossipfl.train(path, target="power", fill={"wind": 0}, epochs=2)
-    blind, calm = model.predict(rows([10, 12, NAN, 0], [10, 12, 0, 0]))
+    model = gossipfl.train(path, target="power", fill={"wind": fill}, epochs=2)
+    blind, calm = model.predict(rows([10, 12, NAN, 0], [10, 12, fill, 0]))
     assert blind == pytest.approx(calm)
     assert model.trained.experience.imputer.estimated.tolist() == [1, 1, 0, 1]
 
