@@ -182,11 +182,15 @@ def rollback(
 
     It reaches the devices as with `gossipfl release publish`.
     """
-    from gossipfl.operator.releases.publishing import withdraw_release
+    from gossipfl.operator.releases.publishing import AlreadyEnded, withdraw_release
 
     operator = _open(cluster, flags)
     subject = SETTINGS if settings else MODEL
-    file = withdraw_release(operator, subject)
+    try:
+        file = withdraw_release(operator, subject)
+    except AlreadyEnded as ended:
+        click.echo(ended)
+        return
     newest = operator.newest_release(subject)
     assert newest is not None
     click.echo(f"Release {newest.number} takes release {newest.withdraws} back")
@@ -260,7 +264,8 @@ def course(
 
     It reaches the devices as with `gossipfl release publish`.
     """
-    from gossipfl.operator.releases.publishing import release_course
+    from gossipfl.cluster.privacy.terms import STEPS
+    from gossipfl.operator.releases.publishing import came_with_definition, release_course
 
     operator = _open(cluster, flags)
     before = operator.newest_release(COURSE)
@@ -274,6 +279,13 @@ def course(
         click.echo("It has begun already. When most devices have new rows, add --new-rows.")
     elif before is not None:
         click.echo(f"It replaces run {before.number}. Privacy budget that was spent stays spent.")
+        if came_with_definition(before) and begun.steps < STEPS and not new_rows:
+            click.echo(
+                f"warning: `gossipfl cluster define` began run {before.number} with the whole "
+                f"budget, so --steps {steps} adds to the steps that devices have made since. To "
+                "choose the steps first, define with --yes and without --now.",
+                err=True,
+            )
     click.echo(describe_conspiracy(len(begun.members), begun.betrayed_epsilon))
     _send(operator, flags, COURSE, file, output, via)
     _tell_lacking(operator)
@@ -331,7 +343,8 @@ def groups(
     """Form the groups of secure aggregation, of all admitted devices that learn.
 
     Run it again after you have admitted or revoked devices. Existing groups stay, and three or
-    more new devices form new ones. Any other change needs your consent.
+    more new devices form new ones. Any other change needs your consent, unless `gossipfl cluster
+    define` has formed the groups and no device has them yet.
 
     \b
     gossipfl release groups
@@ -362,6 +375,13 @@ def groups(
         click.echo(grouping.RESTORED)
     elif not plan.is_new:
         click.echo("Nothing changes.")
+    if plan.ignores_size:
+        again = f"gossipfl release groups --size {wanted} --regroup{cluster_flag(operator.path)}"
+        click.echo(
+            f"warning: --size {wanted} has no effect on existing or named groups. `{again}` "
+            "divides all devices anew.",
+            err=True,
+        )
     _send(operator, flags, GROUPS, grouping.release_groups(operator, plan), output, via)
     _tell_lacking(operator)
 

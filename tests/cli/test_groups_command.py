@@ -277,3 +277,14 @@ def test_a_new_cluster_for_the_same_devices_warns_if_it_protects_less(ok, run):
     assert "--allow-downgrade" in said
     assert "8 protects less than 3" in create("weak", CREATE[-1], "--privacy", "epsilon=8")
     assert not create("same", CREATE[-1], "--privacy", "epsilon=3")
+
+
+def test_a_size_without_effect_gets_a_warning_whose_command_applies_it(ok, run):
+    ok(*SMALL)
+    admit("abcdef")
+    ok(*RELEASE)
+    assert not run(*RELEASE, "--size", "3")[2]
+    status, _, warning = run(*RELEASE, "--size", "6")
+    assert (status, released()) == (0, ("abc def", ""))
+    ok(*warning.split("`")[1].split()[1:])
+    assert released() == ("abcdef", "abcdef")

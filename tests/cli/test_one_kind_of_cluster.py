@@ -24,6 +24,7 @@ from gossipfl.operator.definitions.released_settings import note_adoption
 from gossipfl.operator.directory import CHOICES, Operator
 from gossipfl.operator.first_node.founding import open_alone
 from gossipfl.operator.places import find_cluster
+from gossipfl.operator.releases.grouping import current_groups
 from gossipfl.operator.viewer.offers import Standing
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.wire.releases import COURSE, GROUPS, SETTINGS
@@ -456,11 +457,20 @@ def test_released_settings_last_until_the_owner_ends_them(ok, monkeypatch, way):
     assert operator.manifest.training == former
 
 
-def test_settings_that_have_not_passed_enter_no_definition(ok, refused, monkeypatch):
+def test_settings_that_have_not_passed_enter_no_definition(ok, monkeypatch):
     operator = release_slower(ok, monkeypatch, "like", is_adopted=False)
     assert "Settings release 1 ends" in ok(*DEFINE, "--hidden", "9")
     assert operator.manifest.training.learning_rate == 0.25
-    assert "do not use its settings" in refused("release", "rollback", "--settings")
+    ok("release", "rollback", "--settings")
+    training = operator.manifest.training
+    assert decode_settings(operator.newest_release(SETTINGS).settings, training) == training
+
+
+def test_a_protected_cluster_needs_no_rollback_of_ended_settings(ok, monkeypatch):
+    operator = release_slower(ok, monkeypatch, "like", is_adopted=False)
+    ok(*DEFINE, "--like", "rows.csv", "--secure-aggregation")
+    assert "no device uses it" in ok("release", "rollback", "--settings")
+    assert operator.newest_release(SETTINGS).number == 1
 
 
 def test_groups_get_their_former_settings_with_the_printed_command(ok, refused, monkeypatch):
@@ -488,3 +498,45 @@ def test_a_node_says_that_it_does_not_join_a_created_cluster(ok):
     (sentence,) = said
     assert "does not join home" in sentence
     assert find_cluster(sentence.split("`")[1].split()[-1]) == operator.path
+
+
+@pytest.mark.parametrize("is_sent", [False, True])
+@pytest.mark.parametrize("flags", [("--size", "6"), ("--group", "a,b,c,d,e,f")])
+def test_the_groups_of_a_definition_change_freely_until_they_are_sent(ok, refused, flags, is_sent):
+    operator = begin(ok, "like")
+    admit(operator, *"abcdef")
+    assert "group 2" in ok(*DEFINE, "--like", "rows.csv", "--secure-aggregation")
+    if is_sent:
+        ok("release", "groups")
+        assert "add --regroup" in refused("release", "groups", *flags)
+        flags += ("--regroup",)
+    assert "a (host), b, c, d, e, f" in ok("release", "groups", *flags)
+    assert bool(current_groups(operator).consent) == is_sent
+
+
+def test_fewer_steps_after_the_run_of_a_definition_get_a_warning(ok, run):
+    admit(begin(ok, "like"), *"abcdefgh")
+    ok(*DEFINE, "--now", "--like", "rows.csv", "--privacy", "epsilon=3")
+    status, _, errors = run("release", "course", "--steps", "20")
+    assert status == 0
+    assert "without --now" in errors
+
+
+@pytest.mark.parametrize("way", ["like", "draft"])
+def test_the_fill_of_a_definition_outlasts_the_next_one(ok, way):
+    operator = begin(ok, way)
+    for change in (("--fill", "wet=50"), ("--hidden", "9")):
+        ok(*DEFINE, "--like", "rows.csv", *change)
+        air, wet = operator.manifest.schema.recipe
+        assert (air.is_fill_given, wet.is_fill_given, wet.fill) == (False, True, 50)
+
+
+def test_a_switch_takes_a_fill_and_a_text_says_that_it_does_not(run):
+    modes = "eco", "boost", "away"
+    rows = (f"{('on', 'off')[n % 2]},{modes[n % 3]},{n * 7 % 41 / 3:.2f}\n" for n in range(90))
+    Path("rows.csv").write_text("fan,mode,watts\n" + "".join(rows))
+    create = "cluster", "create", "home", "--like", "rows.csv", "--target", "watts"
+    _, said, errors = run(*create, "--fill", "fan=1", "--fill", "mode=1")
+    assert "--fill has no effect on mode" in said + errors
+    fan = Operator(find_cluster(None)).manifest.schema.named_rules["fan"]
+    assert (fan.kind, fan.fill, fan.is_fill_given) == ("flag", 1, True)

@@ -15,6 +15,7 @@ from gossipfl.operator.first_node.founding import open_alone, own_operator
 from gossipfl.operator.places import INVITING
 from gossipfl.operator.releases.grouping import current_groups, plan_groups, release_groups
 from gossipfl.operator.releases.publishing import release_settings, withdraw_release
+from gossipfl.operator.viewer.steering import OperatorSteering
 from gossipfl.protocol.invitations.passing import DIGEST_BYTES, PERMIT_KIND
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.wire.releases import SETTINGS
@@ -179,3 +180,27 @@ async def test_only_a_viewer_with_the_key_makes_members_dial(cluster, autojump_c
         device.own_knocks.replace("00" * DIGEST_BYTES, 2**40, "server:7411")
         await trio.sleep(1)
         assert bool(member.agent.peers.relaying.knocks.call) == (permit == "its own")
+
+
+@pytest.mark.parametrize("sender", ["none", "viewer", "another holder"])
+async def test_groups_of_a_definition_need_consent_once_a_member_can_have_them(
+    cluster, autojump_clock, tmp_path, sender
+):
+    rows = write(tmp_path / "a.csv", "idle", "cutting")
+    a = cluster.found_by("a", data=rows, target="state", secure_aggregation=True)
+    signer = cluster.operator
+    for name in "bcdef":
+        signer.admit(name, name.encode() * 32, ("peer",))
+    if sender == "another holder":
+        signer = Operator(shutil.copytree(signer.path, tmp_path / "laptop"))
+    async with cluster.open():
+        await trio.sleep(5)
+        file = release_groups(signer, plan_groups(signer, switches_on=True))
+        if sender == "viewer":
+            steering = OperatorSteering(signer, cluster.watch(), cluster.viewing_device)
+            await trio.sleep(5)
+            await steering.receipts()
+        elif sender == "another holder":
+            await a.agent.take_release(file)
+        await trio.sleep(10)
+    assert bool(plan_groups(cluster.operator, 6).consequence) == (sender != "none")

@@ -45,6 +45,7 @@ from gossipfl.protocol.security.revocations import (
     split_lists,
 )
 from gossipfl.protocol.security.signed import SIGNATURE_BYTES
+from gossipfl.protocol.wire.releases import GROUPS
 
 # Days before its end from which a certificate is renewed. Warnings begin much later.
 RENEW_DAYS: Final = 90
@@ -123,9 +124,14 @@ def merge_release(operator: Operator, signed: bytes, *, is_adopted: bool) -> Non
     with operator.locked():
         present = operator.manifest.id
         stored = read_present(path, FILE_MAX)
-        if _rank(file, authority, present) > _rank(stored, authority, present):
+        is_newer = _rank(file, authority, present) > _rank(stored, authority, present)
+        if is_newer:
             write_private(path, file)
         note_adoption(operator, release, is_adopted=is_adopted)
+    if is_newer and release.subject == GROUPS:
+        from gossipfl.operator.releases.grouping import note_sent  # few clusters have groups
+
+        note_sent(operator)
 
 
 def merge_files(present: Files, other: Files, authority: bytes) -> dict[str, bytes]:

@@ -56,6 +56,12 @@ def arrange(
     return tuple(groups)
 
 
+def has_sizes(groups: Sequence[Group], size: int) -> bool:
+    """Whether a new division of their devices by this size would give groups as large as these."""
+    sizes = sorted(map(len, groups))
+    return sizes == sorted(map(len, divide(sum(sizes), size)))
+
+
 def _divided(devices: Group, size: int | None) -> list[Group]:
     return [devices[each.start : each.stop] for each in divide(len(devices), size)]
 

@@ -5,12 +5,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.cluster.groups import Group, Groups, Member, keys_of, read_groups
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.groups import compose_groups
 from gossipfl.cluster.releases.release import COURSE_MAX, Release
+from gossipfl.cluster.releases.slices import SALT_BYTES
 from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.common.listing import join, join_names
 from gossipfl.errors import ConfigError, StateError
@@ -18,12 +19,15 @@ from gossipfl.operator import ledger
 from gossipfl.operator.definitions.chips import chip_names, protected_learners
 from gossipfl.operator.directory import RELEASES, VIEWER, Operator
 from gossipfl.operator.places import cluster_flag
-from gossipfl.operator.releases.arranging import Keys, arrange, exposed, keys_in, movers
+from gossipfl.operator.releases.arranging import Keys, arrange, exposed, has_sizes, keys_in, movers
 from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.protocol.wire.releases import GROUPS
 
-# The keys of all groups that were ever released. Members can have recorded the sums of each.
+# The keys of all groups that can have reached devices. Members can have recorded their sums.
 HISTORY: Final = "groups-history.json"
+# Groups have no slices, so their salt can mark those that `cluster define` has chosen by itself.
+# It writes no file of them, so they enter the history only when a viewer has a link.
+_WITH_DEFINITION: Final = b"\1" * SALT_BYTES
 RESTORED: Final = (
     "This directory was restored from a backup, and lacks groups and devices from after it. Those "
     "devices stop training, and a device that has trained in such a group refuses its new one. "
@@ -43,6 +47,8 @@ class GroupPlan:
     after: number of the release that it replaces, or 0.  is_new: whether it differs from that.
     is_restored: whether the directory was restored from a backup since that release.
     consequence: the sentence to which the operator has to consent, or "".
+    switches_on: whether it comes with the definition that switches secure aggregation on.
+    ignores_size: whether the size that was asked for has formed no group, and they have others.
     """
 
     groups: Groups
@@ -50,6 +56,8 @@ class GroupPlan:
     is_new: bool
     is_restored: bool
     consequence: str
+    switches_on: bool = False
+    ignores_size: bool = False
 
 
 def plan_groups(
@@ -90,9 +98,15 @@ def plan_groups(
     is_restored = operator.ledger.numbers_from > after
     named = _named(chosen, devices)
     out = frozenset(keys_of(admitted)) - set(keys_of(devices))
-    groups = arrange(former.groups, devices, named, size, regroup=regroup, without=out)
-    earlier = _read_history(operator) | keys_in(former.groups)
-    added = keys_in(groups) - keys_in(former.groups)
+    # A device that has made a sum nevertheless refuses another group, since it lacks the consent.
+    used = () if _are_unsent(operator) and not is_restored else former.groups
+    groups = arrange(used, devices, named, size, regroup=regroup, without=out)
+    is_unchosen = newest is not None and newest.salt == _WITH_DEFINITION
+    may_divide = (regroup or is_unchosen) and not named and keys_in(groups) == keys_in(used)
+    if size is not None and may_divide and not has_sizes(groups, size):
+        groups = arrange((), devices, (), size, regroup=regroup)
+    earlier = _read_history(operator) | keys_in(used)
+    added = keys_in(groups) - keys_in(used)
     moved = movers(earlier | added) & {key for each in added for key in each}
     # A device can miss releases, so consent lasts. After a restore, it could cover later changes.
     lasting = () if is_restored else former.consent
@@ -107,24 +121,44 @@ def plan_groups(
         )
     consequence = _consequence(operator, exposed(earlier, added)) if moved else ""
     is_new = planned != former or is_restored
-    return GroupPlan(planned, after, is_new, is_restored, UNKNOWN if is_general else consequence)
+    if is_general:
+        consequence = UNKNOWN
+    placed = {key for group in (*used, *named) for key in keys_of(group)}
+    has_new_group = any(map(placed.isdisjoint, added))
+    ignores_size = size is not None and not has_new_group and not has_sizes(groups, size)
+    return GroupPlan(planned, after, is_new, is_restored, consequence, switches_on, ignores_size)
 
 
 def release_groups(operator: Operator, plan: GroupPlan) -> bytes:
     """The file for the devices. Raises ConfigError if the plan is outdated."""
     if not plan.is_new:
+        note_sent(operator)
         return read_bytes(operator.path / RELEASES[GROUPS], FILE_MAX)
 
     def composed(number: int, newest: Release | None) -> tuple[Release, bytes]:
         if (newest.number if newest else 0) != plan.after:
             raise ConfigError("another command has just changed the groups: run this one again")
-        # Before the release, so that no crash leaves a group out.
-        every = _read_history(operator) | keys_in(plan.groups.groups)
-        listed = sorted(sorted(map(bytes.hex, each)) for each in every)
-        write_private(operator.path / HISTORY, json.dumps(listed).encode())
-        return compose_groups(number, operator.joined.id, plan.groups), b""
+        release = compose_groups(number, operator.joined.id, plan.groups)
+        if plan.switches_on:
+            return evolve(release, salt=_WITH_DEFINITION), b""
+        _add_to_history(operator, plan.groups)  # first, so that no crash leaves a group out
+        return release, b""
 
     return operator.release(GROUPS, composed)
+
+
+def note_sent(operator: Operator) -> None:
+    """From now on, the present groups can have made sums. Raises StateError."""
+    if _are_unsent(operator):
+        with operator.locked():
+            _add_to_history(operator, current_groups(operator))
+
+
+def _are_unsent(operator: Operator) -> bool:
+    newest = operator.newest_release(GROUPS)
+    if newest is None or newest.salt != _WITH_DEFINITION:
+        return False
+    return not keys_in(read_groups(newest.settings).groups) <= _read_history(operator)
 
 
 def current_groups(operator: Operator) -> Groups:
@@ -208,6 +242,12 @@ def _consequence(operator: Operator, keys: Set[bytes]) -> str:
             else f"{shown}."
         )
     )
+
+
+def _add_to_history(operator: Operator, groups: Groups) -> None:
+    every = _read_history(operator) | keys_in(groups.groups)
+    listed = sorted(sorted(map(bytes.hex, keys)) for keys in every)
+    write_private(operator.path / HISTORY, json.dumps(listed).encode())
 
 
 def _read_history(operator: Operator) -> set[Keys]:

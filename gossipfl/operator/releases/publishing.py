@@ -116,7 +116,7 @@ def release_course(
     newest = operator.newest_release(COURSE)
     if newest is not None and steps == STEPS and not has_new_rows:
         former = read_course(newest.settings)
-        is_begun = newest.salt == _WITH_DEFINITION and newest.manifest_id == manifest.id
+        is_begun = came_with_definition(newest) and newest.manifest_id == manifest.id
         if is_begun and set(members) == set(former.members):
             return read_bytes(operator.path / RELEASES[COURSE], FILE_MAX), former
         _refuse_spent(former, newest.number, members)
@@ -128,6 +128,10 @@ def release_course(
         return compose_course(number, manifest.id, course.body, salt), b""
 
     return operator.release(COURSE, composed), course
+
+
+def came_with_definition(course: Release) -> bool:
+    return course.salt == _WITH_DEFINITION
 
 
 def check_members(operator: Operator, terms: Privacy) -> None:
@@ -169,6 +173,10 @@ def read_changes(path: Path) -> dict[str, Any]:
     return changes
 
 
+class AlreadyEnded(ConfigError):
+    """The settings to withdraw are not in force, and protected devices take no withdrawal."""
+
+
 def withdraw_release(operator: Operator, subject: int = MODEL) -> bytes:
     """The file that ends the newest release of a subject. Raises ConfigError if there is none."""
     manifest_id = operator.manifest.id
@@ -208,8 +216,10 @@ def _undone(operator: Operator, release: Release) -> bytes:
         for name, value in read_values(release.settings).items()
         if value != before[name] and value == getattr(manifest.training, name)
     }
-    if not changes or manifest.privacy:
-        raise ConfigError(f"{ended}. The devices do not use its settings")
+    if manifest.privacy or (manifest.has_groups and not changes):
+        raise AlreadyEnded(f"A definition has ended release {release.number}: no device uses it.")
+    if not changes:
+        return encode_settings(manifest.training)
     if manifest.has_groups:
         flags = as_flags(changes) + cluster_flag(operator.path)
         raise ConfigError(

@@ -10,7 +10,7 @@ import trio
 
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.publishing import Plan
-from gossipfl.errors import ConfigError
+from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.roster import Device
 from gossipfl.node.dropped_files import DroppedFile
 from gossipfl.node.opened_device import OpenedDevice
@@ -18,10 +18,12 @@ from gossipfl.operator import ledger
 from gossipfl.operator.beside import local_addresses
 from gossipfl.operator.directory import RELEASES, Operator
 from gossipfl.operator.members.syncing import DirectorySync
+from gossipfl.operator.releases.grouping import note_sent
 from gossipfl.operator.releases.publishing import release_model, withdraw_release
 from gossipfl.operator.viewer.receipts import Receipts
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.membership.records import id_of
+from gossipfl.protocol.wire.releases import GROUPS
 from gossipfl.standalone.model_files import read_model_file
 
 # Seconds between two looks at the cluster's directory, which other commands change.
@@ -56,6 +58,9 @@ class OperatorSteering:
             for each in self._files:
                 if reason := await each.look(self._run_blocking):
                     observer.emit("operator.refused", file=each.path.name, reason=reason)
+            if len(self._viewer.links.mesh) and (self._operator.path / RELEASES[GROUPS]).exists():
+                with suppress(GossipFLError):  # devices check the consent in any case
+                    await self._run_blocking(note_sent, self._operator)
 
     async def revoke(self, name: str) -> str:
         """Exclude a device from the cluster, with all its machines."""
