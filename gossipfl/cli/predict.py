@@ -243,13 +243,11 @@ def _predict(
             answer_requests(lines, model, chosen, of_stream(), output)
     elif start is None or start.ended or not task.answers_each_row:
         if start is not None and output.as_json:
-            # On a grid, several lines of a file can form one row.
-            output.ids.answers_all = schema.grid is None and answers_all_ids(schema, given)
+            # No caller waits for a line of a whole log, so skipped rows get none, as in a file.
             note_all_ids(start.content, output)
         with file_of(file) if start is None else spooled(start) as copy:
             read = partial(printer.predict_file, task.builder, copy)
             read_matched(read, copy, model.manifest.schema, given, machine, print_note)
-        output.ids.refuse_rest(output.file)
     else:
         own = of_stream()
         output.ids.answers_all = answers_all_ids(schema, own)

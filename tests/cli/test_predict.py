@@ -352,9 +352,20 @@ def test_evaluate_says_if_the_shared_model_is_far_better(tmp_path, own, shared, 
     assert ("use --shared" in result.stderr) == is_noted
 
 
-def test_each_id_of_an_ended_pipe_gets_a_line_in_order(run, values, typed):
+def test_each_line_for_a_piped_log_has_values_and_its_id(run, values, typed):
     typed("id,a,b\nw,1,2\nx,,\ny,3,4\nz,,\n")
     _, printed, _ = run("predict", "-", "--json", "--model", values)
     records = map(json.loads, printed.splitlines())
-    statuses = [(record["id"], record.get("status")) for record in records]
-    assert statuses == [("w", None), ("x", 422), ("y", None), ("z", 422)]
+    assert [(record["id"], "values" in record) for record in records] == [("w", True), ("y", True)]
+
+
+@pytest.mark.parametrize("source", ["capture.txt", "-"])
+def test_the_header_can_be_in_any_line(run, values, typed, monkeypatch, source):
+    text = "warming up\n" * 240 + "a,b\n" + "1,2\n3,4\n" * 100
+    Path("capture.txt").write_text(text)
+    typed(text)
+    monkeypatch.setattr("gossipfl.standalone.textinput.START_BYTES_MAX", 20)  # it stays open
+    command = "--json", "--model", values, "--header"
+    _, printed, _ = run("predict", source, *command, "241")
+    assert [json.loads(line)["line"] for line in printed.splitlines()] == [*range(242, 442)]
+    assert "no names in line 900" in run("predict", "capture.txt", *command, "900")[2]

@@ -16,7 +16,12 @@ from gossipfl.data.cleaning.timeline import is_reversed
 from gossipfl.data.cursors.files import Mark, is_still
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.text.appended import complete_size, has_later_header, read_appended
+from gossipfl.data.readers.text.appended import (
+    bytes_above,
+    complete_size,
+    has_later_header,
+    read_appended,
+)
 from gossipfl.data.readers.text.encoding import scan_file
 from gossipfl.data.readers.text.layout import HEAD_LINES
 from gossipfl.data.readers.text.reader import LineReader, begin_text
@@ -162,7 +167,8 @@ class Cursor:
         """Read the first rows, or all up to `end` if later ones need more than their layout."""
         path = self.path
         start = self.mark.size
-        size = (end > 2 * HEAD_BYTES and complete_size(path, HEAD_BYTES)) or end
+        head_bytes = HEAD_BYTES + bytes_above(path, query.given.header)
+        size = (end > 2 * head_bytes and complete_size(path, head_bytes)) or end
         table, reader = begin_text(path, query.selection, query.given, size=size)
         if size < end and (is_reversed(table) or has_later_header(path, reader.layout)):
             rows = self.read_start(query, size := end)

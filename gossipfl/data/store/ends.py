@@ -15,7 +15,12 @@ from gossipfl.data.cursors.files import Mark
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.endings import is_text
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.text.appended import PART_BYTES, complete_size, has_later_header
+from gossipfl.data.readers.text.appended import (
+    PART_BYTES,
+    bytes_above,
+    complete_size,
+    has_later_header,
+)
 from gossipfl.data.readers.text.sections import HeaderChanged
 from gossipfl.data.sources import is_log, merged
 from gossipfl.data.table import Table
@@ -54,12 +59,13 @@ class Ends:
         selection = selection or builder.input_selection(given)
         grid = builder.schema.grid
         query = Query(selection, given, lambda table: is_log(table, selection, grid))
-        if size <= 2 * HEAD_BYTES or not self._examine(path, query, size):
+        head_bytes = HEAD_BYTES + (bytes_above(path, given.header) if size else 0)
+        if size <= 2 * head_bytes or not self._examine(path, query, size, head_bytes):
             return
         head = self._head
         rows = builder.schema.windowing.length
         least = HEAD_BYTES + int(rows * self._row_bytes) + LOG_BYTES * head.is_log
-        sizes = [parts * least for parts in PARTS if HEAD_BYTES + parts * least < size]
+        sizes = [parts * least for parts in PARTS if head_bytes + parts * least < size]
         with suppress(HeaderChanged):
             for wanted, following in pairwise([*sizes, size if len(sizes) == len(PARTS) else 0]):
                 if wanted > PART_BYTES:
@@ -69,12 +75,12 @@ class Ends:
                 cursor.seek(path.stat().st_size - wanted)
                 yield merged(cursor.read_on().table, selection, grid)[0]
 
-    def _examine(self, path: Path, query: Query, size: int) -> bool:
+    def _examine(self, path: Path, query: Query, size: int, head_bytes: int) -> bool:
         """Whether the layout of the first rows holds for the last ones."""
         asked = path, query.selection, query.given
         if asked != self._asked or not self._searched.is_at(path):
             head = Cursor(path)
-            table = head.read_start(query, complete_size(path, HEAD_BYTES)).table
+            table = head.read_start(query, complete_size(path, head_bytes)).table
             self._searched = Mark()
             self._asked = asked
             self._head = head

@@ -73,6 +73,11 @@ def find_header(
     target: str,
 ) -> tuple[Header, Iterator[str]]:
     """The header, and the lines after `Header.waiting`. See `stream_rows`. Raises DataError."""
+    if given.header is not None and given.header > 1:
+        skipped = sum(1 for _ in zip(range(given.header - 1), lines, strict=False))
+        at_once = attrs.evolve(given, header=1)
+        header, lines = find_header(lines, max(ready - skipped, 0), name, wanted, at_once, target)
+        return attrs.evolve(header, number=header.number + skipped), lines
     waiting = list(itertools.islice(lines, min(ready, HEAD_LINES)))
     if sum(not is_blank(line) for line in waiting) < SURE_LINES:
         lines = itertools.chain(waiting, lines)

@@ -136,3 +136,14 @@ def test_a_file_without_a_whole_example_is_refused(tmp_path):
     path.unlink()
     with pytest.raises(DataError, match="cannot read"):
         read_recent(path, task_of(schema).builder, PLAIN, None)
+
+
+def test_the_header_can_follow_more_messages_than_the_first_part_holds(tmp_path, monkeypatch):
+    monkeypatch.setattr(ends, "HEAD_BYTES", 2000)
+    path = tmp_path / "log.csv"
+    write_log(path, 900)
+    builder = task_of(infer_schema(path, "heating")).builder
+    newest = read_recent(path, builder, PLAIN, None).values[-1]
+    path.write_text("warming up\n" * 400 + path.read_text())
+    found = read_recent(path, builder, attrs.evolve(PLAIN, header=401), None).values[-1]
+    np.testing.assert_array_equal(found, newest)

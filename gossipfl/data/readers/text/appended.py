@@ -9,6 +9,7 @@ from gossipfl.common.records import frozen
 from gossipfl.data.readers.text.encoding import (
     CHUNK,
     FALLBACK,
+    LINE_BYTES_MAX,
     LineLimit,
     is_mostly_utf8,
     utf16_byte_order,
@@ -131,3 +132,14 @@ def _decode(content: bytes, encoding: str | None) -> str:
         except UnicodeDecodeError:
             encoding = "utf-8" if is_mostly_utf8(content) else FALLBACK
     return content.decode(encoding, "replace")
+
+
+def bytes_above(path: Path, line: int | None) -> int:
+    """The size of the lines before the one with this number, such as messages above a header."""
+    if not line:
+        return 0
+    with path.open("rb") as file:
+        for _ in range(line - 1):
+            if not file.readline(LINE_BYTES_MAX):
+                break
+        return file.tell()

@@ -89,8 +89,10 @@ def find_layout(
     numbered = [(n, line) for n, line in numbered if not is_boot_line(line)]
     if told:
         numbered = [(n, line) for n, line in numbered if n > 1]
-    if given.header is not None:
+    if given.header is not None and numbered:
         numbered = [(n, line) for n, line in numbered if n >= given.header]
+        if not numbered:
+            raise TooFewRows(f"{source}: found no names in line {given.header}; check --header")
     if not numbered:
         raise TooFewRows(f"{source}: empty; its first line must name the columns")
     ruled = numbered  # dashes below the header show where cells end

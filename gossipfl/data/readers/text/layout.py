@@ -1,6 +1,7 @@
 """Splits the lines of a text into cells."""
 
 import csv
+import sys
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
@@ -86,6 +87,11 @@ class Layout:
         if (self.least or self.width) <= len(cells) <= self.width:
             return cells + [""] * (self.width - len(cells))
         return None
+
+
+def head_lines(header: int | None) -> int:
+    """The number of first lines that show a layout.  header: the line that --header names."""
+    return min((header or 0) + HEAD_LINES, sys.maxsize)
 
 
 def split(lines: Iterable[str], separator: str) -> Iterator[Cells]:

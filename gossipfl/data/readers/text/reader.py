@@ -29,7 +29,7 @@ from gossipfl.data.readers.text.encoding import TextFile, scan_file
 from gossipfl.data.readers.text.header import find_layout
 from gossipfl.data.readers.text.kinds import ODD_SHARE, find_kinds
 from gossipfl.data.readers.text.label_files import with_label_file
-from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, split, split_plainly
+from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, head_lines, split, split_plainly
 from gossipfl.data.readers.text.messages import MessageReader, find_messages
 from gossipfl.data.readers.text.monitor import MonitorRows, find_monitor_rows
 from gossipfl.data.readers.text.plain import read_plain
@@ -182,7 +182,7 @@ def read_text(path: Path, selection: Selection, given: FileFormat = PLAIN) -> Ta
     table, reader = begin_text(path, selection, given)
     if reader.layout.where and not len(table):
         file = scan_file(path, given.encoding)
-        sample = _open(file, _read_head(file), selection, given, selection.likely).sample
+        sample = _open(file, _read_head(file, given), selection, given, selection.likely).sample
         raise reader.layout.where.no_rows(str(path), sample)
     return with_label_file(path, table)
 
@@ -199,7 +199,7 @@ def begin_text(
     likely: names in the header, beside those of the selection.  size: in bytes, or None for all.
     """
     file = scan_file(path, given.encoding, size)
-    head = _read_head(file)
+    head = _read_head(file, given)
     likely = [*likely, *selection.likely]
     request = _request(selection, given, likely)
     for sibling in find_siblings(path, request):
@@ -289,11 +289,12 @@ def find_odd(columns: Iterable[Column]) -> set[str]:
     }
 
 
-def _read_head(file: TextFile) -> list[str]:
+def _read_head(file: TextFile, given: FileFormat) -> list[str]:
+    count = head_lines(given.header)
     with file.open() as handle:
-        lines = itertools.islice(handle, HEAD_LINES)
+        lines = itertools.islice(handle, count)
         head = next(in_blocks(lines, 1, len, HEAD_CHARS), [])
-    if not file.ended and len(head) < HEAD_LINES and len(head) > 2:
+    if not file.ended and len(head) < count and len(head) > 2:
         head = head[:-1]
     return head
 
