@@ -13,7 +13,7 @@ from gossipfl.tasks.live.deviations import describe_change, describe_sequel
 
 # Longest text of a field, such as an error message.
 FIELD_MAX: Final = 400
-# The first events of a run.
+# The first events of a run. All but the last also occur when a running node opens a model.
 _STARTS: Final = frozenset(
     {"data.opened", "app.large", "app.opened", "kernels.warming", "node.starting"}
 )
@@ -144,18 +144,18 @@ class Summary:
         self._groups: dict[tuple[str, ...], _Group] = {}
         # Problems that have not been solved, by event and the fields that they are about.
         self._problems: dict[tuple[str, ...], list[_Group]] = {}
-        self._switches = False
+        # The last event of a run, if those after it turn out to begin the next one.
+        self._before_start: Mapping[str, Any] | None = None
 
     def add(self, event: Mapping[str, Any]) -> None:
         """Take the next event of the log."""
         name = event["event"]
-        # A switch to another definition repeats the first steps of a start.
-        self._switches = name == "definition.switching" or (
-            self._switches and name not in ("node.starting", "node.ready")
-        )
-        if name in _STARTS and not self._switches and self._runs and self._before is not None:
-            self._add({"event": INTERRUPTED, "time_s": self._before["time_s"]})
-            self._runs = False
+        if name in _STARTS:
+            self._before_start = self._before_start or self._before
+        if name == "node.starting" and self._runs and self._before_start is not None:
+            self._add({"event": INTERRUPTED, "time_s": self._before_start["time_s"]})
+        if name in ("node.starting", "node.ready", ROUND):
+            self._before_start = None
         self._runs = name == "node.starting" or (self._runs and name != "node.stopped")
         self._add(event)
         self._before = event

@@ -233,3 +233,12 @@ def test_a_lasting_change_is_told_with_its_day_and_no_event_lasts_from_a_time_to
     )
     assert brief.text == "Unusual at 14:05: flow, power."
     assert change.text.startswith("flow has been higher since Tuesday 14:05. The node now takes")
+
+
+@pytest.mark.parametrize("step", ["kernels.warming", "data.opened", "app.opened"])
+def test_a_node_that_opens_its_model_after_its_start_had_no_power_cut(step):
+    start = {"name": "attic", "cluster": "home", "resumed_rounds": 0}
+    run = [(0, "node.starting", start), (1, step, {}), (2, "node.ready", {})]
+    assert INTERRUPTED not in [note.event for note in notes_of(*run)]
+    notes = notes_of(*run, (60, step, {}), (61, "node.starting", start))
+    assert [note.event for note in notes].count(INTERRUPTED) == 1
