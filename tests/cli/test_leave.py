@@ -98,6 +98,7 @@ def test_a_device_comes_back_with_the_printed_command(ok, home, start):
     assert ok("leave") == said
     back = start(*shlex.split(said.splitlines()[-1])[2:])
     assert (back.manifest, back.saved.model.rounds) == (PLAIN, 9)
+    assert back.config.alarm == ("busy",)
 
 
 def write_join_file(home: Home, cluster: str) -> str:
@@ -300,6 +301,8 @@ def test_a_joined_cluster_with_another_task_is_not_blocked_by_saved_alarms(ok, h
     key = home.device_key().public
     Path("a.join").write_bytes(Operator.create(Path("yard"), heat).admit("a", key, ("peer",)))
     assert start("--join", "a.join", "--data", "heat.csv").manifest == heat
+    back = start("--join", str(home.path / "former/admission.join"))
+    assert back.config.alarm == ("state = busy",)
 
 
 @pytest.mark.parametrize("flags", [(), ("--erase", "--yes")])

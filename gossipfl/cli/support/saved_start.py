@@ -20,7 +20,7 @@ from gossipfl.node.saved_settings.writing import repeated_flags, with_flags, wri
 from gossipfl.node.settings import ANSWER_KEYS, given_config
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home, is_locked
-from gossipfl.runtime.state.moving import FORMER
+from gossipfl.runtime.state.moving import FORMER, JOINING, stored_admission
 from gossipfl.runtime.state.settings_file import NAME, find_settings_file
 
 # Settings that can name a Python module.
@@ -73,7 +73,7 @@ class Start:
             return self
         if join is not None:
             take_join(self.settings, join, role="peer")
-        if not has_other_task(Home(state), self.settings):
+        if _is_back(Home(state)) or not has_other_task(Home(state), self.settings):
             return evolve(self, has_joined=True)
         flags = ", ".join(map(flag_of, keys))
         _say(f"these saved options are not used, because they belong to the former task: {flags}")
@@ -171,6 +171,17 @@ def _read_config(config: Path | None) -> dict[str, Any]:
     if not config.is_file():
         raise ConfigError(f"--config {config} cannot be read again: --save needs an ordinary file")
     return table
+
+
+def _is_back(home: Home) -> bool:
+    """Whether the device has returned to the cluster that it left, or does so at this start."""
+    from gossipfl.runtime.state.leaving import former_admission, has_former_settings
+
+    if not has_former_settings(home):  # a return takes all files out of `former`
+        return True
+    former = former_admission(home)
+    joining = stored_admission(home.path / JOINING, home.device_key())
+    return former is not None and joining is not None and joining.authority == former.authority
 
 
 def _has_other_operator(state: Path) -> bool:

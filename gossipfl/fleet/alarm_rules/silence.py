@@ -5,7 +5,7 @@ silent by the times of the rows that lack its reading, so that late files change
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -87,6 +87,10 @@ class SilenceWatch:
         self._started_s = self._offset_s = math.nan
         with suppress(ValueError, TypeError):
             self._restore(stored)
+
+    def restrict(self, names: Collection[str]) -> None:
+        """Forget all other sensors. A column that is no longer read would seem silent."""
+        self._sensors = {name: sensor for name, sensor in self._sensors.items() if name in names}
 
     def see(self, signals: Signals, wall_s: float) -> None:
         """Take rows that have been read at this Unix time."""

@@ -60,6 +60,8 @@ class Readings:
             sensors = [name for name, rule in columns if rule.kind != "clock"][:SENSORS_MAX]
             limited = dict.fromkeys(rule.subject for rule in self._rules)
             names = dict.fromkeys([*sensors, *limited])
+            own_names = source.format.own_names(source.schema)  # "" for one that is left out
+            self._watch.restrict({name for name in names if own_names.get(name, name)})
             if any(board.state(context.name, rule) is None for rule in self._rules):
                 places = None  # a new rule needs the history
             self._is_history = places is None

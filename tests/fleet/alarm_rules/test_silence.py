@@ -239,3 +239,13 @@ def test_a_device_that_has_failed_together_with_the_viewer_is_absent_since_its_s
         return {"heard_s": MONDAY_S + 2} | ({"condition": Condition.SILENT} if now_s > 110 else {})
 
     assert watch(Absences(None), 0, 600, 5, describe) == [(125, "began", "device")]
+
+
+def test_a_column_that_is_no_longer_read_is_no_silent_sensor():
+    logger = Logger()
+    times = np.arange(3000.0)
+    logger.follow(900, 1000, 5, air=times, wet=times, price=times)
+    logger.restart()
+    logger.watch.restrict({"air", "wet"})
+    logger.follow(1000, 3000, 20, air=times)
+    assert [column for _, column in logger.found] == ["wet"]
