@@ -72,6 +72,7 @@ def _describe(device: DeviceView) -> dict[str, Any]:
     fields = attrs.asdict(device, value_serializer=_finite)
     fields["trend"] = [_brief(each) for each in device.trend[-TREND_MAX:] if math.isfinite(each)]
     for each, prediction in zip(fields["predictions"], device.predictions, strict=True):
+        each["probability"] = each["share"]  # its name in openapi.json, and in all other answers
         each["outlook"] = "; ".join(filter(None, (describe_day(prediction), ask_unit(prediction))))
         if prediction.value is None:  # the hours of a forecast are over
             each["ahead"] = None

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from importlib.resources import files
 from typing import Any
 
 import trio
@@ -13,6 +14,7 @@ from gossipfl.monitoring.page.feed import Feed
 from gossipfl.monitoring.page.fleet_routes import UPDATE_S, FleetRoutes
 from gossipfl.monitoring.page.server import PageServer
 from gossipfl.monitoring.page.static_files import read_static_files
+from gossipfl.tasks.live.predictions import Prediction
 from tests.monitoring.page.client import ask, serving
 from tests.monitoring.page.rooms import Rooms
 from tests.monitoring.page.standin import NOW_S, Recorder, StandIn, make_device, make_fleet
@@ -191,3 +193,15 @@ def test_signs_of_life_are_rarely_sent_again() -> None:
     fleet.change("attic", heard_s=NOW_S + 63, condition=Condition.SILENT)
     (device,) = json.loads(feed.encode(fleet.view()))["devices"]
     assert device["heard_s"] == NOW_S + 63
+
+
+def test_the_fleet_has_each_key_that_openapi_describes() -> None:
+    description = (files("gossipfl.monitoring.page") / "static/openapi.json").read_text()
+    schemas = json.loads(description)["components"]["schemas"]
+    worn = Prediction(target="state", label="worn", share=0.75)
+    fleet = json.loads(Feed().encode(StandIn([make_device("mill", predictions=(worn,))]).view()))
+    (device,) = fleet["devices"]
+    (prediction,) = device["predictions"]
+    for name, sent in (("Fleet", fleet), ("Device", device), ("Prediction", prediction)):
+        assert schemas[name]["properties"].keys() <= sent.keys()
+    assert prediction["probability"] == prediction["share"] == 0.75
