@@ -14,6 +14,7 @@ from attrs.validators import deep_iterable, ge, gt, in_, le, lt, optional
 
 from gossipfl.common.addresses import Addresses, Files
 from gossipfl.common.conditions.language import Conditions, parse_conditions
+from gossipfl.common.local_time import timestamp
 from gossipfl.common.machine_names import ONLY, PLACEHOLDER, find_names, own_data, own_pairs
 from gossipfl.common.options import shared_values
 from gossipfl.common.records import frozen
@@ -467,7 +468,7 @@ class NodeConfig(Sensitivity, FormatFields):
             return 0.0
         try:
             time = datetime.fromisoformat(self.forget_before)
-            return time.replace(tzinfo=time.tzinfo or self.format.zone).timestamp()
+            return timestamp(time, self.format.zone)
         except ValueError:
             examples = "2026-03-01 or 2026-03-01T14:30"
             raise ValueError(f"forget_before is a date or a time, such as {examples}") from None

@@ -12,6 +12,7 @@ import trio
 
 from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.plain import print_json
+from gossipfl.common.local_time import timestamp
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.view import Delivery, OpenAlarm
@@ -99,7 +100,7 @@ def parse_start(text: str, now_s: float) -> float:
     """Unix time. A time of day alone is the next such minute. Raises ConfigError."""
     try:
         if len(text) > len("08:00"):
-            return datetime.fromisoformat(text).timestamp()
+            return timestamp(datetime.fromisoformat(text))
         now = datetime.fromtimestamp(now_s // 60 * 60)
         then = datetime.combine(now, datetime.strptime(text, "%H:%M").time())
         return (then + timedelta(days=then < now)).timestamp()

@@ -3,9 +3,10 @@
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from datetime import datetime, timedelta
+from datetime import timedelta
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
+from gossipfl.common.local_time import local_time
 from gossipfl.fleet.view import Silence, Silent
 
 _ZONE = ContextVar[ZoneInfo | None]("zone", default=None)
@@ -18,7 +19,7 @@ def since(time_s: float | None, now_s: float) -> str:
     """
     if time_s is None:
         return ""
-    then, now = (datetime.fromtimestamp(each).astimezone() for each in (time_s, now_s))
+    then, now = (local_time(each) for each in (time_s, now_s))
     if then.year < 2000 <= now.year:
         return f"{then.day} {then:%B %Y} (check the clock of the logger)"
     if then.date() == now.date():
@@ -37,7 +38,7 @@ def day_and_hour(time_s: float, now_s: float) -> str:
     day = since(time_s, now_s)
     if ":" in day or "(" in day:
         return day
-    return f"{day} {datetime.fromtimestamp(time_s).astimezone():%H:%M}"
+    return f"{day} {local_time(time_s):%H:%M}"
 
 
 @contextmanager
@@ -60,7 +61,7 @@ def present_zone() -> ZoneInfo | None:
 
 def moment(time_s: float, now_s: float) -> str:
     """Such as "Fri 25 Dec 20:00 CET", in the time zone of this computer or of `in_zone`."""
-    then, now = (datetime.fromtimestamp(each).astimezone(_ZONE.get()) for each in (time_s, now_s))
+    then, now = (local_time(each, _ZONE.get()) for each in (time_s, now_s))
     year = "" if then.year == now.year else f" {then.year}"
     seconds = f":{then:%S}" if then.second else ""
     return f"{then:%a} {then.day} {then:%b}{year} {then:%H:%M}{seconds} {then:%Z}"

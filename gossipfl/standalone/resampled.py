@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -10,6 +10,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Exact
+from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.spreadsheets import write_rows
 from gossipfl.data.cells.words import Names
@@ -131,8 +132,7 @@ def _edges(clock: Clock, step_s: float, first_s: float, last_s: float) -> tuple[
         edges = local_edges(first_s, last_s, step_s, clock.zone)
         edges = edges[np.searchsorted(edges, first_s, "right") - 1 :]
         edges = edges[: np.searchsorted(edges, last_s) + 1]
-        times = (datetime.fromtimestamp(each, UTC) for each in edges.tolist())
-        return edges, [each.astimezone(clock.zone).isoformat() for each in times]
+        return edges, [local_time(each, clock.zone).isoformat() for each in edges.tolist()]
     first, edges = clock.slots(step_s, first_s, last_s)
     local = (first + np.arange(len(edges))) * step_s
     is_there = np.diff(edges, append=np.inf) > 0  # clocks skip an hour in spring

@@ -6,6 +6,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.local_time import local_time, timestamp
+
 # Local times between 1907 and 8307. Others are mistakes, so their offset from UTC does not matter.
 KNOWN_S: Final = (-2e9, 2e11)
 # The number of a step of a forecast, and a time at which it begins.
@@ -19,8 +21,8 @@ def unix_time(seconds: float, zone: tzinfo | None) -> float:
     """
     if not KNOWN_S[0] < seconds < KNOWN_S[1]:
         return seconds
-    local = datetime.fromtimestamp(seconds, UTC).replace(tzinfo=None)
-    return local.replace(tzinfo=zone).timestamp()
+    local = local_time(seconds, UTC).replace(tzinfo=None)
+    return timestamp(local, zone)
 
 
 def local_offsets(seconds: NDArray[np.float64], zone: tzinfo | None) -> NDArray[np.float64]:
@@ -47,7 +49,7 @@ def utc_offsets(seconds: NDArray[np.float64], zone: tzinfo | None) -> NDArray[np
     """
     known = np.clip(seconds, *KNOWN_S)
     quarters, places = np.unique(np.floor(known / 900), return_inverse=True)
-    offsets = [datetime.fromtimestamp(q * 900, UTC).astimezone(zone).utcoffset() for q in quarters]
+    offsets = [local_time(q * 900, zone).utcoffset() for q in quarters]
     found = np.array([0.0 if offset is None else offset.total_seconds() for offset in offsets])
     ahead: NDArray[np.float64] = found[places]
     return ahead
@@ -69,10 +71,10 @@ def steps_at(
     """
     if standard_s is not None:
         fixed = timezone(timedelta(seconds=standard_s))
-        return [*enumerate(each.replace(tzinfo=fixed).astimezone(zone) for each in times.tolist())]
+        return [*enumerate(local_time(timestamp(each, fixed), zone) for each in times.tolist())]
     steps = []
     for step, time in enumerate(times.tolist()):
-        both = {time.replace(tzinfo=zone, fold=fold).astimezone(UTC) for fold in (0, 1)}
-        local = [each.astimezone(zone) for each in sorted(both)]
+        both = {timestamp(time.replace(fold=fold), zone) for fold in (0, 1)}
+        local = [local_time(each, zone) for each in sorted(both)]
         steps += [(step, each) for each in local if each.replace(tzinfo=None, fold=0) == time]
     return sorted(steps, key=lambda pair: pair[1])

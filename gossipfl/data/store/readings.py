@@ -16,6 +16,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.files import read_start
+from gossipfl.common.local_time import timestamp
 from gossipfl.common.patterns import regex
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import order
@@ -102,7 +103,7 @@ def _leading_time_s(path: Path, given: FileFormat) -> float | None:
     with suppress(ValueError, OverflowError):
         if leading := _LEADING_TIME.match(start):
             moment = datetime.fromisoformat(leading[1])
-            return moment.replace(tzinfo=moment.tzinfo or given.zone).timestamp()
+            return timestamp(moment, given.zone)
     return None
 
 

@@ -8,6 +8,7 @@ from http import HTTPStatus
 from typing import Any, Final, NamedTuple
 
 from gossipfl.common.limits import CALL_BYTES_MAX
+from gossipfl.common.local_time import timestamp
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Document, Refusal, is_id
@@ -121,7 +122,7 @@ def read_time(fields: Document, key: str, zone: tzinfo | None) -> float:
             time_s = float(value) if value < _SECONDS_MAX else value / 1000
         elif isinstance(value, str) and len(value) > _DATE_LENGTH:
             moment = datetime.fromisoformat(value)
-            time_s = moment.replace(tzinfo=moment.tzinfo or zone).timestamp()
+            time_s = timestamp(moment, zone)
     except (ValueError, OverflowError, OSError):
         pass
     if not DATED_FROM_S <= time_s < _SECONDS_MAX:

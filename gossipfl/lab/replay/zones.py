@@ -1,9 +1,10 @@
 """The time zone in which a replay writes the times of a log."""
 
-from datetime import datetime, timedelta, timezone, tzinfo
+from datetime import timedelta, timezone, tzinfo
 
 from attrs import frozen
 
+from gossipfl.common.local_time import local_time
 from gossipfl.data.format import FileFormat
 from gossipfl.data.table import Table
 from gossipfl.standalone.local_zone import local_zone
@@ -17,7 +18,7 @@ class Zone:
     name: str = ""
 
     def write(self, time_s: float) -> str:
-        return f"{datetime.fromtimestamp(time_s, self.zone):%Y-%m-%d %H:%M}"
+        return f"{local_time(time_s, self.zone):%Y-%m-%d %H:%M}"
 
 
 def zone_of(table: Table, given: FileFormat, last_s: float) -> Zone:
@@ -32,7 +33,7 @@ def zone_of(table: Table, given: FileFormat, last_s: float) -> Zone:
         return Zone(given.zone, given.zone.key)
     offset = timedelta(seconds=clock.zone_s)
     # Unlike a fixed offset, the system's zone follows summer time.
-    is_local = datetime.fromtimestamp(last_s).astimezone().utcoffset() == offset
+    is_local = local_time(last_s).utcoffset() == offset
     if is_local or not offset:
         return Zone(None, local_zone() or "this computer's time zone")
     return Zone(timezone(offset), str(timezone(offset)))

@@ -5,6 +5,7 @@ import math
 from datetime import datetime
 from typing import Any, Final
 
+from gossipfl.common.local_time import timestamp
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.words import present_zone
 
@@ -35,7 +36,7 @@ def _time(command: dict[str, Any], key: str) -> float | None:
     try:
         if "-" in text[1:]:
             then = datetime.fromisoformat(text)
-            time_s = then.replace(tzinfo=then.tzinfo or present_zone()).timestamp()
+            time_s = timestamp(then, present_zone())
         else:
             time_s = float(text)
     except (ValueError, OverflowError, OSError):

@@ -4,7 +4,6 @@ import csv
 import io
 import re
 from collections.abc import Collection, Iterable
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -12,6 +11,7 @@ from attrs import frozen
 
 from gossipfl.common.encodings import marked_encoding
 from gossipfl.common.files import read_bytes
+from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.spreadsheets import without_marks, write_rows
 from gossipfl.errors import ConfigError, DataError
@@ -63,7 +63,7 @@ def write_log(file: TextIO, labels: Iterable[Label]) -> None:
     """Times are local, with their offset from UTC. Labels without times are left out."""
 
     def text(time_s: float) -> str:
-        return datetime.fromtimestamp(time_s, UTC).astimezone().isoformat()
+        return local_time(time_s).isoformat()
 
     rows = [(x.machine, x.word, text(x.since_s), text(x.until_s)) for x in labels if x.until_s]
     write_rows(file, [tuple(COLUMNS), *rows])

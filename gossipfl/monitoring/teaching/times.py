@@ -5,6 +5,7 @@ from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta
 from typing import Final
 
+from gossipfl.common.local_time import local_time, timestamp
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import read_parts
@@ -160,7 +161,7 @@ def _dated(cell: str, text: str, day_first: bool | None, *, is_end: bool) -> flo
         for order in (day_first,) if is_known else (True, False):
             seconds = parse_times([cell], "", DayFirst(order))[0][0] + (parts.zone_s or 0.0)
             with suppress(ValueError, OverflowError):
-                day = datetime.fromtimestamp(round(seconds - parts.seconds), UTC)
+                day = local_time(round(seconds - parts.seconds), UTC)
                 # The parser of files reads 31 February as a day of March.
                 if (
                     day.day in parts.date
@@ -183,13 +184,13 @@ def _dated(cell: str, text: str, day_first: bool | None, *, is_end: bool) -> flo
 
 
 def _local(time_s: float) -> datetime:
-    return datetime.fromtimestamp(time_s, present_zone()).replace(tzinfo=None)
+    return local_time(time_s, present_zone()).replace(tzinfo=None)
 
 
 def _unix(local: datetime, text: str) -> float:
     """Raises ConfigError for the hour that a change of the clocks skips or repeats."""
     zone = present_zone()
-    first, second = sorted(local.replace(fold=fold, tzinfo=zone).timestamp() for fold in (0, 1))
+    first, second = sorted(timestamp(local.replace(fold=fold), zone) for fold in (0, 1))
     if first == second:
         return first
     if _local(first) != local:
