@@ -63,4 +63,5 @@ def test_examples_of_properties_do_not_depend_on_imported_modules():
 
 def test_no_test_creates_an_unseeded_generator():
     files = [path for path in TESTS.rglob("*.py") if path != Path(__file__)]
+    assert len(files) > 500
     assert [str(path) for path in files if UNSEEDED.search(path.read_text("utf-8"))] == []

@@ -37,14 +37,9 @@ EXAMPLE: Final = re.compile(r"(?:^|[|(/$] ?|sudo )(gossipfl [a-z-].*)", re.MULTI
 
 
 def pages() -> list[Path]:
-    listed = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"],
-        cwd=ROOT,
-        stdout=subprocess.PIPE,
-        text=True,
-        check=False,
-    ).stdout.split()
-    return [ROOT / name for name in listed if (ROOT / name).is_file()]
+    folders = "deploy", "docs", "examples", "gossipfl", "scripts", "tests"
+    below = [page for folder in folders for page in (ROOT / folder).rglob("*.md")]
+    return sorted([*ROOT.glob("*.md"), *below])
 
 
 PAGES: Final = pages()
@@ -178,6 +173,17 @@ def navigation(entry: str | list | dict) -> list[str]:
     return [page for part in parts for page in navigation(part)]
 
 
+def test_the_searches_of_these_tests_find_their_cases():
+    """Another layout of the pages must not leave the tests with little to check."""
+    text = "".join(page.read_text() for page in MANUAL)
+    assert len(PAGES) > 140
+    assert len(GUIDES) > 30
+    assert len(LINK.findall(text)) > 1250
+    assert len(FILE.findall(text)) > 250
+    assert sum(len(examples(page)) for page in MANUAL) > 250
+    assert sum(len(mentions(page)) for page in MANUAL) > 450
+
+
 def test_every_page_is_in_the_navigation_of_the_site():
     listed = navigation(yaml.safe_load((ROOT / "mkdocs.yml").read_text())["nav"])
     written = {page.relative_to(ROOT / "docs").as_posix() for page in ROOT.glob("docs/**/*.md")}
@@ -197,6 +203,7 @@ def test_an_index_links_to_all_its_pages(index, pattern):
     linked = {(page.parent / link.partition("#")[0]) for link in LINK.findall(page.read_text())}
     # gossip.md is the index of the pages that its benchmark writes.
     wanted = {each for each in ROOT.glob(pattern) if not each.name.startswith("gossip-")}
+    assert wanted - {page}
     assert not wanted - linked - {page}, f"link to these pages in {index}"
 
 
@@ -321,7 +328,7 @@ def test_all_events_are_explained():
         for name in re.findall(r"""emit\(\s*"([a-z]+\.[a-z_]+)\"""", path.read_text())
     }
     explained = (ROOT / "docs/reference/events.md").read_text()
-    assert emitted
+    assert len(emitted) > 100
     assert not {name for name in emitted if f"`{name}`" not in explained}
 
 

@@ -49,6 +49,7 @@ def test_a_module_that_moved_is_gone(old):
 
 def test_no_module_has_a_former_name_which_would_hide_it():
     package = Path(__file__).parents[1] / "gossipfl"
+    assert (package / "moved.py").exists()
     paths = (each.relative_to(package.parent).with_suffix("") for each in package.rglob("*.py"))
     assert not [each for each in paths if new_module(".".join(each.parts))]
 

@@ -100,7 +100,7 @@ def estimators() -> list[Any]:
     try:
         from sklearn import linear_model, neural_network
     except ImportError:
-        return []
+        return [pytest.param(None, marks=pytest.mark.skip(reason="needs scikit-learn"))]
     still = {"learning_rate": "constant", "eta0": 1e-12}
     found = [
         linear_model.Perceptron(eta0=1e-12),

@@ -114,9 +114,11 @@ def lookups(source: str) -> list[int]:
 @pytest.mark.long
 def test_no_option_is_looked_up_by_string():
     assert lookups('settings["a"]\noptions.pop("b", 0)\nsettings[0]\nanswer["c"]') == [1, 2]
+    parts = {"api", "cli", "lab", "standalone", "tasks", "adapters"}
     found = {
-        str(path.relative_to(PACKAGE)): lookups(path.read_text("utf-8"))
-        for part in ("api", "cli", "lab", "standalone", "tasks", "adapters")
+        path.relative_to(PACKAGE): lookups(path.read_text("utf-8"))
+        for part in parts
         for path in (PACKAGE / part).rglob("*.py")
     }
+    assert {path.parts[0] for path in found} == parts
     assert not {name: lines for name, lines in found.items() if lines}

@@ -25,9 +25,9 @@ def test_a_pattern_and_its_copy_keep_their_flags():
 
 def test_the_patterns_of_all_modules_compile():
     users = [x for x in ROOT.glob("gossipfl/**/*.py") if "patterns import regex" in x.read_text()]
-    assert users
+    patterns = []
     for path in users:
         module = import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))
-        for value in vars(module).values():
-            if isinstance(value, LatePattern):
-                assert value.groups >= 0
+        patterns += [value for value in vars(module).values() if isinstance(value, LatePattern)]
+    assert len(patterns) >= len(users) > 0
+    assert all(pattern.groups >= 0 for pattern in patterns)

@@ -40,6 +40,7 @@ def test_the_engine_loads_no_source_reader_task_or_page() -> None:
 
 
 def test_nor_does_it_import_one_inside_a_function() -> None:
+    assert len(FILES) > 20
     assert not foreign(name for path in FILES for name in imports(path))
 
 

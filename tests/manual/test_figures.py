@@ -46,6 +46,11 @@ def test_a_figure_is_the_recorded_one(text, name):
     assert states(text, entry["values"], entry["unit"]), f"{entry['command']} gave {entry}"
 
 
+def test_each_link_to_a_recorded_figure_is_compared():
+    pages = PUBLISHED.parents[1].rglob("*.md")
+    assert len(SHOWN) == sum(page.read_text().count('figures.json "') for page in pages)
+
+
 def test_a_figure_that_differs_from_the_record_is_found():
     values = [0.201, 0.226, 0.218]
     assert all(states(text, values, "MB") for text in ("0.20 to 0.23 MB", "0.215", "0.2"))

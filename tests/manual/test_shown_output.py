@@ -118,6 +118,13 @@ def test_the_curve_of_the_readme_is_drawn_from_the_measured_command() -> None:
     assert f"{measured.line} --json" in (DOCS.parent / "scripts/curve").read_text()
 
 
+def test_each_command_behind_a_prompt_is_run() -> None:
+    needing_sensors = {DOCS / "sources/README.md", DOCS / "sources/clusters.md"}
+    pages = set(DOCS.rglob("*.md")) - needing_sensors
+    text = "".join(page.read_text("utf-8") for page in pages)
+    assert sum(map(len, SESSIONS.values())) == len(re.findall(r"(?m)^ *\$ ", text))
+
+
 def test_all_preparations_are_used() -> None:
     assert PREPARATIONS.keys() | DEPEND_ON_ROUNDING <= SESSIONS.keys()
 

@@ -194,7 +194,7 @@ def test_the_guide_shows_the_code_of_the_package():
     assert (EXAMPLE / "pyproject.toml").read_text() in guide
     for name in ("direction", "onewire", "gusts"):
         code = (EXAMPLE / "gossipfl_weather" / f"{name}.py").read_text()
-        assert code.partition('"""\n\n')[2] in guide
+        assert code.split('"""\n\n', 1)[1] in guide
 
 
 SMALL = ("--data", "sides.csv", "--target", "side", "--hidden", "8", "--keep-ratio", "0.2")

@@ -178,11 +178,11 @@ class Life:
             machine.config = evolve(machine.config, peer=(first.config.listen,))
         self.cluster.start(*others)
 
-    async def change(self) -> None:
+    async def change_the_model(self) -> None:
         """Two layers cannot continue the model of one."""
         await self._define(hidden=(24, 16))
 
-    async def answer(self) -> None:
+    async def answer_a_question(self) -> None:
         machine = self.join(columns=("ws", *COLUMNS[1:]))
         await until(lambda: proposal(machine), within_s=120)
         await answer(self.cluster, machine, proposal(machine))

@@ -5,13 +5,28 @@ import pytest
 import trio
 
 from gossipfl.node.model_loading import answered_model
-from tests.life.test_life import PAGE
+from tests.life.test_life import read_commands
 from tests.simulation.cluster import SEED
 from tests.simulation.drafted import Machine
 from tests.simulation.life_events import CENTRES, Life, draw
 
-ROWS = [line for line in PAGE.read_text().splitlines() if line.startswith("| ")][2:]
-EVENTS = [row.split("|")[1].strip().replace(" ", "_") for row in ROWS]
+EVENTS = (
+    "service",
+    "backup",
+    "key on a laptop",
+    "replace the first device",
+    "replace another device",
+    "revoke",
+    "leave",
+    "stolen key",
+    "change the model",
+    "answer a question",
+    "protect",
+    "a second site",
+    "a chip",
+    "upgrade",
+    "uninstall",
+)
 # With all rows, a model has about 0.97 for each class.
 RECALL_MIN = 0.7
 # Nodes make one round a second.
@@ -35,6 +50,10 @@ def check(machines: list[Machine], moment: str) -> None:
         assert min(recall.values()) >= RECALL_MIN, f"{name}, {moment}: {recall}"
 
 
+def test_the_events_are_those_of_the_guide():
+    assert sorted(EVENTS) == sorted(read_commands())
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     "number", [0, *(pytest.param(x, marks=pytest.mark.soak) for x in range(1, 8))]
@@ -55,7 +74,7 @@ async def test_no_event_costs_a_class_of_a_lost_device(
         await life.lose(witness)
         for event in events:
             before = list(life.devices)
-            await getattr(life, event)()
+            await getattr(life, event.replace(" ", "_"))()
             await trio.sleep(2)
             check([x for x in life.devices if x in before], f"right after {event}")
             life.add_rows()

@@ -39,6 +39,11 @@ FLAGS = {
 DEFINE = "cluster", "define", "--yes", "--now", "--like", "rows.csv"
 
 
+def test_the_whole_table_is_found():
+    assert {row for row, _, _ in CELLS} == SETTINGS.keys()
+    assert len(CELLS) >= 18
+
+
 @pytest.mark.parametrize(("row", "column", "cell"), CELLS)
 def test_a_cell_says_what_happens(run, ok, monkeypatch, row, column, cell):
     monkeypatch.setattr(Devices, "deliver", lambda *_: [])

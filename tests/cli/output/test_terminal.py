@@ -27,7 +27,8 @@ def test_brackets_and_colons_are_printed_in_lines_headings_and_cells(capsys):
 
 def test_no_command_makes_a_console_that_reads_markup():
     files = Path(gossipfl.cli.__file__).parent.rglob("*.py")
-    assert {path.name for path in files if re.search(r"\bConsole\(", path.read_text())} <= OWN_TEXTS
+    makers = {path.name for path in files if re.search(r"\bConsole\(", path.read_text())}
+    assert {"terminal.py"} <= makers <= OWN_TEXTS
 
 
 @pytest.mark.parametrize("stream", ["stdout", "stderr"])

@@ -89,6 +89,7 @@ def test_a_board_starts_with_damaged_files(
 ) -> None:
     board, _ = running
     rng = np.random.default_rng(0)
+    assert any(board.state.iterdir())
     for path in board.state.iterdir():
         whole = path.read_bytes()
         for place in range(0, len(whole), 23):

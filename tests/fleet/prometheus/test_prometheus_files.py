@@ -60,6 +60,7 @@ def test_panels_of_the_dashboard_do_not_overlap():
         assert not cells & taken, panel["title"]
         assert at["x"] + at["w"] <= 24
         taken |= cells
+    assert taken
 
 
 @pytest.mark.long

@@ -181,7 +181,9 @@ def test_any_curve_can_be_drawn_within_its_frame(
         assert drawn == ""
         return
     picture = ElementTree.fromstring(drawn)
-    for x, y in re.findall(r"[ML]([-\d.]+) ([-\d.]+)", next(picture.iter("path")).get("d", "")):
+    points = re.findall(r"[ML]([-\d.]+) ([-\d.]+)", next(picture.iter("path")).get("d", ""))
+    assert points
+    for x, y in points:
         assert 60 <= float(x) <= 840.1
         assert 21.9 <= float(y) <= 210.1
 
