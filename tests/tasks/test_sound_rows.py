@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from click.testing import CliRunner
 
+from gossipfl.api.simulate import prepare
 from gossipfl.cli import data_show, evaluate, predict, train
 from gossipfl.cli.status import describe_quality
 from gossipfl.common.options import read_options
@@ -61,7 +62,7 @@ def test_each_cause_has_a_policy():
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-async def test_all_commands_and_a_node_agree(tmp_path, monkeypatch, autojump_clock, fault):
+async def test_all_commands_and_a_node_agree(tmp_path, monkeypatch, capsys, autojump_clock, fault):
     cells, damage, phrase, left_out, limited = FAULTS[fault]
     sound = write(tmp_path / "logs/a.csv")
     log = write(tmp_path / "logs/b.csv", cells, damage)
@@ -73,11 +74,19 @@ async def test_all_commands_and_a_node_agree(tmp_path, monkeypatch, autojump_clo
         "evaluate": run(evaluate, log, "--model", model),
         "compare": " ".join(fleet.notes),
     }
+    _, simulated, _ = prepare(log, 2, target="heat", held_back=0)
+    assert len(simulated.train) == ROWS - left_out
+    assert (simulated.train.targets != simulated.test.targets).sum() == limited
+    said["simulate a file"] = capsys.readouterr().err
+    prepare(tmp_path / "logs", 2, target="heat", partition="by-group")
+    if left_out + limited:
+        said["simulate devices"] = capsys.readouterr().err
     for text in said.values():
         assert phrase in text
         counts = re.findall(r"training (?:leaves out|limits) (\d+)", text)
         assert sum(map(int, counts)) == left_out + limited
     assert len(fleet.holdouts["b"].earlier) + len(fleet.holdouts["b"].later) == ROWS - left_out
+    assert (fleet.holdouts["b"].later.targets == 0).any() == (fault == "zeros")
     assert ("without them" in said["evaluate"]) == bool(left_out + limited)
     assert (
         float(re.search(r"squared error ([\d.]+)", run(evaluate, sound, "--model", model))[1]) < 4.5

@@ -89,7 +89,12 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
             sound = evolve(device, examples=rows)
             try:
                 given = device.format or spec.format
-                holdouts[device.name] = holdout.of(sound, manifest.schema, given)
+                held = holdout.of(sound, manifest.schema, given)
+                if screened.limited.any():  # limited values would hide the largest errors
+                    logged = evolve(device, examples=screened.logged.take(screened.places))
+                    tested = holdout.of(logged, manifest.schema, given)
+                    held = evolve(held, later=tested.later) if tested.rule == held.rule else held
+                holdouts[device.name] = held
             except TooFewRows:
                 left_out[device.name] = TOO_FEW
     if len(holdouts) < 2:

@@ -70,23 +70,30 @@ class Rows:
 
 
 def split_rows(
-    data: Dataset, test: Dataset | None, groups: Groups | None, share: float, seed: int
+    data: Dataset,
+    test: Dataset | None,
+    groups: Groups | None,
+    share: float,
+    seed: int,
+    logged: Dataset | None = None,
 ) -> Rows:
     """Reserve `share` of the rows for validation, and the same number for a test if `test` is None.
 
     With a share of 0, the rows that the nodes train on are used for both.
+    logged: the same rows for the errors, if screening has limited values.
     Raises DataError if too few rows remain.
     """
+    logged = logged or data
     if not share:
-        return Rows(train=data, validation=data, test=test or data, groups=groups)
+        return Rows(train=data, validation=logged, test=test or logged, groups=groups)
     rng = stream(seed, "split")
     kept = np.arange(len(data))
     if test is None:
         kept, held = _reserve(data, kept, share, rng)
-        test = data.take(held)
+        test = logged.take(held)
     kept, held = _reserve(data, kept, share, rng)
     chosen = None if groups is None else groups[kept]
-    return Rows(train=data.take(kept), validation=data.take(held), test=test, groups=chosen)
+    return Rows(train=data.take(kept), validation=logged.take(held), test=test, groups=chosen)
 
 
 def _reserve(

@@ -12,11 +12,10 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Indices
 from gossipfl.common.options import flag_of, options_of, shared_values
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import device_files, joined_devices, read_devices
-from gossipfl.data.datasets.groups import read_groups
+from gossipfl.data.datasets.groups import Groups, read_groups
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.recordings.folder import has_examples, testing_part
 from gossipfl.data.schema import Schema
@@ -30,6 +29,7 @@ from gossipfl.lab.simulation.population import Rows, split_rows
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
+from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
 from gossipfl.protocol.gossip.allowance import Limits
 from gossipfl.standalone.model_files import read_model_file
@@ -71,7 +71,7 @@ def make_run(spec: SimulationSpec, nodes: int | None) -> tuple[Experiment, Rows]
         if _are_devices(spec, manifest.schema):
             manifest, rows = _rows_of_devices(spec, manifest, rounds)
         else:
-            rows = _rows(spec, manifest.schema, rounds)
+            manifest, rows = _rows(spec, manifest, rounds)
         nodes = nodes or (0 if rows.groups is None else len(np.unique(rows.groups)))
     if not nodes:
         raise ConfigError(
@@ -141,7 +141,9 @@ def _rows_of_devices(
     newest = joined_devices(reserved)[0] if reserved else None
     test = spec.rows.test
     tested = task.builder.read(test, given) if test else newest
-    rows = _split_devices(readings, tested, groups, spec)
+    usable = _screen(spec, manifest, readings, groups, [device.name for device, _, _ in parts])
+    readings = usable.rows
+    rows = _split_devices(usable, tested, spec)
     if spec.cluster.start is None:
         manifest = rescaled(manifest, readings, spec.learning, spec.cluster)
     if task.trial is None:
@@ -151,12 +153,12 @@ def _rows_of_devices(
     return manifest, attrs.evolve(rows, trial=trial)
 
 
-def _split_devices(
-    readings: Dataset, test: Dataset | None, groups: Indices, spec: SimulationSpec
-) -> Rows:
-    rows = split_rows(readings, test, groups, spec.held_back, spec.learning.seed)
+def _split_devices(usable: Usable, test: Dataset | None, spec: SimulationSpec) -> Rows:
+    groups = usable.groups
+    rows = split_rows(usable.rows, test, groups, spec.held_back, spec.learning.seed, usable.logged)
+    assert groups is not None
     assert rows.groups is not None
-    if len(np.unique(rows.groups)) <= groups[-1]:
+    if len(np.unique(rows.groups)) < len(np.unique(groups)):
         raise DataError("all rows of a small device were held back; lower --held-back")
     return rows
 
@@ -188,7 +190,23 @@ def _learning(spec: SimulationSpec) -> ModelSpec:
     return attrs.evolve(spec.learning, tasks=(), given=spec.learning.given - {*ignored})
 
 
-def _rows(spec: SimulationSpec, schema: Schema, rounds: int) -> Rows:
+def _screen(
+    spec: SimulationSpec,
+    manifest: Manifest,
+    rows: Dataset,
+    groups: Groups | None,
+    names: Sequence[str] = (),
+) -> Usable:
+    if isinstance(spec.rows.source, Arrays):  # they need not be in the order of time
+        return Usable(rows, groups)
+    usable = screen_groups(rows, groups, manifest, names)
+    _note_once(rows.source, *usable.notes)
+    return usable
+
+
+def _rows(spec: SimulationSpec, manifest: Manifest, rounds: int) -> tuple[Manifest, Rows]:
+    """Also returns the manifest with the scales of the rows that teach."""
+    schema = manifest.schema
     data = spec.rows.source
     test = spec.rows.test
     given = spec.learning.format
@@ -205,14 +223,18 @@ def _rows(spec: SimulationSpec, schema: Schema, rounds: int) -> Rows:
     tested = task.builder.read(test, given) if test else None
     trial = task.trial
     if trial is None:
-        return split_rows(readings, tested, groups, held_back, seed)
+        usable = _screen(spec, manifest, readings, groups)
+        if usable.notes and spec.cluster.start is None:
+            manifest = rescaled(manifest, usable.rows, spec.learning, spec.cluster)
+        rows = split_rows(usable.rows, tested, usable.groups, held_back, seed, usable.logged)
+        return manifest, rows
     if groups is None:  # one machine's normal rows could look like faults among the others
         readings = task.fitter(schema).usable_rows(readings)
     readings, newest = trial.reserve(readings, schema, held_back)
     groups = None if groups is None else groups[: len(readings)]  # only the end was left out
     rows = split_rows(readings, tested or newest, groups, held_back, seed)
     tried = trial(data, test, given, readings, rows.validation, newest, rounds)
-    return attrs.evolve(rows, trial=tried)
+    return manifest, attrs.evolve(rows, trial=tried)
 
 
 def _algorithm(baseline: str | MakeAlgorithm | None, rule: str | None) -> str | MakeAlgorithm:
@@ -239,7 +261,7 @@ def _faults(path: Path | None, nodes: int) -> FaultScript:
     return script
 
 
-@lru_cache(maxsize=2)  # all runs of a command have the same notes, about start and script
+@lru_cache(maxsize=4)  # all runs of a command have the same notes: start, devices, rows and script
 def _note_once(file: str | Path, *notes: str) -> None:
     for note in notes:
         print(f"note: {note}", file=sys.stderr)
