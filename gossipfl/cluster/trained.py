@@ -30,7 +30,6 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import Scale, apply, is_local
-from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.data.transforms.targets import TargetScale
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.learning.models.frequencies import PLAIN
@@ -109,11 +108,11 @@ class UsableModel(ABC):
     def known_range(self) -> tuple[Floats, Floats] | None:
         """The lowest and the highest of each value f32[k], if they have limits.
 
-        A target that was never negative stays so. Forecasts that judge rows stay near the known
+        `Experience` has those of a target. Forecasts that judge rows stay near the known
         readings, or they would follow a machine that slowly leaves its normal operation.
         """
-        if self.experience is not None and (floor := self.experience.floor) is not None:
-            return floor, np.full_like(floor, UNLIMITED)
+        if self.experience is not None and self.experience.limits is not None:
+            return self.experience.limits
         schema = self.manifest.schema
         scale = self.row_scale
         if not schema.anomalies or scale is None:

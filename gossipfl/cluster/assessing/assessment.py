@@ -171,7 +171,10 @@ def _interval(
     low = values - widths
     if experience.floor is not None:
         low = np.maximum(low, experience.floor)
-    return low.astype(np.float32), (values + widths).astype(np.float32)
+    high = values + widths
+    if experience.ceiling is not None:
+        high = np.minimum(high, experience.ceiling)
+    return low.astype(np.float32), high.astype(np.float32)
 
 
 def _answers(model: UsableModel, outputs: Floats) -> Exact:

@@ -6,6 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
+from gossipfl.cluster.assessing.bounds import Ends, find_bounds
 from gossipfl.cluster.assessing.rows import (
     GROUP_ROWS,
     IMPUTED_MAX,
@@ -22,6 +23,7 @@ from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale
+from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.rehearsal.summary import Summary
@@ -51,18 +53,26 @@ class Met:
     """What some rows have held.
 
     extent: f64[2, width], NaN where it is unknown.  lowest: f64[values], or None.
+    ends: of the values, for their bounds.
     """
 
     extent: Exact
     lowest: Exact | None = None
+    ends: Ends | None = None
 
     @classmethod
     def in_rows(cls, features: Floats, targets: np.ndarray, width: int) -> "Met":
         has_values = targets.ndim == 2 and targets.size
         lowest = targets.min(0).astype(np.float64) if has_values else None
+        ends = Ends.of(targets) if has_values else None
         if width > min(WIDTH_MAX, features.shape[1]):
-            return cls(np.full((2, width), np.nan), lowest)
-        return cls(extent_of(features[:, -width:]), lowest)
+            return cls(np.full((2, width), np.nan), lowest, ends)
+        return cls(extent_of(features[:, -width:]), lowest, ends)
+
+    @classmethod
+    def unknown(cls, schema: Schema) -> "Met":
+        """By devices that have taught the model, and have published no summaries."""
+        return cls(np.full((2, schema.width), np.nan), ends=Ends.unknown(schema.values))
 
     @classmethod
     def around(cls, mean: Floats, reach: Floats | Exact, width: int) -> "Met":
@@ -82,7 +92,9 @@ def met_in_summaries(summaries: Sequence[Summary], manifest: Manifest) -> tuple[
     if not _has_values(manifest):
         return (Met(extent),)
     rounding = LEVEL_ROUNDING * deviations_of(schema.target_scale, schema.values)
-    return (Met(extent, np.min([summary.level for summary in summaries], axis=0) + rounding),)
+    levels = np.array([summary.level for summary in summaries])
+    lowest = levels.min(0) + rounding
+    return (Met(extent, lowest, Ends(np.array([lowest, levels.max(0) - rounding]))),)
 
 
 def can_have_experience(manifest: Manifest) -> bool:
@@ -138,10 +150,10 @@ def measure_rows(
     """
     manifest = model.manifest
     schema = manifest.schema
-    floor = _find_floor(manifest, met)
+    floor, ceiling = _find_limits(manifest, met)
     is_known = bool(met) and np.isfinite([part.extent[0] for part in met]).any(0).all()
     if len(sample) < ROWS_MIN or not _has_rows(manifest) or not is_known:
-        return Experience(floor=floor)
+        return Experience(floor=floor, ceiling=ceiling)
     extent = joined_extent([part.extent for part in (*met, *_met_before(manifest))])
     rows = np.clip(sample[:, -schema.width :], *extent).astype(np.float64)
     background = make_background(schema, rows)
@@ -154,6 +166,7 @@ def measure_rows(
         background=background,
         slopes=slopes,
         floor=floor,
+        ceiling=ceiling,
         imputer=fit_imputer(schema, rows, extent)
         if model.row_scale or schema.independent
         else None,
@@ -166,8 +179,8 @@ def with_errors(
     """With the intervals that follow from these answers; see `calibrate`."""
     if not _has_values(manifest):
         return experience
-    if experience.floor is not None:
-        answers = np.maximum(answers, experience.floor)
+    if experience.limits is not None:
+        answers = np.clip(answers, *experience.limits)
     return evolve(experience, intervals=calibrate(answers, targets) or experience.intervals)
 
 
@@ -180,14 +193,19 @@ def _met_before(manifest: Manifest) -> list[Met]:
     return [Met.around(scale.mean, reach, manifest.schema.width)]
 
 
-def _find_floor(manifest: Manifest, met: Sequence[Met]) -> Floats | None:
+def _find_limits(manifest: Manifest, met: Sequence[Met]) -> tuple[Floats | None, Floats | None]:
+    """The floor and the ceiling of `Experience`."""
     lowest = [part.lowest for part in met if part.lowest is not None]
     if not _has_values(manifest) or not lowest:
-        return None
+        return None, None
     if scale := manifest.schema.target_scale:
         lowest.append(np.array([mean for mean, _ in scale]))
     was_negative = np.min(lowest, axis=0) < 0
-    return None if was_negative.all() else np.where(was_negative, -UNLIMITED, np.float32(0))
+    floor, ceiling = find_bounds([part.ends for part in met if part.ends is not None])
+    floor = np.where(was_negative, floor, np.maximum(floor, np.float32(0)))
+    has_floor = (floor > -UNLIMITED).any()
+    has_ceiling = (ceiling < UNLIMITED).any()
+    return floor if has_floor else None, ceiling if has_ceiling else None
 
 
 def _find_slopes(model: TrainedModel, extent: Floats, background: Floats) -> Floats | None:

@@ -14,6 +14,7 @@ from gossipfl.common.arrays import Floats, pack_floats, unpack_floats
 from gossipfl.common.records import frozen
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.imputation import Imputer
+from gossipfl.data.transforms.steps import UNLIMITED
 
 BACKGROUND_ROWS: Final = 16
 
@@ -25,7 +26,8 @@ class Experience:
     extent: f32[2, width], the lowest and highest inputs that the cluster has met, rounded outwards.
     background: f32[BACKGROUND_ROWS, width], made-up rows that are distributed like the device's.
     slopes: f32[2, width, values] below and above the extent, or 0; see lines.py.
-    floor: f32[values], 0 for a target that was never negative, and otherwise unlimited.
+    floor, ceiling: f32[values], bounds at which a target often sits, and otherwise unlimited. The
+        floor is at least 0 for a target that was never negative.
     is_private: its cluster has differential privacy, which does not cover it.
     """
 
@@ -33,9 +35,19 @@ class Experience:
     background: Floats | None = None
     slopes: Floats | None = None
     floor: Floats | None = None
+    ceiling: Floats | None = None
     imputer: Imputer | None = None
     intervals: Intervals | None = None
     is_private: bool = False
+
+    @property
+    def limits(self) -> tuple[Floats, Floats] | None:
+        """The floor and the ceiling, if there is either."""
+        if self.ceiling is None:
+            return None if self.floor is None else (self.floor, np.full_like(self.floor, UNLIMITED))
+        if self.floor is None:
+            return np.full_like(self.ceiling, -UNLIMITED), self.ceiling
+        return self.floor, self.ceiling
 
     def for_exports(self) -> "Experience":
         """Only the parts that change a model's outputs."""
@@ -61,7 +73,11 @@ def decode_experience(packed: bytes, schema: Schema) -> Experience:
     parts = msgpack.unpackb(packed)
     width = schema.width
     shapes = {"extent": (2, width), "background": (BACKGROUND_ROWS, width)}
-    of_values = {"slopes": (2, width, schema.values), "floor": (schema.values,)}
+    of_values = {
+        "slopes": (2, width, schema.values),
+        "floor": (schema.values,),
+        "ceiling": (schema.values,),
+    }
     fields = _arrays(parts, {**shapes, **of_values})
     if "imputer" in parts:
         fields["imputer"] = _imputer(parts["imputer"], width)
@@ -71,6 +87,8 @@ def decode_experience(packed: bytes, schema: Schema) -> Experience:
         raise ValueError("these parts are for values")
     if schema.inputs != width and fields.keys() & {"slopes", "imputer"}:
         raise ValueError("these parts are for single rows")
+    if np.any(fields.get("floor", -np.inf) > fields.get("ceiling", np.inf)):
+        raise ValueError("no floor is above its ceiling")
     return Experience(**fields)
 
 

@@ -53,19 +53,21 @@ class ExperienceKeeper:
         # Without an own model, the slopes follow the shared one whenever its rounds have doubled.
         fit = answering.fixed.base if answering.fixed else self._model.rounds.bit_length()
         version = fit, self._context.progress.release
-        state = version, self._inputs.refreshes, summarised
+        state = version, self._inputs.refreshes, summarised, self._model.has_company
         if state != self._state:
             try:
                 model = answering.snapshot().answering(self._manifest)
             except StateError:  # training has diverged
                 return
             others = [*summarised, *self._met_in_statistics(has_summaries=bool(summarised))]
+            if self._model.has_company and not summarised:
+                others.append(Met.unknown(self._manifest.schema))
             former = experience if self._state[:1] == (version,) else None
             measured = await self._inputs.hold(lambda: self._measure(model, others, former))
             if measured.extent is not None or experience.extent is None:
                 experience = evolve(measured, intervals=experience.intervals)
             else:  # a rotated log has few rows at first
-                experience = evolve(experience, floor=measured.floor)
+                experience = evolve(experience, floor=measured.floor, ceiling=measured.ceiling)
             self._state = state
         answers = self._context.progress.answers
         if answers is not None and answers is not self._answers:
