@@ -260,6 +260,17 @@ def test_a_new_machine_asks_about_a_factor_with_an_effect(rng, factors, windier,
     assert all(x.evidence.factor == pytest.approx(1 / factors[0], rel=0.1) for x in findings)
 
 
+@pytest.mark.parametrize(("name", "factor"), [("flow", 4.7), ("flow", 0.21), ("wind", 5)])
+def test_a_unit_without_a_name_is_not_mistaken_for_a_similar_one(rng, name, factor):
+    first = turbine(rng)
+    schema = scaled_for(first, Schema(columns=(name, "b"), target="y", target_scale=[(0, 1)]))
+    reference = Reference(others=[moments_of(first, b"", "feature")])
+    (finding,) = screen(turbine(rng, (factor, 1)), schema, reference).findings
+    assert finding.cause is Cause.OTHER_UNIT
+    assert float(finding.evidence.setting) == pytest.approx(1 / factor, rel=0.1)
+    assert not screen(turbine(rng, windier=factor), schema, reference).findings
+
+
 def test_a_question_outlasts_withdrawn_statistics_but_not_a_corrected_file(rng):
     check = Units(SCHEMA, lanes_of(SCHEMA, 2), "feature")
     check.look(machine(rng, 1, 1000, 1), None)

@@ -260,6 +260,10 @@ class _Column:
             named.append(plain)
         best = min(named, key=lambda x: _distance(x.size, self.usual), default=plain)
         is_near = _distance(best.size, self.usual) < _distance(self.own, self.usual) / MACHINES
+        # A small factor is near that of some unit by chance, and QUANTITIES lacks many units.
+        is_small = units != TEMPERATURES and _factor(self.times) <= ODD
+        if is_small and _distance(best.size, self.usual) > math.log(ALIKE):
+            return plain
         return best if is_near else plain
 
     @property
