@@ -182,6 +182,7 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "tables": {
         "tables": "tables.accuracy:main",
         "calibration": "tables.calibration:main",
+        "screening": "tables.screening:main",
     },
     "teaching": {"teaching": "teaching.teaching:main"},
     "traffic": {
@@ -221,6 +222,7 @@ ONE_THREAD: Final = (
     "pretrained",
     "reinforcement",
     "scale",
+    "screening",
     "secure-aggregation",
     "signals",
     "tables",
