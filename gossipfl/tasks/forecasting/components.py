@@ -126,8 +126,7 @@ class Month:
 
     def mean(self, days: Exact | Flags, weights: Exact) -> Exact:
         """f64[n, slots], from values like `days`.  weights: f64[days]."""
-        weighted = self.trust * weights[:, None]
-        return np.asarray((weighted * days).sum(1) / weighted.sum(1))
+        return np.asarray(weights @ (self.trust * days) / (weights @ self.trust))
 
     def components(self, places: Places, leads: Places) -> Exact:
         """f64[m, len(NAMES)].  places: i64[m], origins.  leads: i64[m], slots after them."""

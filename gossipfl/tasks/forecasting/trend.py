@@ -108,7 +108,7 @@ class Trend:
     @cached_property
     def _usual_steps(self) -> Exact:
         """f64[n, slots]."""
-        return _mean(*self._steps, RATE_FADING, axis=1)
+        return _mean(*self._steps, RATE_FADING, by_slot=True)
 
     def _earlier(self) -> Exact:
         """Like `_changes`: the fading mean of the same time on the days before."""
@@ -120,10 +120,13 @@ class Trend:
         return np.asarray(weights @ np.where(is_known, self.days, 0) / np.where(total, total, 1))
 
 
-def _mean(
-    values: Exact | Flags, counts: Flags, fading: float, axis: int | tuple[int, int] = (1, 2)
-) -> Exact:
+def _mean(values: Exact | Flags, counts: Flags, fading: float, *, by_slot: bool = False) -> Exact:
     """The mean of those values [n, days, slots] that count, or 0. Newer days count more."""
-    weights = counts * fading ** np.arange(values.shape[1] - 1, -1, -1.0)[:, None]
-    total = weights.sum(axis)
-    return np.asarray((weights * np.where(counts, values, 0)).sum(axis) / np.where(total, total, 1))
+    weights = fading ** np.arange(values.shape[1] - 1, -1, -1.0)
+    counted = values * counts if values.dtype == bool else np.where(counts, values, 0)
+    sums = weights @ counted
+    total = weights @ counts
+    if not by_slot:
+        sums = sums.sum(1)
+        total = total.sum(1)
+    return np.asarray(sums / np.where(total, total, 1))

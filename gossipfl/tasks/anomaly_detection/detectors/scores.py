@@ -70,8 +70,18 @@ def _sums(rows: Exact) -> Exact:
 
 def quantiles(values: Exact, share: float = 0.5) -> Exact:
     """f64[c]: a quantile of the known values f64[n, c] of each column, or 0 without any."""
-    known = (column[np.isfinite(column)] for column in values.T)
-    return np.array([np.quantile(each, share) if len(each) else 0.0 for each in known])
+    known = (np.sort(column[np.isfinite(column)]) for column in values.T)
+    return np.array([_quantile(each, share) if len(each) else 0.0 for each in known])
+
+
+def _quantile(ordered: Exact, share: float) -> float:
+    """`np.quantile` of ascending values, whose checks take longer than sorting a week of rows."""
+    place, fraction = divmod((len(ordered) - 1) * share, 1)
+    low: float = ordered[int(place)]
+    high: float = ordered[min(int(place) + 1, len(ordered) - 1)]
+    if fraction < 0.5:
+        return low + (high - low) * fraction
+    return high - (high - low) * (1 - fraction)
 
 
 def resolution(column: NDArray[np.floating]) -> float:
@@ -92,8 +102,10 @@ def tail_threshold(scores: Exact) -> float:
     scores: f64[n], in the order of time. Their tail is taken as exponential.
     """
     count = min(max(len(scores) // BLOCK_ROWS, 1), BLOCKS)
-    blocks = sorted(np.array_split(scores, count), key=np.mean)
-    normal = np.concatenate(blocks[: count - round(WORST * count)])
+    lengths = len(scores) // count + (np.arange(count) < len(scores) % count)
+    means = np.add.reduceat(scores, lengths.cumsum() - lengths) / lengths
+    ranks = means.argsort(kind="stable").argsort()
+    normal = scores[np.repeat(ranks < count - round(WORST * count), lengths)]
     tail = min(max(TAIL, TAIL_ROWS / len(scores)), TAIL_MAX)
     low, high = np.quantile(normal, [1 - STEEP * tail, 1 - tail])
     return float(high + (high - low) / np.log(STEEP) * np.log(tail / RATE))
