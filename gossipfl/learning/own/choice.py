@@ -31,6 +31,7 @@ class Mix:
     lone: float
     correction: float
     prior: float
+    line: float = 0.0
 
 
 @frozen(kw_only=True)
@@ -42,7 +43,7 @@ class Candidates:
     evidence: the most independent rows that count. Later rows differ from all former ones, so many
         rows must not make a small advantage certain.
     votes: whether the correction learns the targets by itself. Otherwise it learns what the other
-        two terms get wrong.
+        terms get wrong.
     """
 
     mixes: tuple[Mix, ...]
@@ -52,8 +53,8 @@ class Candidates:
 
     @property
     def factors(self) -> Exact:
-        """f64[mixes, 3]: of the shared model, the lone networks and the correction."""
-        return np.array([(mix.shared, mix.lone, mix.correction) for mix in self.mixes])
+        """f64[mixes, 4]: of the shared model, the lone networks, the line and the correction."""
+        return np.array([(mix.shared, mix.lone, mix.line, mix.correction) for mix in self.mixes])
 
     def reliance(self, probabilities: Exact) -> float:
         """How much of its usual factor the shared model keeps, from 0 to 1. See `weigh`."""
@@ -82,7 +83,12 @@ class Candidates:
 
 
 FOR_VALUES: Final = Candidates(
-    mixes=(Mix(1, 0, 1, prior=1.0), Mix(0.5, 0.5, 1, prior=0.01), Mix(0, 1, 1, prior=0.01)),
+    mixes=(
+        Mix(1, 0, 1, prior=1.0),
+        Mix(0.5, 0.5, 1, prior=0.01),
+        Mix(0, 1, 1, prior=0.01),
+        Mix(0, 0, 0, line=1, prior=0.01),
+    ),
     penalties={0.03: 0.03, 0.3: 0.3, 3.0: 1.0, 30.0: 0.7},
     evidence=30,
 )

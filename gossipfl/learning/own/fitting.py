@@ -1,10 +1,10 @@
 """Fits a device's own model:
 
-    own = a * shared model + b * lone networks + correction
+    own = a * shared model + b * lone networks + c * line + correction
 
-The correction is a ridge regression at the device's own scale (basis.py). Usually b is small. A
-cross-validation on stretches of the rows moves the weight to the lone networks if the shared model
-clearly does not suit the device (choice.py).
+The correction is a ridge regression at the device's own scale (basis.py). Usually b and c are
+small. A cross-validation on stretches of the rows moves the weight to the lone networks or the line
+if the shared model clearly does not suit the device (choice.py).
 
 The result follows from the shared model and the rows, so a simulation can build it once, at its
 end. Nothing here changes the shared model or leaves the device.
@@ -22,6 +22,7 @@ from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
 from gossipfl.learning.own.choice import candidates_for, independence_of
 from gossipfl.learning.own.history import PARTS, History
+from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
 from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join
@@ -81,8 +82,7 @@ def fit_own(
         if fresh.new_errors.sum() + WRONG_ANSWERS_MIN < fit.new_errors.sum() / 2:
             fit = fresh
             own = of_fresh
-    if fit.uses_lone or spec.loss not in VALUE_LOSSES:  # a straight correction keeps the curve
-        own = keep_unmet(own, common, history, drawn).merged()
+    own = keep_unmet(own, common, history, drawn).merged()
     return OwnModel(
         spec,
         own.parameters(spec),
@@ -137,7 +137,7 @@ def _change_of_level(history: History, shared: Term, recipe: Recipe) -> Floats:
 
 
 class _Fit:
-    """The three terms for a sample of the rows.
+    """The terms for a sample of the rows.
 
     temperature: for the cross-validated outputs, after `solve`.  uses_shared: see `OwnModel`.
     new_errors: the cross-validation's wrong classes in each row since a change. 0 for values.
@@ -152,7 +152,6 @@ class _Fit:
         self.sample = history.take(places)
         self.temperature = 1.0
         self.uses_shared = True
-        self.uses_lone = False
         self.validated: Floats | None = None
         self.operations = 0
         self._parts: Indices = history.parts[places]
@@ -179,6 +178,9 @@ class _Fit:
             self._weights = robust_weights(
                 self._values, self._wanted, self._of_shared, self._weights, self._is_old
             )
+        self._lines = [Term.sum([shared.times(0.0)])] * PARTS
+        if any(mix.line for mix in self._candidates.mixes):
+            self._lines = fit_lines(self.sample, self._parts, self._weights, self._is_old, recipe)
 
     def solve(self) -> Term:
         """The sum of the terms, with the mean factors of the candidates."""
@@ -193,16 +195,15 @@ class _Fit:
             self.temperature = self.sample.judge_outputs(mean).temperature
             self.new_errors = wrong_classes(self.sample, mean)[~self._is_old]
         lone = Term.sum(self.lone).times(1 / PARTS)
-        corrections = self._correct(lone.outputs(self.sample.features), self._weights)
+        line = Term.sum(self._lines).times(1 / PARTS)
+        corrections = self._correct(self._mixed(lone, line), self._weights)
         shape = (*probabilities.shape, self.sample.spec.outputs)
         coefficients = np.moveaxis(corrections.coefficients, 1, 0).reshape(-1, *shape)
         correction = self._basis.term(np.einsum("pm,fpmk->fk", probabilities, coefficients))
         offsets = np.tensordot(probabilities, corrections.offsets.reshape(shape), 2)
-        of_shared, of_lone, _ = probabilities.sum(0) @ self._candidates.factors
-        self.uses_lone = bool(of_lone) and len(lone.biases) > 0
-        return Term.sum(
-            [self._shared.times(of_shared), lone.times(of_lone), correction.plus(offsets)]
-        )
+        of_shared, of_lone, of_line, _ = probabilities.sum(0) @ self._candidates.factors
+        terms = self._shared.times(of_shared), lone.times(of_lone), line.times(of_line)
+        return Term.sum([*terms, correction.plus(offsets)])
 
     def _cross_validate(self) -> Exact:
         """f64[penalties, mixes, n, outputs], by terms that have left the row's part out.
@@ -214,24 +215,26 @@ class _Fit:
         outputs = np.empty(shape)
         for part, lone in enumerate(self.lone):
             is_judged = self._parts == part
-            of_lone = lone.outputs(self.sample.features)
-            corrections = self._correct(of_lone, self._weights * ~is_judged)
+            mixed = self._mixed(lone, self._lines[part])
+            corrections = self._correct(mixed, self._weights * ~is_judged)
             added = corrections.outputs(self._values[is_judged])
             added = added.reshape(shape[0], -1, shape[1], shape[3]).swapaxes(1, 2)
-            outputs[:, :, is_judged] = self._mixed(of_lone)[:, is_judged] + added
+            outputs[:, :, is_judged] = mixed[:, is_judged] + added
         return outputs
 
-    def _mixed(self, of_lone: Exact) -> Exact:
-        """f64[mixes, n, outputs]: the first two terms of each mix."""
-        both = np.stack([self._of_shared, of_lone])
-        mixed: Exact = np.tensordot(self._candidates.factors[:, :2], both, 1)
+    def _mixed(self, lone: Term, line: Term) -> Exact:
+        """f64[mixes, n, outputs]: each mix without its correction."""
+        features = self.sample.features
+        outputs = np.stack([self._of_shared, lone.outputs(features), line.outputs(features)])
+        mixed: Exact = np.tensordot(self._candidates.factors[:, :-1], outputs, 1)
         return mixed
 
-    def _correct(self, of_lone: Exact, weights: Exact) -> Regression:
+    def _correct(self, mixed: Exact, weights: Exact) -> Regression:
         """The corrections of all mixes. Their outputs stand side by side."""
-        targets = self._candidates.factors[:, 2, None, None] * self._wanted
+        factors = self._candidates.factors[:, -1, None, None]
+        targets = factors * self._wanted
         if not self._candidates.votes:
-            targets = targets - self._mixed(of_lone)
+            targets = targets - factors * mixed
         elif self.sample.spec.loss == "cross-entropy":
             weights = raise_small_classes(self._wanted.argmax(1), weights)
         penalties = [*self._candidates.penalties]

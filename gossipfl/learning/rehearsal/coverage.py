@@ -1,5 +1,6 @@
 """Decides which summaries describe something that a node's own rows lack."""
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
@@ -12,8 +13,8 @@ from gossipfl.learning.rehearsal.grouping import sample_places
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary
 from gossipfl.learning.trainer.offsets import RARE
 
-# Rows cover a summary if each input has more than this share or number of them on each side of its
-# mean, within REACH of its deviations. The tolerance is in deviations of the rows.
+# The rows inside a summary cover it if each input has more than this share or number of them on
+# each side of its mean, within REACH of its deviations. The tolerance is in deviations of the rows.
 COVERING_SHARE: Final = 0.005
 COVERING_ROWS: Final = 4
 REACH: Final = 3.0
@@ -31,6 +32,7 @@ class Coverage:
 
     sample: some of them, in their own units.
     count: their number.  class_counts: i64[classes].  lowest, highest: f32[inputs].
+    tolerance: f64[inputs], the differences of readings that do not count.
     """
 
     def __init__(self, schema: Schema, parts: Sequence[Dataset], rng: np.random.Generator) -> None:
@@ -47,13 +49,14 @@ class Coverage:
         self.lowest: Floats = np.min([rows.features.min(0) for rows in parts], axis=0)
         self.highest: Floats = np.max([rows.features.max(0) for rows in parts], axis=0)
         self._deviation: Exact = sample.features.std(0, dtype=np.float64)
+        self.tolerance: Exact = TOLERANCE * self._deviation
 
     def lacks(self, summary: Summary) -> bool:
         """Whether the node has too few rows of the summary's class, or in its region."""
         if self.lacks_class(summary):
             return True
         if not self.schema.has_features:
-            return not self.has_region(summary.mean, summary.deviation)
+            return not self._surround(self._inside(summary), summary.mean, summary.deviation)
         # Among hundreds of computed features, some always differ between two devices.
         if summary.label != NO_CLASS:
             return False
@@ -68,13 +71,22 @@ class Coverage:
 
     def has_region(self, mean: Floats, deviation: Floats) -> bool:
         """Whether the node has readings around this mean f32[inputs], in each input."""
+        return self._surround(self.sample.features, mean, deviation)
+
+    def _inside(self, summary: Summary) -> Floats:
+        """The readings that could be the summary's, judged on all inputs together."""
         features = self.sample.features
-        tolerance = TOLERANCE * self._deviation
+        inputs = features.shape[1]
+        limit = inputs + REACH * math.sqrt(2 * inputs)  # the distances are chi-squared
+        return features[summary.squared_distances(features, self.tolerance) <= limit]
+
+    def _surround(self, features: Floats, mean: Floats, deviation: Floats) -> bool:
+        tolerance = self.tolerance
         reach = REACH * deviation + tolerance
         above = (features >= mean - tolerance) & (features <= mean + reach)
         below = (features <= mean + tolerance) & (features >= mean - reach)
         covering = np.minimum(above.sum(0), below.sum(0))
-        needed = min(COVERING_SHARE * len(features), COVERING_ROWS)
+        needed = min(COVERING_SHARE * len(self.sample), COVERING_ROWS)
         return bool(((covering > needed) | np.isnan(mean)).all())
 
     def is_renamed(self, label: int, drawn: Floats) -> bool:

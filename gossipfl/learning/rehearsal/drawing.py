@@ -10,6 +10,7 @@ from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.coverage import Coverage
+from gossipfl.learning.rehearsal.levels import at_own_level
 from gossipfl.learning.rehearsal.summary import ROWS_MIN, Summary
 from gossipfl.learning.trainer.rehearsed import Rehearsal
 
@@ -34,7 +35,9 @@ def draw_rehearsal(
 
     devices: the summaries of each.  inputs: of the model.
     """
-    lacking = [summary for device in devices for summary in device if coverage.lacks(summary)]
+    lacking: list[Summary] = []
+    for device in devices:
+        lacking += at_own_level([*filter(coverage.lacks, device)], device, coverage)
     if not lacking:
         return None
     shares = _shares(lacking, devices, coverage)

@@ -27,6 +27,8 @@ LOADINGS_MAX: Final = 256
 # Of the search for a factor: its steps, and the variance below which only rounding errors are left.
 POWER_STEPS: Final = 16
 VARIANCE_MIN: Final = 1e-6
+# The least share of an input's variance that a distance leaves unexplained. Loadings are rounded.
+UNEXPLAINED_MIN: Final = 0.05
 # Of the regression of the slopes, in rows.
 PENALTY: Final = 2.0
 
@@ -59,6 +61,21 @@ class Summary:
         scores = _scores(features, self.mean, self.variance)
         values = self.level + scores @ self.slopes.T
         return np.asarray(np.clip(values, -FLOAT32_MAX, FLOAT32_MAX), np.float32)
+
+    def squared_distances(self, features: Floats, blur: Exact) -> Exact:
+        """f64[n]: those of Mahalanobis for f32[n, inputs]. Its own rows have about `inputs`.
+
+        blur: f64[inputs], a deviation that is added to each. Unknown and constant inputs count 0.
+        """
+        shares = np.maximum(1 - np.square(self.loadings).sum(0), UNEXPLAINED_MIN)
+        rest = np.sqrt(shares * self.variance + np.square(blur))
+        is_counted = (rest > 0) & ~np.isnan(self.mean)
+        scores = (features - self.mean.astype(np.float64))[:, is_counted] / rest[is_counted]
+        factors = (self.loadings * self.deviation)[:, is_counted] / rest[is_counted]
+        # The identity of Woodbury needs only an equation for each factor.
+        along = scores @ factors.T
+        inverse = np.linalg.inv(np.eye(len(factors)) + factors @ factors.T)
+        return np.asarray(np.square(scores).sum(1) - (along @ inverse * along).sum(1))
 
 
 def summarise(

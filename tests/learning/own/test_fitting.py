@@ -85,7 +85,9 @@ def test_a_model_uses_the_shared_one_if_most_of_its_probability_does(
     assert own.outputs(unmet) == pytest.approx(1 + share * INPUTS)
 
 
-@pytest.mark.parametrize(("mixes", "uses_shared"), [([0, 0.7, 0.3], False), ([0, 1, 0], True)])
+@pytest.mark.parametrize(
+    ("mixes", "uses_shared"), [([0, 0.7, 0.3, 0], False), ([0, 1, 0, 0], True)]
+)
 def test_a_mix_with_half_of_the_shared_model_counts_half(monkeypatch, mixes, uses_shared):
     monkeypatch.setattr(Candidates, "weigh", lambda *_: np.tile(mixes, (4, 1)) / 4)
     rows = values(40, 0)

@@ -239,9 +239,9 @@ def test_candidates_prefer_the_shared_model_can_do_without_it_and_amplify_nothin
     assert usual.shared > 0
     assert usual.prior == max(candidates.penalties.values()) == 1
     assert max(mix.prior for mix in others) <= 0.1
-    shared, lone, correction = candidates.factors.T
+    shared, lone, line, correction = candidates.factors.T
     assert shared.min() == 0
-    assert max(*(shared + lone), *correction) <= 1
+    assert max(*(shared + lone + line), *correction) <= 1
     assert lone.any() == bool(hidden)
 
 

@@ -1,21 +1,26 @@
 """An own model answers as the cluster does where the device has no rows."""
 
 import numpy as np
+import pytest
 
 from gossipfl.learning.own.fitting import fit_own
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.rare import lean_on_shared
+from gossipfl.learning.own.unmet_classes import keep_classes
+from gossipfl.learning.own.unmet_values import keep_values
 from gossipfl.learning.trainer.model_rows import ModelRows
 from tests.learning.own.devices import (
     CENTRES,
     CLASSES,
+    INPUTS,
     RECIPE,
     SETTINGS,
-    VALUES,
     classes,
     joined,
+    learnt,
+    usual_law,
     values,
 )
 
@@ -26,21 +31,43 @@ def storm(count: int, seed: int) -> ModelRows:
     return rows
 
 
-def test_a_device_with_a_law_of_its_own_keeps_the_range_of_the_others():
-    def own_law(x):
-        return -2 * np.abs(x[:, 0] + x[:, 1])
-
-    cluster = History(joined(values(400, 0), storm(400, 1)))
-    shared = train_network(cluster, VALUES.initial(0), SETTINGS).parameters
+def fit_in_cluster(own_law, drawn_law=lambda values: values):
+    """The own models without and with rehearsal. Only other devices have met a storm."""
+    shared = learnt(joined(values(400, 0), storm(400, 1)))
     history = History(values(400, 2, own_law))
-    errors = []
-    for drawn in (None, storm(300, 3)):
-        own = fit_own(history, shared, RECIPE, drawn=drawn)
-        tests = values(300, 4, own_law), storm(300, 5)
-        errors.append([np.median(np.abs(own.outputs(rows) - rows.targets)) for rows in tests])
-    (usual_before, storm_before), (usual, in_storm) = errors
-    assert in_storm < storm_before / 5
-    assert usual < 1.2 * usual_before
+    drawn = storm(300, 3)
+    drawn.targets[:] = drawn_law(drawn.targets)
+    return [fit_own(history, shared, RECIPE, drawn=rows) for rows in (None, drawn)]
+
+
+def error(own, rows: ModelRows, level: float = 0.0) -> float:
+    return np.median(np.abs(own.outputs(rows) - rows.targets - level))
+
+
+@pytest.mark.parametrize("level", [0, 6])
+def test_a_device_with_a_bend_of_its_own_keeps_the_range_of_the_others_at_its_level(level):
+    def own_law(x):
+        return usual_law(x) + level + np.abs(x[:, 4] + x[:, 5]) - 1.13
+
+    without, own = fit_in_cluster(own_law, lambda values: values + level)
+    assert error(own, storm(300, 5), level) < error(without, storm(300, 5), level) / 4
+    assert error(own, values(300, 4, own_law)) < 1.2 * error(without, values(300, 4, own_law))
+
+
+def test_a_device_takes_nothing_from_a_cluster_that_explains_none_of_its_rows():
+    _, own = fit_in_cluster(lambda x: -5)
+    assert np.median(own.outputs(storm(300, 5))) == pytest.approx(-5, abs=0.3)
+
+
+@pytest.mark.parametrize(("ripple", "kept"), [(0.05, 1), (3, 0)])
+def test_an_idle_device_takes_the_range_of_a_cluster_that_knows_its_idling(ripple, kept):
+    units = np.eye(2, INPUTS, dtype="f4")
+    ramp = {"weights": units[:1], "biases": np.float32([-4]), "heads": np.ones((1, 1))}
+    shared = Term(**ramp, slopes=ripple * units[1:], offsets=np.zeros(1))
+    drawn = storm(256, 3)
+    drawn.targets[:] = drawn.features[:, :1] - 4
+    own = keep_values(shared.times(0.0), shared, values(400, 2, lambda x: 0, 0.01), drawn)
+    assert own.outputs(drawn.features).mean() / drawn.targets.mean() == pytest.approx(kept, abs=0.1)
 
 
 def test_a_known_class_is_recognised_in_a_form_that_only_others_have_met():
@@ -61,6 +88,14 @@ def test_a_known_class_is_recognised_in_a_form_that_only_others_have_met():
     assert form_before < 0.5
     assert form > 0.8
     assert usual > usual_before - 0.04
+
+
+def test_a_usual_class_stays_as_it_is_where_the_shared_model_is_unsure():
+    shared = Term.of(CLASSES, learnt(classes(400, 2)))
+    own = shared.plus(np.array([0, 0, 0, -30]))
+    rows = classes(200, 1), classes(200, 0, among=(3,))
+    assert keep_classes(own, shared.times(0.05), *rows) is own
+    assert keep_classes(own, shared, *rows) is not own
 
 
 def test_an_own_model_leans_on_the_shared_one_only_for_a_rare_class_that_it_misses():

@@ -80,6 +80,25 @@ def test_an_unmet_range_is_drawn_with_its_law(rng):
     assert np.abs(rows.targets - power(rows.features[:, :1])).mean() < 25
 
 
+@pytest.mark.parametrize(("lowest", "kept"), [(2, 0), (11, 400)])
+def test_a_range_is_drawn_at_the_own_level_if_common_conditions_show_that(rng, lowest, kept):
+    other = turbine(rng, lowest, 14)
+    other.targets[:] += 400
+    rows = rehearsal_of(TURBINES, turbine(rng, 2, 7), summaries_of(other, rng), rng).rows
+    assert np.mean(rows.targets - power(rows.features[:, :1])) == pytest.approx(kept, abs=20)
+
+
+def test_a_new_combination_of_ordinary_readings_is_drawn(rng):
+    def usual():
+        return log_of(rng.normal(rng.uniform(2, 10, (400, 1)), 0.4, (400, 2)), rng.choice(2, 400))
+
+    clogged = log_of(rng.normal((4, 8), 0.4, (100, 2)), np.full(100, 1))
+    others = summaries_of(joined_rows(usual(), clogged), rng)
+    rows = rehearsal_of(PUMPS, usual(), others, rng).rows
+    assert set(rows.targets) == {1}
+    assert rows.features.mean(0) == pytest.approx((4, 8), abs=0.4)
+
+
 def test_the_only_storm_of_a_long_log_has_a_summary(rng):
     log = joined_rows(turbine(rng, 2, 7, 60_000), turbine(rng, 20, 24, 15))
     rows = rehearsal_of(TURBINES, turbine(rng, 2, 7), summaries_of(log, rng), rng).rows

@@ -22,7 +22,7 @@ from gossipfl.common.arrays import Exact
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.training import simulate_cluster
 from gossipfl.learning.own import basis, choice, fitting, unmet
-from gossipfl.learning.own.choice import Candidates, Mix
+from gossipfl.learning.own.choice import Candidates
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import train_lone_networks
 from gossipfl.learning.own.recipe import Recipe
@@ -50,12 +50,12 @@ def _candidates(change: Callable[[Candidates], Candidates]) -> Any:
 
 
 def _without_lone(candidates: Candidates) -> Candidates:
-    mixes = (evolve(mix, lone=0) for mix in candidates.mixes if mix.correction)
+    mixes = (evolve(mix, lone=0) for mix in candidates.mixes if mix.correction or mix.line)
     return evolve(candidates, mixes=tuple(mixes))
 
 
 def _with_equal_priors(candidates: Candidates) -> Candidates:
-    mixes = (Mix(mix.shared, mix.lone, mix.correction, prior=1.0) for mix in candidates.mixes)
+    mixes = (evolve(mix, prior=1.0) for mix in candidates.mixes)
     return evolve(candidates, mixes=tuple(mixes))
 
 

@@ -1,0 +1,67 @@
+"""Moves the values of another device's summaries to the level of this device.
+
+Two machines can give different values at the same readings. What one can learn from the other is
+how the value changes from their common conditions to those that only the other has met.
+"""
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+import attrs
+import numpy as np
+
+from gossipfl.common.arrays import Exact
+from gossipfl.data.transforms.coarse import FLOAT32_MAX
+from gossipfl.learning.rehearsal.coverage import COMPARED_ROWS, REACH, Coverage
+from gossipfl.learning.rehearsal.summary import Summary
+
+# Fewer rows in common conditions show no level.
+COMMON_ROWS_MIN: Final = 3
+
+
+def at_own_level(
+    summaries: Sequence[Summary], device: Sequence[Summary], coverage: Coverage
+) -> Sequence[Summary]:
+    """Some summaries of this device. They stay as they are without any common conditions."""
+    has_level = bool(coverage.schema.target_scale)  # classes and labels have none
+    if not (summaries and has_level):
+        return summaries
+    differences = _find_differences(device, coverage)
+    if len(differences) < COMMON_ROWS_MIN:
+        return summaries
+    shift = _steady_part(differences)
+    moved = []
+    for summary in summaries:
+        level = np.clip(summary.level + shift, -FLOAT32_MAX, FLOAT32_MAX)
+        moved.append(attrs.evolve(summary, level=level.astype(np.float32)))
+    return moved
+
+
+def _find_differences(device: Sequence[Summary], coverage: Coverage) -> Exact:
+    """f64[n, values]: the own values less those of the nearest summary, where one is in reach."""
+    step = math.ceil(len(coverage.sample) / COMPARED_ROWS)
+    features = coverage.sample.features[::step]
+    targets = coverage.sample.targets[::step].astype(np.float64)
+    distances = np.array(
+        [summary.squared_distances(features, coverage.tolerance) for summary in device]
+    )
+    nearest = distances.argmin(0)
+    differences = []
+    for place, summary in enumerate(device):
+        reach = REACH * summary.deviation + coverage.tolerance
+        is_beyond = np.abs(features - summary.mean.astype(np.float64)) > reach
+        is_near = (nearest == place) & ~is_beyond.any(1)
+        differences.append(targets[is_near] - summary.values_at(features[is_near]))
+    return np.concatenate(differences)
+
+
+def _steady_part(differences: Exact) -> Exact:
+    """f64[values]: the median, shrunk as far as the differences scatter around it.
+
+    A summary's line also misses a bend, but not by the same amount in each row.
+    """
+    ordered = np.sort(differences, axis=0)
+    lower, median, upper = ordered[len(ordered) * np.arange(1, 4) // 4]
+    total = np.square(median) + np.square(upper - lower)
+    return np.asarray(median**3 / np.maximum(total, np.finfo(float).tiny))
