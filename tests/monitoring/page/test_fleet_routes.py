@@ -47,7 +47,9 @@ async def test_the_page_has_its_first_content_and_a_token() -> None:
             "bath",
             "cellar",
         ]
-        for path in re.findall(r'(?:src|href)="([^"]+)"', answer.text):
+        paths = re.findall(r'(?:src|href)="([^"]+)"', answer.text)
+        assert paths
+        for path in paths:
             file = await ask(port, f"/{path}")
             assert file.status == 200
             assert "immutable" in file.headers["cache-control"]
