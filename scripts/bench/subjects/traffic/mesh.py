@@ -27,7 +27,10 @@ from gossipfl.lab.swarm.parts import make_parts
 from gossipfl.lab.swarm.swarm import Swarm, from_files
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
+from gossipfl.protocol.gossip.summaries import Entry
 from gossipfl.runtime.kernels import warm_kernels
+from gossipfl.runtime.state.reading import load, open_newest
+from gossipfl.runtime.state.saved import SIGNED_SUMMARIES
 from gossipfl.tasks.reading import infer_schema
 from scripts.bench.common.counters import enter_own_namespace, loopback_bytes
 from scripts.bench.common.datasets import digits_files
@@ -78,11 +81,14 @@ def measure_demo(figures: Figures, seeds: tuple[int, ...]) -> None:
     gaps = []
     walls = []
     reports = []
+    summaries = []
     for seed in seeds:
         progress(f"demo, seed {seed}")
         started_s = time.monotonic()
-        report = _json(*GOSSIPFL, "demo", "--json", "--seed", str(seed))
-        walls.append(time.monotonic() - started_s)
+        with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
+            report = _json(*GOSSIPFL, "demo", "--json", "--seed", str(seed), "--keep", folder)
+            walls.append(time.monotonic() - started_s)
+            summaries.append(_summary_bytes(Path(folder)))
         reports.append(report)
         mesh = statistics.mean(report["mesh"])
         gains.append(100 * (mesh - statistics.mean(report["lone"])))
@@ -98,9 +104,23 @@ def measure_demo(figures: Figures, seeds: tuple[int, ...]) -> None:
     figures.add("demo-own-gain", 100 * statistics.mean(own_gains), "points", ">=", 5)
     figures.note("demo-pooled", [100 * run["pooled"] for run in reports], "%")
     figures.note("demo-sent", [statistics.mean(run["sent_bytes"]) for run in reports], "bytes")
+    figures.note("demo-summaries", summaries, "bytes")
+    figures.note("demo-rounds", [run["rounds"] for run in reports], "rounds")
     figures.add("demo-gain-over-lone", statistics.mean(gains), "points", ">=", 10)
     figures.add("demo-gap-to-pooled", statistics.mean(gaps), "points", "<=", 2)
     figures.add("demo-warm", max(walls), "s", "<=", 60)
+
+
+def _summary_bytes(folder: Path) -> float:
+    """The least that the mean node has sent for summaries: each stored entry has arrived once."""
+    sizes = []
+    for path in folder.rglob("state.db"):
+        with open_newest(path) as database:
+            kept = load(database, path).kept
+        stored = [fields for name, fields in kept.items() if name.endswith(SIGNED_SUMMARIES)]
+        sizes.append(sum(len(Entry(*fields).signed) for fields in stored if fields))
+    share_of_others = 1 - 1 / len(sizes)
+    return share_of_others * statistics.mean(sizes)
 
 
 def measure_join(figures: Figures) -> None:
