@@ -15,7 +15,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemaini
 from rich.progress import Progress as Bar
 
 from gossipfl.cluster.agreement import SEED_MAX
-from gossipfl.cluster.assessing.measuring import with_experience
+from gossipfl.cluster.assessing.measuring import Met, with_experience
 from gossipfl.cluster.combined import combine
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
@@ -222,7 +222,8 @@ def _fit(
     fitted = attrs.evolve(fitted, validation=_as_logged(fitted.validation, judged, shown))
     if not has_plain_outputs(manifest.schema):
         return fitted
-    experience = with_experience(judged, train, shown or held).experience
+    before = [] if manifest.start is None else [Met.unknown(manifest.schema)]
+    experience = with_experience(judged, train, shown or held, before).experience
     return attrs.evolve(fitted, model=attrs.evolve(fitted.model, experience=experience))
 
 

@@ -1,7 +1,7 @@
 """Keeps the `Experience` of a node up to date with its rows, its cluster and its answers."""
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from typing import Final
 
 import numpy as np
@@ -17,7 +17,7 @@ from gossipfl.cluster.assessing.measuring import (
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.dataset import Dataset, pieces
-from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES
+from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.model import AnsweringModel
@@ -53,14 +53,15 @@ class ExperienceKeeper:
         # Without an own model, the slopes follow the shared one whenever its rounds have doubled.
         fit = answering.fixed.base if answering.fixed else self._model.rounds.bit_length()
         version = fit, self._context.progress.release
-        state = version, self._inputs.refreshes, summarised, self._model.has_company
+        is_described = self._is_described(set() if rehearsing is None else rehearsing.described)
+        state = version, self._inputs.refreshes, summarised, is_described
         if state != self._state:
             try:
                 model = answering.snapshot().answering(self._manifest)
             except StateError:  # training has diverged
                 return
             others = [*summarised, *self._met_in_statistics(has_summaries=bool(summarised))]
-            if self._model.has_company and not summarised:
+            if not is_described:
                 others.append(Met.unknown(self._manifest.schema))
             former = experience if self._state[:1] == (version,) else None
             measured = await self._inputs.hold(lambda: self._measure(model, others, former))
@@ -77,14 +78,28 @@ class ExperienceKeeper:
             self._answers = answers
         answering.experience = experience
 
-    def _met_in_statistics(self, *, has_summaries: bool) -> Iterator[Met]:
-        """By the other devices. Summaries know their tails better."""
-        deviations = EVEN_DEVIATIONS if has_summaries else ASSUMED_DEVIATIONS
+    def _is_described(self, described: Set[bytes]) -> bool:
+        """Whether own rows and the summaries of these devices show all that was learnt."""
+        manifest = self._manifest
+        if manifest.start is not None or manifest.has_groups or manifest.promises_privacy:
+            return False
+        if self._model.has_company and not described:
+            return False
+        # Unlike `has_company`, statistics outlast a restart.
+        return all(entry.owner in described for entry in self._statistics_of_others())
+
+    def _statistics_of_others(self) -> Iterator[Moments]:
         own = self._context.own_key[:OWNER_BYTES]
         for entry in self._model.training.moments.entries():
             if entry.owner != own and entry.count > COUNT_MIN:  # withdrawn ones have that count
-                reach = deviations * np.sqrt(entry.variance)
-                yield Met.around(entry.mean, reach, self._manifest.schema.width)
+                yield entry
+
+    def _met_in_statistics(self, *, has_summaries: bool) -> Iterator[Met]:
+        """By the other devices. Summaries know their tails better."""
+        deviations = EVEN_DEVIATIONS if has_summaries else ASSUMED_DEVIATIONS
+        for entry in self._statistics_of_others():
+            reach = deviations * np.sqrt(entry.variance)
+            yield Met.around(entry.mean, reach, self._manifest.schema.width)
 
     def _measure(
         self, model: TrainedModel, others: Sequence[Met], former: Experience | None

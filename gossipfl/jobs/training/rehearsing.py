@@ -40,6 +40,7 @@ class Rehearsing:
 
     claims: what the node may know from others.
     met: what other devices and its own lost rows have held.
+    described: the other devices that publish summaries, named as in input statistics.
     may_decay: False while the model may know something that neither rows nor summaries describe,
         as from a node of an earlier release. The weight decay of prior.py would soon erase that.
     """
@@ -59,6 +60,7 @@ class Rehearsing:
         assert isinstance(training.learner, Trainer)
         self.claims: Sequence[Claim] = ()
         self.met: tuple[Met, ...] = ()
+        self.described: set[bytes] = set()
         self._is_all_described = False
         self._peers = peers
         self._context = context
@@ -126,6 +128,7 @@ class Rehearsing:
         has_news |= self._note_classes([own, *others.values()])
         past = [memory.past for memory in self._own.memories.values()]
         self.met = met_in_summaries([*chain(*past, *others.values())], self._manifest)
+        self.described = {key[:OWNER_BYTES] for key, content in contents.items() if content}
         # Equal summaries then give equal rows, so a new reading does not disturb the training.
         rng = np.random.default_rng(int.from_bytes(self._context.own_key[:OWNER_BYTES]))
         coverage = self._find_coverage(rng)

@@ -183,7 +183,8 @@ class FinalModels:
         prepared = member.rows
         readings = prepared.features[:, : schema.inputs] / scale.inverse_deviation + scale.mean
         rows = prepared.with_features(readings, schema.names)
-        return with_experience(model, rows, None, [self._met])
+        before = [] if self._case.experiment.manifest.start is None else [Met.unknown(schema)]
+        return with_experience(model, rows, None, [self._met, *before])
 
     def uses_shared(self, node: int) -> bool:
         """Whether the node's own model owes anything to the shared one."""

@@ -30,3 +30,13 @@ def test_answers_and_intervals_of_a_stored_model_stay_within_the_bounds(tmp_path
     found = assess(gossipfl.load(tmp_path / "valve.model").trained, DEMAND)
     assert found.answers.min() == found.low.min() == 20
     assert found.answers.max() == found.high.max() == 100
+
+
+def test_the_rows_of_one_machine_do_not_bound_the_model_of_its_start(tmp_path):
+    for name, valve in (("wide", DEMAND), ("narrow", VALVE)):
+        rows = np.c_[DEMAND, valve]
+        np.savetxt(tmp_path / f"{name}.csv", rows, "%.2f", ",", header="demand,valve", comments="")
+    start = tmp_path / "wide.model"
+    gossipfl.train(tmp_path / "wide.csv", target="valve", linear=True).save(start)
+    model = gossipfl.train(tmp_path / "narrow.csv", start=start)
+    assert model.predict(DEMAND).max() > 100
