@@ -78,7 +78,8 @@ class Coverage:
         features = self.sample.features
         inputs = features.shape[1]
         limit = inputs + REACH * math.sqrt(2 * inputs)  # the distances are chi-squared
-        return features[summary.squared_distances(features, self.tolerance) <= limit]
+        inside: Floats = features[summary.squared_distances(features, self.tolerance) <= limit]
+        return inside
 
     def _surround(self, features: Floats, mean: Floats, deviation: Floats) -> bool:
         tolerance = self.tolerance
