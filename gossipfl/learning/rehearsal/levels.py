@@ -30,7 +30,7 @@ def at_own_level(
     differences = _find_differences(device, coverage)
     if len(differences) < COMMON_ROWS_MIN:
         return summaries
-    shift = _steady_part(differences)
+    shift = _steady_part(differences, device, coverage)
     moved = []
     for summary in summaries:
         level = np.clip(summary.level + shift, -FLOAT32_MAX, FLOAT32_MAX)
@@ -56,12 +56,18 @@ def _find_differences(device: Sequence[Summary], coverage: Coverage) -> Exact:
     return np.concatenate(differences)
 
 
-def _steady_part(differences: Exact) -> Exact:
-    """f64[values]: the median, shrunk as far as the differences scatter around it.
+def _steady_part(differences: Exact, device: Sequence[Summary], coverage: Coverage) -> Exact:
+    """f64[values]: the median, shrunk by the rule of James and Stein.
 
-    A summary's line also misses a bend, but not by the same amount in each row.
+    Lines miss a bend, and two weeks differ by their weather. So a difference counts only as far
+    as it exceeds its own spread, and that of the values on both devices.
     """
-    ordered = np.sort(differences, axis=0)
-    lower, median, upper = ordered[len(ordered) * np.arange(1, 4) // 4]
-    total = np.square(median) + np.square(upper - lower)
-    return np.asarray(median**3 / np.maximum(total, np.finfo(float).tiny))
+    quartiles = len(differences) * np.arange(1, 4) // 4
+    lower, median, upper = np.sort(differences, axis=0)[quartiles]
+    levels = np.array([summary.level for summary in device], np.float64)
+    slopes = np.array([summary.slopes for summary in device], np.float64)
+    of_other = levels.var(0) + np.square(slopes).sum(2).mean(0)
+    of_own = coverage.sample.targets.var(0, dtype=np.float64)
+    spread = np.square(upper - lower) + of_other + of_own
+    excess = np.maximum(np.square(median) - spread, 0)
+    return np.asarray(excess / np.where(median == 0, 1, median))

@@ -80,12 +80,12 @@ def test_an_unmet_range_is_drawn_with_its_law(rng):
     assert np.abs(rows.targets - power(rows.features[:, :1])).mean() < 25
 
 
-@pytest.mark.parametrize(("lowest", "kept"), [(2, 0), (11, 400)])
-def test_a_range_is_drawn_at_the_own_level_if_common_conditions_show_that(rng, lowest, kept):
+@pytest.mark.parametrize(("lowest", "level", "kept"), [(2, 9000, 0), (11, 9000, 9000), (2, 99, 99)])
+def test_a_range_gets_the_own_level_if_common_conditions_clearly_show_it(rng, lowest, level, kept):
     other = turbine(rng, lowest, 14)
-    other.targets[:] += 400
+    other.targets[:] += level
     rows = rehearsal_of(TURBINES, turbine(rng, 2, 7), summaries_of(other, rng), rng).rows
-    assert np.mean(rows.targets - power(rows.features[:, :1])) == pytest.approx(kept, abs=20)
+    assert np.mean(rows.targets - power(rows.features[:, :1])) == pytest.approx(kept, abs=30)
 
 
 def test_a_new_combination_of_ordinary_readings_is_drawn(rng):
