@@ -17,14 +17,13 @@ def pytest_terminal_summary(
 ) -> None:
     if (path := config.getoption("--note-skipped")) and not hasattr(config, "workerinput"):
         names = {_name(report.nodeid) for report in terminalreporter.stats.get("skipped", ())}
+        passed = [report.nodeid for report in terminalreporter.stats.get("passed", ())]
+        names |= {f"--deselect={nodeid}" for nodeid in passed if _name(nodeid) in names}
         if path.exists():
             names.update(path.read_text().splitlines())
         path.write_text("".join(f"{name}\n" for name in sorted(names)))
 
 
 def _name(nodeid: str) -> str:
-    """Drops the case, whose name can differ in another environment.
-
-    Benchmarks have fixed names, and repeating all of them would take minutes.
-    """
-    return nodeid if nodeid.startswith("tests/bench/") else nodeid.partition("[")[0]
+    """Drops the case, whose name can differ in another environment."""
+    return nodeid.partition("[")[0]
