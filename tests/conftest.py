@@ -20,6 +20,7 @@ pytest_plugins = [
     "tests.durations",
     "tests.failures",
     "tests.quick",
+    "tests.remembered",
     "tests.skipped",
 ]
 __all__ = ["ok", "refused", "run"]  # fixtures
@@ -35,6 +36,9 @@ WAITING = (
 WHOLE = "tests/loopback/", "tests/firmware/"
 # So would one with a slow file of whole clusters.
 FIRST = *WAITING, *WHOLE, "tests/simulation/"
+# Parameters of mallopt(3).
+M_TRIM_THRESHOLD = -1
+M_MMAP_THRESHOLD = -3
 
 # Containers often set this variable. Then each process that a test starts compiles all modules.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -95,9 +99,19 @@ def own_hashes() -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def quick_memory() -> Iterator[None]:
-    """How a node with several tasks or machines saves memory would slow all later tests down."""
+    """How a node with several tasks or machines saves memory would slow all later tests down.
+
+    Freed blocks stay in this process instead. Mapping them anew doubles the time of forecasts.
+    """
+    from gossipfl.common.systems import memory  # not before `tests.chance`
+
+    memory._call("mallopt", M_MMAP_THRESHOLD, 32 * 2**20)
+    memory._call("mallopt", M_TRIM_THRESHOLD, 256 * 2**20)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("gossipfl.node.opened_device.return_medium_blocks", lambda: None)
+        patch.setattr("gossipfl.jobs.predictions.return_freed", lambda: None)
+        for module in ("node.opened_device", "jobs.predictions"):
+            patch.setattr(f"gossipfl.{module}.return_large_blocks", lambda: None)
         for module in ("node.device", "jobs.predictions", "jobs.training.folder_watcher"):
             patch.setattr(f"gossipfl.{module}.return_unused", lambda: None)
         yield
