@@ -7,7 +7,7 @@ changes little beside other programs. The first run in a new clone also compiles
 
 import os
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import PurePosixPath
 from typing import Final
 
@@ -23,6 +23,12 @@ _BEGAN_S: Final = pytest.StashKey[float]()
 def soaked(cases: Iterable[object]) -> list[object]:
     """These cases of a test, for `scripts/soak` only."""
     return [pytest.param(each, marks=pytest.mark.soak) for each in cases]
+
+
+@pytest.fixture(params=["small_form", *soaked(["large_form"])])
+def sized(request: pytest.FixtureRequest) -> Callable[[object, object], object]:
+    """`sized(60, 240)` is 60 in CI. `scripts/soak` runs the same test with 240."""
+    return lambda small, large: small if request.param == "small_form" else large
 
 
 def with_smoke(cases: Iterable[object], *chosen: object) -> list[object]:
@@ -102,3 +108,5 @@ class FolderTimes:
             for name in chosen:
                 times = f"{self._processor_s[name]:7.1f} s {self._elapsed_s[name]:7.1f} s"
                 terminalreporter.line(f"{times}  {name}")
+        total_s = sum(self._processor_s[name] for name in folders)
+        terminalreporter.line(f"{total_s:7.1f} s of processor time in all folders")

@@ -52,3 +52,4 @@ def test_slow_tests_without_a_mark_are_named_and_all_count_for_their_folder(tmp_
     ]
     (folder,) = (line.split() for line in output.splitlines() if line.endswith(" tests/data/"))
     assert folder[0] == "14.0"
+    assert " 14.0 s of processor time in all folders" in output

@@ -89,6 +89,7 @@ class Cluster:
     """An authority, the devices that it admitted, and the network between them.
 
     near: another cluster on the same network, with an authority and a key of its own.
+    round_s: processor seconds of a round. With 0.1, the default pace allows one round a second.
     settings: fields of NodeConfig for every node. All others have the defaults of the product.
     """
 
@@ -102,6 +103,7 @@ class Cluster:
         faults: Faults | None = None,
         near: "Cluster | None" = None,
         name: str = "node",
+        round_s: float = 0.0,
         **settings: Any,
     ) -> None:
         # pytest shows this line on failure; all random numbers of a test follow from the variable.
@@ -113,6 +115,7 @@ class Cluster:
         self.trace: list[tuple[str, Event]] = []
         self._directory = directory
         self._settings = settings
+        self._round_s = round_s
         self._authority = Authority.from_seed(self.rng.bytes(32))
         self._cluster_key = self.rng.bytes(32)
         self._signed_manifest = self._authority.sign(KIND, manifest.body)
@@ -137,7 +140,10 @@ class Cluster:
         home = self._directory / name / "0"
         home.mkdir(parents=True)
         config = NodeConfig(state=home, **self._settings)
-        return Device(name, key, admission, readings, home, config, self.manifest)
+        device = Device(name, key, admission, readings, home, config, self.manifest)
+        if self._round_s:
+            device.processor_clock = lambda: self._round_s * device.running.model.rounds
+        return device
 
     @asynccontextmanager
     async def open(self) -> AsyncIterator["Cluster"]:

@@ -88,9 +88,9 @@ async def test_an_alarm_ends_when_its_owner_removes_it(autojump_clock, tmp_path,
         assert device.running.alarms.rules == ()
 
 
-async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN)
-    first, second, _ = cluster.devices
+async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path, rng, sized):
+    cluster = Cluster(tmp_path, skewed(rng, sized(2, 3)), manifest=SHOWN, round_s=sized(0.3, 0.0))
+    first, second, *_ = cluster.devices
     async with watched(cluster, tmp_path):
         await trio.sleep(2 * MINUTE_S)
         async with cluster.watch(first, alarm=("right",)) as viewer:

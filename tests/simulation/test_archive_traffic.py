@@ -44,7 +44,7 @@ def add_nodes(cluster: Holders) -> list:
 
 @pytest.mark.parametrize(("has_key", "bytes_per_link"), [(False, 130), (True, 300)])
 async def test_nodes_that_start_together_get_all_certificates_for_few_bytes(
-    cluster, sent, autojump_clock, has_key, bytes_per_link
+    cluster, sent, autojump_clock, has_key, bytes_per_link, sized
 ):
     """To send each certificate over each link takes more than 400 bytes per link."""
     machines = add_nodes(cluster)
@@ -52,7 +52,7 @@ async def test_nodes_that_start_together_get_all_certificates_for_few_bytes(
         cluster.move_key(machines[0])
     async with cluster.open():
         await until(lambda: all(len(admitted_on(x)) == NODES for x in machines), within_s=30)
-        await trio.sleep(90)
+        await trio.sleep(sized(30, 90))
         links = sum(len(each.found("link.up")) for each in machines) / 2
         assert 0 < sum(sent) <= bytes_per_link * links
 

@@ -32,7 +32,7 @@ def pump(rng: np.random.Generator, *units: float) -> Dataset:
 
 
 async def test_a_node_with_psi_among_nodes_with_bar_says_so_once(
-    autojump_clock, tmp_path: Path, rng
+    autojump_clock, tmp_path: Path, rng, sized
 ):
     rows = [*(pump(rng) for _ in range(4)), pump(rng, 14.5038, 1, 1)]
     cluster = SteadyCluster(tmp_path / "devices", rows, manifest=PUMPS)
@@ -42,14 +42,14 @@ async def test_a_node_with_psi_among_nodes_with_bar_says_so_once(
     *others, odd = cluster.devices
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(60)
+        await trio.sleep(sized(30, 60))
         (problem,) = odd.status()["problems"]
         assert "that of the other devices: psi instead of bar?" in problem["problem"]
         assert "--unit pressure=psi:bar" in problem["advice"]
         assert [device.status()["problems"] for device in others] == [[]] * 4
         await cluster.stop(odd)
         await cluster.start(odd)
-        await trio.sleep(60)
+        await trio.sleep(sized(30, 60))
         assert odd.status()["problems"] == [problem]
         assert odd.count("data.doubtful") == 1
         assert odd.count("data.plausible") == 0

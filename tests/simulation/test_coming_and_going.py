@@ -74,7 +74,9 @@ async def test_an_old_node_answers_with_the_class_of_a_newcomer_within_minutes(
         assert recall(saw) > 0.85
 
 
-@pytest.mark.parametrize(("saws", "away_s"), [(1, 900), (2, 900), (2, 0)])
+@pytest.mark.parametrize(
+    ("saws", "away_s"), [(1, 900), pytest.param(2, 900, marks=pytest.mark.soak), (2, 0)]
+)
 async def test_the_class_of_an_absent_device_survives_a_power_cut(
     autojump_clock, tmp_path, rng, saws, away_s
 ):

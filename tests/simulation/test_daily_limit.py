@@ -14,6 +14,7 @@ from gossipfl.protocol.membership.detector import Detector
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
 from gossipfl.transports.memory import MemoryNetwork
 from gossipfl.transports.memory_link import MemoryLink
+from tests.durations import soaked
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import clouds, skewed
 
@@ -59,7 +60,7 @@ def limit(device, **settings):
     return device
 
 
-@pytest.mark.parametrize("nodes", [2, 3])
+@pytest.mark.parametrize("nodes", [2, *soaked([3])])
 async def test_quick_neighbours_spare_a_limited_node(autojump_clock, tmp_path, rng, packets, nodes):
     usual = {"interval_s": None, "probe_interval_s": 5.0, "shuffle_interval_s": 30.0}
     cluster = SteadyCluster(tmp_path, skewed(rng, nodes), **usual)

@@ -21,12 +21,14 @@ from tests.simulation.readings import clouds, skewed
 BAD: Final = Faults(delay_s=0.02, jitter_s=0.05, loss=0.2, duplicate=0.1, reorder=0.1, hold_s=0.3)
 
 
-async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(autojump_clock, tmp_path, rng):
+async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(
+    autojump_clock, tmp_path, rng, sized
+):
     test = clouds(rng, 500)
     cluster = SteadyCluster(tmp_path, skewed(rng, 5), seed=SEED + 1, faults=BAD)
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(200)
+        await trio.sleep(sized(100, 200))
         # Control variates may have grown too large while frames were lost; they shrink slowly.
         await until(
             lambda: min(cluster.accuracy(device, test) for device in cluster.devices) > 0.88,
@@ -40,7 +42,7 @@ async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(autojump_clo
     assert_links_agree(cluster)
 
 
-@pytest.mark.parametrize("case", [0, 1, *soaked(range(2, 6))])
+@pytest.mark.parametrize("case", [0, *soaked(range(1, 6))])
 async def test_kills_at_random_moments_desynchronise_no_link(autojump_clock, tmp_path, rng, case):
     """The network delays frames, so that a kill also loses frames on their way."""
     rng = np.random.default_rng([SEED, case])
@@ -122,18 +124,20 @@ async def test_a_node_sends_only_what_its_slow_disk_has_stored(autojump_clock, t
     assert seeded(cluster) == [0] * 3
 
 
-async def test_a_node_with_a_wiped_disk_resynchronises_its_links(autojump_clock, tmp_path, rng):
+async def test_a_node_with_a_wiped_disk_resynchronises_its_links(
+    autojump_clock, tmp_path, rng, sized
+):
     test = clouds(rng, 500)
     cluster = SteadyCluster(tmp_path, skewed(rng, 4))
     victim = cluster.devices[1]
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(60)
+        await trio.sleep(sized(25, 60))
         await cluster.stop(victim)
         cluster.wipe(victim)
         await cluster.start(victim)
         assert victim.status()["rounds"] == 0
-        await trio.sleep(80)
+        await trio.sleep(sized(30, 80))
         await settle()
         await until(lambda: cluster.accuracy(victim, test) > 0.88, within_s=60)
         assert victim.status()["links_seeded"] == len(victim.neighbours()) == 3

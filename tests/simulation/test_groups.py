@@ -27,7 +27,7 @@ WIDE = attrs.evolve(SECURE, layers=(Dense(32), ReLU()), keep_ratio=0.05)
 
 
 async def test_groups_learn_together_and_a_device_without_one_gets_the_model(
-    autojump_clock, tmp_path, rng
+    autojump_clock, tmp_path, rng, sized
 ):
     test, readings = clouds(rng, 500), skewed(rng, 7)
     cluster = SteadyCluster(tmp_path, readings, manifest=SECURE)
@@ -35,7 +35,7 @@ async def test_groups_learn_together_and_a_device_without_one_gets_the_model(
     async with cluster.open():
         await cluster.start()
         await form_groups(cluster, devices[0:6:2], devices[1:6:2])  # each has almost one class
-        await trio.sleep(100)
+        await trio.sleep(sized(50, 100))
         assert min(cluster.accuracy(device, test) for device in devices) > 0.9
         assert [group_of(each)["state"] for each in devices] == [*["training"] * 6, "other"]
         assert [group_of(each)["host"] for each in devices[:2]] == ["node-0", "node-1"]

@@ -7,6 +7,7 @@ import trio
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.runtime.state.opening import open_store
+from tests.durations import soaked
 from tests.simulation.cluster import Cluster
 from tests.simulation.device import Device
 from tests.simulation.test_values import NOISE_W, agreed, error_w, load
@@ -22,12 +23,14 @@ def damage_stored_model(device: Device, factor: float) -> None:
     store.close()
 
 
-@pytest.mark.parametrize("factor", [5, 1e3, 1e8])
+@pytest.mark.parametrize("factor", [5, *soaked([1e3]), 1e8])
 async def test_a_node_with_a_damaged_model_recovers_and_damages_no_other(
-    autojump_clock, tmp_path, rng, factor
+    autojump_clock, tmp_path, rng, factor, sized
 ):
     homes = [load(rng, i % SOUND) for i in range(SOUND + 1)]
-    cluster = Cluster(tmp_path, homes, manifest=agreed(scaled=True), validation=0.1)
+    cluster = Cluster(
+        tmp_path, homes, manifest=agreed(scaled=True), validation=0.1, round_s=sized(0.06, 0.0)
+    )
     *sound, ruined = cluster.devices
     test = load(rng, 1, 500)
     async with cluster.open():

@@ -133,8 +133,8 @@ async def test_stale_and_unrequested_replies_are_ignored(autojump_clock, tmp_pat
             np.testing.assert_array_equal(device.parameters(), before)
 
 
-async def test_a_flood_of_pings_does_not_stop_the_rounds(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2))
+async def test_a_flood_of_pings_does_not_stop_the_rounds(autojump_clock, tmp_path, rng, sized):
+    cluster = Cluster(tmp_path, skewed(rng, 2), round_s=sized(0.05, 0.0))
     device, other = cluster.devices
     async with cluster.open():
         await cluster.start()

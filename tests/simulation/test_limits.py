@@ -31,14 +31,14 @@ async def test_a_node_keeps_its_daily_byte_limit(autojump_clock, tmp_path, rng):
     assert max(spent) <= 2 * DAY / 48
 
 
-async def test_exchanges_replace_most_probes(autojump_clock, tmp_path, rng):
+async def test_exchanges_replace_most_probes(autojump_clock, tmp_path, rng, sized):
     """At the usual pace, few messages are neither requests nor replies."""
     cluster = Cluster(tmp_path, skewed(rng, 4), interval_s=5.0)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(60)
         before = [device.status() for device in cluster.devices]
-        await trio.sleep(HALF_HOUR_S)
+        await trio.sleep(sized(300, HALF_HOUR_S))
         for device, known in zip(cluster.devices, before, strict=True):
             status = device.status()
             exchanges = status["exchanges"] - known["exchanges"]
@@ -56,9 +56,11 @@ def readings(rng) -> list[Dataset]:
     return skewed(rng, 3)
 
 
-async def test_the_ends_of_a_link_may_have_different_message_sizes(autojump_clock, tmp_path, rng):
+async def test_the_ends_of_a_link_may_have_different_message_sizes(
+    autojump_clock, tmp_path, rng, sized
+):
     assert MANIFEST.keep_ratio == 0.34
-    cluster = Cluster(tmp_path, readings(rng))
+    cluster = Cluster(tmp_path, readings(rng), round_s=sized(0.1, 0.0))
     small = cluster.devices[0]
     small.config = attrs.evolve(small.config, max_message_bytes=64)
     async with cluster.open():

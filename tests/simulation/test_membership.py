@@ -203,7 +203,7 @@ async def test_a_copied_state_directory_is_reported(autojump_clock, tmp_path, rn
         assert max(one.count("link.declined"), copy.count("link.declined")) < 20
 
 
-async def test_an_older_revocation_list_undoes_nothing(autojump_clock, tmp_path, rng):
+async def test_an_older_revocation_list_undoes_nothing(autojump_clock, tmp_path, rng, sized):
     """The operator restored a backup, so neither list contains the other; late nodes need both."""
     cluster = SteadyCluster(tmp_path, skewed(rng, 5))
     one, other, late, *bad = cluster.devices
@@ -222,7 +222,7 @@ async def test_an_older_revocation_list_undoes_nothing(autojump_clock, tmp_path,
             "it revokes no device that is not revoked already"
         ]
         await cluster.start(late)
-        await trio.sleep(120)
+        await trio.sleep(sized(40, 120))
         assert late.neighbours() == [one.name, other.name]
         assert other.neighbours() == [one.name, late.name]
 

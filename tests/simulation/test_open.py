@@ -31,12 +31,12 @@ async def all_written(device: Device) -> None:
         await journal.wait_written(journal.position)
 
 
-async def test_an_open_mesh_learns(autojump_clock, tmp_path, rng):
+async def test_an_open_mesh_learns(autojump_clock, tmp_path, rng, sized):
     test = clouds(rng, 500)
     cluster = SteadyCluster(tmp_path, skewed(rng, 6), manifest=OPEN, view=5)
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(100)
+        await trio.sleep(sized(50, 100))
         assert min(cluster.accuracy(device, test) for device in cluster.devices) > 0.85
         assert [device.status()["links_seeded"] for device in cluster.devices] == [0] * 6
         # As the readings of the nodes differ, a node doubts some honest links, and others at other

@@ -179,7 +179,7 @@ async def test_a_larger_machine_sends_only_the_coarse_range_of_its_target(
 
 
 async def test_only_viewers_get_a_question_and_only_without_left_out_columns(
-    cluster, traffic, autojump_clock, tmp_path
+    cluster, traffic, autojump_clock, tmp_path, sized
 ):
     cluster.found_by("a", data=Device("a").write(tmp_path), target="power")
     unlike = Device("b", names={"outside": "ambient"})
@@ -189,10 +189,10 @@ async def test_only_viewers_get_a_question_and_only_without_left_out_columns(
     c = cluster.admit("c", data=secretive.write(tmp_path), without=["dosage"])
     async with cluster.open():
         await until(lambda: proposal(b) and proposal(c), within_s=60)
-        await trio.sleep(100)
+        await trio.sleep(sized(40, 100))
         assert not traffic.carriers("ambient")
         cluster.watch()
-        await trio.sleep(100)
+        await trio.sleep(sized(40, 100))
     assert traffic.carriers("outside=ambient") == listed("The text of an open question")
     assert not traffic.carriers("dosage")
 

@@ -100,12 +100,14 @@ async def test_nodes_learn_in_seconds_and_then_send_little(autojump_clock, tmp_p
 
 
 @pytest.mark.long
-async def test_nodes_on_batteries_keep_their_pace_and_their_links(autojump_clock, tmp_path, rng):
+async def test_nodes_on_batteries_keep_their_pace_and_their_links(
+    autojump_clock, tmp_path, rng, sized
+):
     cluster = cluster_of(tmp_path, rng, 8, **PRESETS["battery"])
     async with cluster.open():
         await cluster.start()
         assert await rounds_in(HOUR_S, cluster.devices[0]) < 20
-        assert await bytes_a_day(cluster, hours=4) < 0.15e6
+        assert await bytes_a_day(cluster, hours=sized(2, 4)) < 0.15e6
 
 
 async def test_a_new_member_wakes_quiet_nodes(autojump_clock, tmp_path, rng):

@@ -28,8 +28,8 @@ def disk_state(device: Device) -> tuple[tuple[str, int], ...]:
     return tuple((file.name, file.stat().st_mtime_ns) for file in files)
 
 
-async def test_a_node_writes_seldom_to_its_disk(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 3), interval_s=20.0)
+async def test_a_node_writes_seldom_to_its_disk(autojump_clock, tmp_path, rng, sized):
+    cluster = SteadyCluster(tmp_path, skewed(rng, sized(2, 3)), interval_s=sized(60.0, 20.0))
     async with cluster.open():
         await cluster.start()
         await trio.sleep(6 * SAVE_S)
@@ -41,13 +41,13 @@ async def test_a_node_writes_seldom_to_its_disk(autojump_clock, tmp_path, rng):
     assert 4 <= len(found) <= 6
 
 
-async def test_a_node_continues_after_a_power_cut(autojump_clock, tmp_path, rng):
+async def test_a_node_continues_after_a_power_cut(autojump_clock, tmp_path, rng, sized):
     test = clouds(rng, 500)
-    cluster = SteadyCluster(tmp_path, skewed(rng, 3), interval_s=5.0)
+    cluster = SteadyCluster(tmp_path, skewed(rng, sized(2, 3)), interval_s=5.0)
     victim = cluster.devices[0]
     async with cluster.open():
         await cluster.start()
-        for wait_s in (60.0, 3.7 * SAVE_S):
+        for wait_s in (60.0, sized(1.7, 3.7) * SAVE_S):
             await trio.sleep(wait_s)
             rounds = victim.status()["rounds"]
             await cluster.kill(victim)

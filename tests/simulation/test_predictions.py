@@ -60,8 +60,10 @@ async def watched(cluster: Cluster, folder: Path) -> AsyncIterator[Viewer]:
             yield viewer
 
 
-async def test_a_change_is_shown_soon_unless_the_owner_refuses(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN)
+async def test_a_change_is_shown_soon_unless_the_owner_refuses(
+    autojump_clock, tmp_path, rng, sized
+):
+    cluster = Cluster(tmp_path, skewed(rng, 3), manifest=SHOWN, round_s=sized(0.2, 0.0))
     first, second, refuses = cluster.devices
     refuses.config = evolve(refuses.config, hide_predictions=True)
     async with watched(cluster, tmp_path) as viewer:
@@ -81,8 +83,8 @@ async def test_a_change_is_shown_soon_unless_the_owner_refuses(autojump_clock, t
     assert [device.count("prediction.shared") for device in cluster.devices] == [1, 1, 0]
 
 
-async def test_by_default_nothing_is_read_or_sent(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2))
+async def test_by_default_nothing_is_read_or_sent(autojump_clock, tmp_path, rng, sized):
+    cluster = Cluster(tmp_path, skewed(rng, 2), round_s=sized(0.3, 0.0))
     async with watched(cluster, tmp_path) as viewer:
         await trio.sleep(120)
         for device in cluster.devices:
@@ -92,10 +94,10 @@ async def test_by_default_nothing_is_read_or_sent(autojump_clock, tmp_path, rng)
         assert "--show-predictions" in viewer.view().unshown
 
 
-async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 4), manifest=SHOWN, **USUAL)
+async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng, sized):
+    cluster = SteadyCluster(tmp_path, skewed(rng, sized(2, 4)), manifest=SHOWN, **USUAL)
     async with watched(cluster, tmp_path) as viewer:
-        before, minutes = viewer_bytes(cluster), 20
+        before, minutes = viewer_bytes(cluster), sized(10, 20)
         for _ in range(3 * minutes):
             await trio.sleep(20)
             for device in cluster.devices:
@@ -105,8 +107,8 @@ async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng):
         assert 0 < spent <= BYTES_PER_MINUTE_MAX
 
 
-async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_path, rng):
-    cluster = Cluster(tmp_path, skewed(rng, 2))
+async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_path, rng, sized):
+    cluster = Cluster(tmp_path, skewed(rng, 2), round_s=sized(0.3, 0.0))
     device = cluster.devices[0]
     log = tmp_path / "log.csv"
     log.write_text("x,y\n-2,-1.2\n")  # without times
@@ -118,7 +120,7 @@ async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_p
         return newest.predictions[0]
 
     async with cluster.open():
-        await cluster.start()
+        await cluster.start(*sized([device], cluster.devices))
         await trio.sleep(300)
         before = await ask()
         await cluster.stop(device)

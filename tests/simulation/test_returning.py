@@ -45,16 +45,16 @@ def make_cluster(path: Path) -> Cluster:
 
 @pytest.mark.long
 async def test_a_returning_node_and_its_neighbours_predict_as_before(
-    autojump_clock, tmp_path: Path
+    autojump_clock, tmp_path: Path, sized
 ):
     cluster, test = make_cluster(tmp_path), readings(2_000, 9)
     first, *others = cluster.devices
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(250)
+        await trio.sleep(sized(150, 250))
         before = min(cluster.accuracy(device, test) for device in cluster.devices)
         await cluster.stop(first)
-        await trio.sleep(700)
+        await trio.sleep(sized(250, 700))
         away = [cluster.accuracy(device, test) for device in others]
         await cluster.start(first)
         seen = []
@@ -66,15 +66,15 @@ async def test_a_returning_node_and_its_neighbours_predict_as_before(
     assert np.min(seen) > before - 0.02
 
 
-async def test_a_node_that_rests_does_not_harm_the_others(autojump_clock, tmp_path: Path):
+async def test_a_node_that_rests_does_not_harm_the_others(autojump_clock, tmp_path: Path, sized):
     cluster, test = make_cluster(tmp_path), readings(2_000, 9)
     resting = cluster.devices[0]
     resting.config = attrs.evolve(resting.config, stop_after=1)
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(250)
+        await trio.sleep(sized(150, 250))
         before = min(cluster.accuracy(device, test) for device in cluster.devices)
-        await trio.sleep(900)
+        await trio.sleep(sized(250, 900))
         assert resting.status()["state"] == "resting"
         after = [cluster.accuracy(device, test) for device in cluster.devices]
     print(before, after)

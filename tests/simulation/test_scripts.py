@@ -15,6 +15,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.transports.fault_scripts.script import FaultScript, parse_script
 from gossipfl.transports.faults import Faults
+from tests.durations import soaked
 from tests.simulation.checks import assert_links_agree, seeded
 from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until
 from tests.simulation.readings import clouds, skewed
@@ -167,7 +168,7 @@ async def run_random_script(path: Path, case: int) -> None:
     assert_links_agree(cluster)
 
 
-@pytest.mark.parametrize("case", range(2))
+@pytest.mark.parametrize("case", [0, *soaked([1])])
 @pytest.mark.long
 async def test_nodes_recover_from_random_fault_scripts(autojump_clock, tmp_path, exact, case):
     await run_random_script(tmp_path, case)

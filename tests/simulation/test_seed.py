@@ -261,15 +261,15 @@ async def test_two_seeds_share_the_nodes_and_one_of_them_is_enough(autojump_cloc
     ],
     ids=["buffer", "median", "momentum", "yogi", "cohort"],
 )
-async def test_every_coordinator_setting_learns(autojump_clock, tmp_path, rng, settings):
+async def test_every_coordinator_setting_learns(autojump_clock, tmp_path, rng, settings, sized):
     test = clouds(rng, 500)
     cluster, _, (seed,) = star_cluster(tmp_path, rng, settings=settings)
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(40)
+        await trio.sleep(sized(20, 40))
         await cluster.kill(seed)
         await cluster.start(seed)
-        await trio.sleep(60)
+        await trio.sleep(sized(25, 60))
         assert seed.status()["rounds"] > 10
         # The median of few clients learns more slowly and varies with the rows that were drawn.
         wanted = 0.75 if settings.rule == "median" else 0.85

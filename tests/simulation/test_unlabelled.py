@@ -32,20 +32,20 @@ def unlabelled(rows: Dataset) -> Dataset:
     return attrs.evolve(rows, targets=np.empty((len(rows), 0), np.float32))
 
 
-async def lessons(cluster: Cluster, test: Dataset) -> list[float]:
-    """The accuracy of each node after four minutes."""
+async def lessons(cluster: Cluster, test: Dataset, seconds: float = 240) -> list[float]:
+    """The accuracy of each node after this time."""
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(240)
+        await trio.sleep(seconds)
         return [cluster.accuracy(device, test) for device in cluster.devices]
 
 
 async def test_half_of_the_nodes_without_labels_cost_the_others_no_accuracy(
-    autojump_clock, tmp_path, rng
+    autojump_clock, tmp_path, rng, sized
 ):
     test, own, more = clouds(rng, 2_000), skewed(rng, 4), map(unlabelled, skewed(rng, 4))
-    alone = await lessons(SteadyCluster(tmp_path / "alone", own), test)
-    both = await lessons(SteadyCluster(tmp_path / "both", [*own, *more]), test)
+    alone = await lessons(SteadyCluster(tmp_path / "alone", own), test, sized(80, 240))
+    both = await lessons(SteadyCluster(tmp_path / "both", [*own, *more]), test, sized(80, 240))
     assert fmean(both[:4]) > fmean(alone) - 0.01
     assert min(both[4:]) > fmean(both[:4]) - 0.02
 
@@ -63,19 +63,19 @@ async def test_nodes_learn_from_each_other_through_one_without_labels(
 
 
 async def test_the_model_stays_as_it_is_while_all_labelled_nodes_are_away(
-    autojump_clock, tmp_path, rng
+    autojump_clock, tmp_path, rng, sized
 ):
     rows, test = skewed(rng, 6), clouds(rng, 2_000)
     cluster = SteadyCluster(tmp_path, [*rows[:3], *map(unlabelled, rows[3:])])
     labelled, others = cluster.devices[:3], cluster.devices[3:]
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(120)
+        await trio.sleep(sized(60, 120))
         await cluster.stop(*labelled)
-        await trio.sleep(600)
+        await trio.sleep(sized(150, 600))
         assert min(cluster.accuracy(device, test) for device in others) > 0.92
         await cluster.start(*labelled)
-        await trio.sleep(240)
+        await trio.sleep(sized(50, 240))
         assert min(cluster.accuracy(device, test) for device in cluster.devices) > 0.92
 
 
@@ -98,7 +98,7 @@ async def test_a_new_node_without_labels_gets_the_model_and_changes_none(
         assert min(cluster.accuracy(device, test) for device in others) > before - 0.02
 
 
-async def test_a_seed_averages_only_clients_with_labels(autojump_clock, tmp_path, rng):
+async def test_a_seed_averages_only_clients_with_labels(autojump_clock, tmp_path, rng, sized):
     """Three clients have 400 labelled rows each, and four have none."""
     test = clouds(rng, 2_000)
     rows = [*skewed(rng, 3, 400), *map(unlabelled, skewed(rng, 4))]
@@ -108,7 +108,7 @@ async def test_a_seed_averages_only_clients_with_labels(autojump_clock, tmp_path
         device.config = attrs.evolve(device.config, peer=(seed.address,))
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(120)
+        await trio.sleep(sized(60, 120))
         assert {device.status()["mode"] for device in nodes} == {"central"}
         assert min(cluster.accuracy(device, test) for device in cluster.devices) > 0.93
         assert seed.count("update.refused") == 0

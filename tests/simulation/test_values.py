@@ -65,12 +65,14 @@ def test_rows(rng) -> Dataset:
     )
 
 
-async def test_default_settings_learn_a_load_in_watts(autojump_clock, tmp_path, rng, test_rows):
+async def test_default_settings_learn_a_load_in_watts(
+    autojump_clock, tmp_path, rng, test_rows, sized
+):
     homes = [load(rng, home) for home in range(HOMES)]
     cluster = Cluster(tmp_path, homes, manifest=agreed(scaled=True))
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(80)
+        await trio.sleep(sized(15, 80))
         for device in cluster.devices:
             assert error_w(device, test_rows) < 2.5 * NOISE_W
             status = device.status()

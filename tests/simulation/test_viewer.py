@@ -99,17 +99,17 @@ async def test_a_new_viewer_never_calls_a_dead_device_learning(
 
 
 async def test_vitals_cost_few_bytes_while_watched_and_none_otherwise(
-    autojump_clock, tmp_path, rng
+    autojump_clock, tmp_path, rng, sized
 ):
-    cluster = SteadyCluster(tmp_path, skewed(rng, 6), **USUAL)
+    cluster = SteadyCluster(tmp_path, skewed(rng, sized(3, 6)), **USUAL)
     async with cluster.open():
         await cluster.start()
         await trio.sleep(120)
         assert viewer_bytes(cluster) == 0
         async with cluster.watch(cluster.devices[0]) as viewer:
-            await until(lambda: len(viewer.links.mesh) == 6, within_s=60)
+            await until(lambda: len(viewer.links.mesh) == len(cluster.devices), within_s=60)
             await trio.sleep(60)
-            before, minutes = viewer_bytes(cluster), 20
+            before, minutes = viewer_bytes(cluster), sized(10, 20)
             await trio.sleep(60 * minutes)
             spent = (viewer_bytes(cluster) - before) / minutes / len(cluster.devices)
             assert 0 < spent <= BYTES_PER_MINUTE_MAX

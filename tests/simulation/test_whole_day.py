@@ -20,7 +20,8 @@ __all__ = ["packets"]
 # Few rounds and probes, so that a virtual day takes seconds. The limit allows fewer exchanges.
 SLOW = {"interval_s": 480.0, "probe_interval_s": 240.0, "shuffle_interval_s": 600.0}
 START_S = 60.0
-PART_S = DAY_S / 6
+PARTS = 6
+PART_S = DAY_S / PARTS
 # A visit, with which a part of the day can begin and end.
 VISIT_BYTES = 2500
 
@@ -29,10 +30,10 @@ def name_peer(device, address: str) -> None:
     device.config = attrs.evolve(device.config, peer=(address,))
 
 
-async def watch_day(limited, packets, *, exchanges: int) -> None:
-    """Checks the bytes of each part of the day, and the least number of exchanges in it."""
+async def watch_day(limited, packets, *, exchanges: int, parts: int = PARTS) -> None:
+    """Checks the bytes of these parts of the day, and the least number of exchanges in each."""
     await trio.sleep(START_S)
-    for _ in range(round(DAY_S / PART_S)):
+    for _ in range(parts):
         from_s = trio.current_time()
         before = [device.running.mixer.applied for device in limited]
         await trio.sleep(PART_S)
@@ -81,14 +82,14 @@ async def test_a_node_whose_peers_have_gone_finds_them_a_day_later(
 
 
 @pytest.mark.parametrize("mdns", [False, pytest.param(True, marks=pytest.mark.soak)])
-async def test_twelve_nodes_exchange_all_day(autojump_clock, tmp_path, rng, packets, mdns):
+async def test_twelve_nodes_exchange_all_day(autojump_clock, tmp_path, rng, packets, mdns, sized):
     cluster = SteadyCluster(tmp_path, skewed(rng, 12), bytes_per_day=LIMIT, mdns=mdns, **SLOW)
     first, *others = cluster.devices
     for device in () if mdns else others:
         name_peer(device, first.address)
     async with cluster.open():
         await cluster.start()
-        await watch_day(cluster.devices, packets, exchanges=4)
+        await watch_day(cluster.devices, packets, exchanges=4, parts=sized(2, PARTS))
         assert len(cluster.groups()) == 1
     just_after = sum(between(sent, START_S, 10 * START_S) for sent in packets.values())
     assert just_after / 12 <= LIMIT * 9 * START_S / DAY_S
@@ -96,7 +97,7 @@ async def test_twelve_nodes_exchange_all_day(autojump_clock, tmp_path, rng, pack
 
 @pytest.mark.parametrize("is_watched", [False, True])
 async def test_a_node_among_unlimited_ones(
-    autojump_clock, tmp_path, rng, packets, monkeypatch, is_watched
+    autojump_clock, tmp_path, rng, packets, monkeypatch, is_watched, sized
 ):
     monkeypatch.setattr(viewer, "LOOK_S", 60.0)  # these two send nothing
     monkeypatch.setattr(alarms, "INTERVAL_S", 60.0)
@@ -106,7 +107,7 @@ async def test_a_node_among_unlimited_ones(
         await cluster.start()
         if is_watched:
             await stack.enter_async_context(cluster.watch(poor))
-        await watch_day([poor], packets, exchanges=12)
+        await watch_day([poor], packets, exchanges=12, parts=sized(2, PARTS))
 
 
 @pytest.mark.parametrize("limited", ["seed", "client"])

@@ -85,7 +85,7 @@ class Compressor:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-async def test_words_do_not_depend_on_how_rows_arrive(seed):
+async def test_words_do_not_depend_on_how_rows_arrive(seed, sized):
     rng = np.random.default_rng(seed)
     first, second = rng.permutation(["worn bearing", "leak"]).tolist()
     plan = [(word, rng.integers(60, 110)) for word in (first, "", second, "")]
@@ -96,7 +96,7 @@ async def test_words_do_not_depend_on_how_rows_arrive(seed):
     at_once = await machine.words([HEALTHY])
     assert [each[:2] for each in at_once] == [(first, True), (second, True)]
     assert [*machine.unlearnt] == [each[2:] for each in at_once]
-    assert await Compressor(rows).words(every) == at_once
+    assert await Compressor(rows).words(every[: sized(len(every) // 2, None)]) == at_once
     assert await Compressor(rows).words(some, restarts=True) == at_once
 
 

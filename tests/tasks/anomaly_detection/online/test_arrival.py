@@ -49,7 +49,7 @@ def assert_same(machine: Plant, other: Plant) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", SEEDS)
-def test_events_do_not_depend_on_how_rows_arrive(tmp_path, seed):
+def test_events_do_not_depend_on_how_rows_arrive(tmp_path, seed, sized):
     rows = faulty_rows(seed)
 
     def judge(name: str, cuts, *, restarts: bool = False) -> Plant:
@@ -61,9 +61,11 @@ def test_events_do_not_depend_on_how_rows_arrive(tmp_path, seed):
         return machine
 
     at_once = judge("at once", [])
-    cuts = np.unique(np.random.default_rng(seed).integers(1, JUDGED, 25))
+    cuts = np.unique(np.random.default_rng(seed).integers(1, JUDGED, sized(12, 25)))
     assert_same(judge("restarted", cuts, restarts=True), at_once)
-    assert_same(judge("one by one", np.arange(1, JUDGED)), at_once)
+    # The first fault begins within a day.
+    singly = np.arange(1, sized(DAY + DAY // 2, JUDGED))
+    assert_same(judge("one by one", singly), at_once)
 
 
 @pytest.mark.long
