@@ -21,14 +21,12 @@ from tests.simulation.readings import clouds, skewed
 BAD: Final = Faults(delay_s=0.02, jitter_s=0.05, loss=0.2, duplicate=0.1, reorder=0.1, hold_s=0.3)
 
 
-async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(
-    autojump_clock, tmp_path, rng, sized
-):
+async def test_a_mesh_learns_although_a_fifth_of_all_frames_is_lost(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
     cluster = SteadyCluster(tmp_path, skewed(rng, 5), seed=SEED + 1, faults=BAD)
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(sized(100, 200))
+        await trio.sleep(200)
         # Control variates may have grown too large while frames were lost; they shrink slowly.
         await until(
             lambda: min(cluster.accuracy(device, test) for device in cluster.devices) > 0.88,

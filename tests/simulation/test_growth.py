@@ -21,14 +21,8 @@ def put(device: Device, name: str, rows: Dataset) -> None:
 
 
 @pytest.fixture
-def cluster(tmp_path: Path, rng: np.random.Generator, sized) -> Cluster:
-    cluster = Cluster(
-        tmp_path / "devices",
-        skewed(rng, 3),
-        manifest=STANDARDISED,
-        rows_max=120,
-        round_s=sized(0.2, 0.0),
-    )
+def cluster(tmp_path: Path, rng: np.random.Generator) -> Cluster:
+    cluster = Cluster(tmp_path / "devices", skewed(rng, 3), manifest=STANDARDISED, rows_max=120)
     for device in cluster.devices:
         device.folder = tmp_path / f"folder-{device.name}"
         device.folder.mkdir()

@@ -82,13 +82,13 @@ async def test_private_steps_wait_for_the_conditions(autojump_clock, tmp_path, r
         assert first.status()["privacy"]["steps"] > 5
 
 
-async def test_a_client_on_battery_follows_its_seed(autojump_clock, tmp_path, rng, sized):
+async def test_a_client_on_battery_follows_its_seed(autojump_clock, tmp_path, rng):
     test = clouds(rng, 500)
     cluster, (first, *others), (seed,) = star_cluster(tmp_path, rng, train_when="charging")
     run_on_battery(first)
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(sized(60, 120))
+        await trio.sleep(120)
         assert steps(first) == 0
         assert min(map(steps, others)) > 0
         assert seed.status()["rounds"] > 20

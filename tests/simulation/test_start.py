@@ -17,13 +17,13 @@ PLAIN = attrs.evolve(MANIFEST, layers=(Dense(3), Tanh()), standardise="feature")
 TRAINED = TrainedModel(PLAIN, PLAIN.model().initial(99), SCALE)
 
 
-async def test_only_the_head_learns_and_is_sent(autojump_clock, tmp_path: Path, rng, sized):
+async def test_only_the_head_learns_and_is_sent(autojump_clock, tmp_path: Path, rng):
     manifest = attrs.evolve(PLAIN, start=TRAINED.start(), trains=("head",))
     cluster = Cluster(tmp_path, [clouds(rng, 60) for _ in range(3)], manifest=manifest)
     fixed = manifest.split().fixed
     async with cluster.open():
         await cluster.start()
-        await trio.sleep(sized(3, 40))
+        await trio.sleep(40)
         for device in cluster.devices:
             assert device.parameters().shape == (8,)
             whole = device.average()

@@ -82,14 +82,14 @@ async def test_a_node_whose_peers_have_gone_finds_them_a_day_later(
 
 
 @pytest.mark.parametrize("mdns", [False, pytest.param(True, marks=pytest.mark.soak)])
-async def test_twelve_nodes_exchange_all_day(autojump_clock, tmp_path, rng, packets, mdns, sized):
+async def test_twelve_nodes_exchange_all_day(autojump_clock, tmp_path, rng, packets, mdns):
     cluster = SteadyCluster(tmp_path, skewed(rng, 12), bytes_per_day=LIMIT, mdns=mdns, **SLOW)
     first, *others = cluster.devices
     for device in () if mdns else others:
         name_peer(device, first.address)
     async with cluster.open():
         await cluster.start()
-        await watch_day(cluster.devices, packets, exchanges=4, parts=sized(2, PARTS))
+        await watch_day(cluster.devices, packets, exchanges=4)
         assert len(cluster.groups()) == 1
     just_after = sum(between(sent, START_S, 10 * START_S) for sent in packets.values())
     assert just_after / 12 <= LIMIT * 9 * START_S / DAY_S
