@@ -56,3 +56,11 @@ def encode_vector(vector: Vector) -> str:
 
 def decode_vector(text: str) -> Vector:
     return unpack_floats(base64.b64decode(text, validate=True))
+
+
+def squared_distances(first: Exact, second: Exact) -> Exact:
+    """f64[n, m] between the rows of f64[n, k] and f64[m, k]."""
+    distances: Exact = first @ (-2 * second.T)
+    distances += np.square(first).sum(1)[:, None]
+    distances += np.square(second).sum(1)
+    return distances

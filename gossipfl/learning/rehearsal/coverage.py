@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Exact, Flags, Floats, squared_distances
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.grouping import sample_places
@@ -113,11 +113,11 @@ class Coverage:
         centre = own.mean(0, dtype=np.float64)
         spread = np.where(self._deviation > 0, self._deviation, np.finfo(np.float32).eps)
         scores = (own - centre) / spread
-        radii = np.sort(_squared_distances(scores, scores))[:, NEIGHBOURS]
+        radii = np.sort(squared_distances(scores, scores))[:, NEIGHBOURS]
         # The neighbours of an outlier are far away.
         radii = np.minimum(radii, np.sort(radii)[len(radii) // 2])
         parts = np.array_split(drawn, 1 + len(drawn) // COMPARED_ROWS)
-        distances = (_squared_distances((part - centre) / spread, scores) for part in parts)
+        distances = (squared_distances((part - centre) / spread, scores) for part in parts)
         return np.concatenate([(each <= radii).any(1) for each in distances])
 
 
@@ -126,10 +126,3 @@ def _are_alike(first: Floats, second: Floats) -> bool:
     deviations = np.array([rows.std(0, dtype=np.float64) for rows in (first, second)])
     differences = np.maximum(np.ptp(means, axis=0), np.ptp(deviations, axis=0))
     return bool((differences <= SAME_CLASS * deviations.max(0)).all())
-
-
-def _squared_distances(first: Exact, second: Exact) -> Exact:
-    distances: Exact = first @ (-2 * second.T)
-    distances += np.square(first).sum(1)[:, None]
-    distances += np.square(second).sum(1)
-    return distances

@@ -90,12 +90,13 @@ def test_a_known_class_is_recognised_in_a_form_that_only_others_have_met():
     assert usual > usual_before - 0.04
 
 
-def test_a_usual_class_stays_as_it_is_where_the_shared_model_is_unsure():
+def test_a_usual_class_stays_as_it_is_where_the_shared_model_is_unsure_or_the_device_has_rows():
     shared = Term.of(CLASSES, learnt(classes(400, 2)))
     own = shared.plus(np.array([0, 0, 0, -30]))
-    rows = classes(200, 1), classes(200, 0, among=(3,))
+    rows = classes(200, 1, among=(0, 1, 2)), classes(200, 0, among=(3,))
     assert keep_classes(own, shared.times(0.05), *rows) is own
     assert keep_classes(own, shared, *rows) is not own
+    assert keep_classes(own, shared, joined(*rows), rows[1].take(slice(0, None, 2))) is own
 
 
 def test_an_own_model_leans_on_the_shared_one_only_for_a_rare_class_that_it_misses():
