@@ -149,13 +149,17 @@ def define(
             "a model from your own code or from --train cannot grow: leave out --grow"
         )
     devices = Devices(operator, flags)
-    if operator.manifest.has_groups and given["secure_aggregation"] is not False:
+    stays_grouped = operator.manifest.has_groups and given["secure_aggregation"] is not False
+    forms_groups = stays_grouped and not grouping.current_groups(operator).groups
+    if forms_groups:
         _form_groups(operator, yes=yes)
     if like is not None:
         offers = _read_example(like)
         absent = list[str]()
     else:
         offers, absent = ({}, []) if is_fixed else read_offers(operator, devices.offers())
+        if offers:  # they can hold sums of ranges
+            grouping.note_sent(operator)
     step = devices.step
     if step == Step.UNINFORMED:
         click.echo(
@@ -176,7 +180,15 @@ def define(
         first = _first_releases(operator, plan, absent, is_unchecked=yes and not now)
         groups = _plan_first_groups(operator) if GROUPS in first else None
         is_new = _confirm(
-            operator, former, tasks, plan, has_answers=bool(offers), yes=yes, now=now, grow=grow
+            operator,
+            former,
+            tasks,
+            plan,
+            has_answers=bool(offers),
+            yes=yes,
+            now=now,
+            grow=grow,
+            forms_groups=forms_groups,
         )
         if task_list.tasks_of(operator) == former:
             break
@@ -291,7 +303,7 @@ def _plan_first_groups(operator: Operator) -> "GroupPlan | None":
     from gossipfl.operator.releases import grouping
 
     earlier = grouping.current_groups(operator)
-    plan = None if earlier.groups else grouping.plan_groups(operator, switches_on=True)
+    plan = None if earlier.groups else grouping.plan_groups(operator, by_define=True)
     for line in grouping.describe_groups(operator, plan.groups if plan else earlier):
         click.echo(line)
     return plan
@@ -302,9 +314,7 @@ def _form_groups(operator: Operator, *, yes: bool) -> None:
     from gossipfl.operator.invitations.book import Book
     from gossipfl.operator.releases import grouping
 
-    if grouping.current_groups(operator).groups:
-        return
-    plan = grouping.plan_groups(operator)
+    plan = grouping.plan_groups(operator, by_define=True)
     asks = not yes and sys.stdin.isatty()
     # A backup has no invitations, and neither has the directory of another holder of the key.
     may_have_invited = Book(operator).has_issued() or operator.ledger.has_copies
@@ -346,6 +356,7 @@ def _confirm(
     yes: bool,
     now: bool,
     grow: bool | None,
+    forms_groups: bool,
 ) -> bool:
     """Whether to sign the plan. Otherwise the present definition stays. Raises ConfigError."""
     from gossipfl.cli.output.plans import print_plan
@@ -371,7 +382,7 @@ def _confirm(
         click.echo("Later definitions leave these columns out too.")
     elif not plan.renewed and has_same_tasks:
         if not is_lacking:
-            click.echo("Nothing changes.")
+            click.echo("Only the groups are new." if forms_groups else "Nothing changes.")
         if former[0].released:
             publish = f"gossipfl release publish --settings FILE{cluster_flag(operator.path)}"
             click.echo(f"A release has set {as_flags(former[0].released)}. `{publish}` changes it.")

@@ -157,6 +157,12 @@ def command(
             "--explain is for classes and values from the columns of a table: omit it"
         )
     source = click.get_current_context().get_parameter_source("level")
+    has_range = source is not click.core.ParameterSource.DEFAULT
+    if top > 1 and not schema.classes:
+        click.echo("warning: --top has no effect: this model does not predict classes", err=True)
+    if has_range and (schema.anomalies or schema.window_anomalies):
+        click.echo("warning: --range has no effect: anomaly scores have no intervals", err=True)
+        has_range = False
 
     def write(place: TextIO) -> None:
         how = Output(
@@ -168,7 +174,7 @@ def command(
             top=top,
             sure=(sure or 0) / 100,
             level=level,
-            has_range=source is not click.core.ParameterSource.DEFAULT,
+            has_range=has_range,
             explains=explain,
             whole=whole,
         )

@@ -134,7 +134,7 @@ class ReadingSpec:
             is_label = find_name(name, self.target) is not None and self.task is None
             empty_class = text.strip() if is_label else empty_class
             if not is_label or is_plain(text) or self.predict == "value":
-                fills[name] = _number("--fill", text)
+                fills[name] = _fill_number(text)
         choices = Choices(
             columns=self.column,
             without=self.without,
@@ -179,11 +179,13 @@ def _kind(text: str) -> ColumnKind:
     raise OptionError(f"--kind: {text[:40]!r} is none of {', '.join(KINDS)}")
 
 
-def _number(flag: str, text: str) -> float:
+def _fill_number(text: str) -> float:
     try:
         return float(text)
     except ValueError:
-        raise OptionError(f"{flag}: {text[:40]!r} is not a number") from None
+        raise OptionError(
+            f"--fill: {text[:40]!r} is not a number; for a switch, write 0 (off) or 1 (on)"
+        ) from None
 
 
 def _model_file(given: Any) -> "ModelFile":

@@ -88,6 +88,7 @@ def test_a_jump_out_of_a_daily_rhythm_is_found_without_a_forecast(run, tmp_path)
     status, output, _ = run("train", normal, "--anomalies", "--epochs", "8", "--output", model)
     assert status == 0
     assert "drifts" not in output
+    assert "--range has no effect" in run("predict", later, "--model", model, "--range", "80")[2]
     _, output, notes = run("predict", later, "--model", model)
     rows = csv.DictReader(io.StringIO(output))
     unusual = {int(row["line"]) - 2 for row in rows if row["unusual"] == "yes"}

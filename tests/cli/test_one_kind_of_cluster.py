@@ -258,7 +258,7 @@ def test_a_value_in_force_keeps_the_start_of_a_protected_model(ok):
     admit(moved, "a", "b", "c")
     define = *DEFINE, "--cluster", "./moved", "--like", "rows.csv", "--learning-rate"
     rate = moved.manifest.training.learning_rate
-    assert "Nothing changes" in ok(*define, str(rate))
+    assert "Only the groups are new" in ok(*define, str(rate))
     assert moved.manifest.start == start
     said = ok(*define, "0.125")
     assert f"trains with --learning-rate 0.125 instead of {rate}." in said
@@ -514,6 +514,19 @@ def test_the_groups_of_a_definition_change_freely_until_they_are_sent(ok, refuse
     assert bool(current_groups(operator).consent) == is_sent
 
 
+@pytest.mark.parametrize("is_sent", [False, True])
+def test_groups_of_a_second_define_also_change_freely_until_they_are_sent(ok, run, is_sent):
+    operator = begin(ok, "like")
+    admit(operator, *"abcdef")
+    assert "group 1" not in ok(*DEFINE, "--secure-aggregation")
+    said = ok(*DEFINE, "--secure-aggregation", "--now", "--like", "rows.csv")
+    assert "Only the groups are new" in said
+    if is_sent:
+        ok("release", "groups")
+    run("release", "groups", "--size", "6")
+    assert len(current_groups(operator).groups) == (2 if is_sent else 1)
+
+
 def test_fewer_steps_after_the_run_of_a_definition_get_a_warning(ok, run):
     admit(begin(ok, "like"), *"abcdefgh")
     ok(*DEFINE, "--now", "--like", "rows.csv", "--privacy", "epsilon=3")
@@ -526,16 +539,18 @@ def test_fewer_steps_after_the_run_of_a_definition_get_a_warning(ok, run):
 def test_the_fill_of_a_definition_outlasts_the_next_one(ok, way):
     operator = begin(ok, way)
     for change in (("--fill", "wet=50"), ("--hidden", "9")):
-        ok(*DEFINE, "--like", "rows.csv", *change)
+        said = ok(*DEFINE, "--like", "rows.csv", *change)
+        assert ("fills gaps in wet with 50" in said) == ("--fill" in change)
         air, wet = operator.manifest.schema.recipe
         assert (air.is_fill_given, wet.is_fill_given, wet.fill) == (False, True, 50)
 
 
-def test_a_switch_takes_a_fill_and_a_text_says_that_it_does_not(run):
+def test_a_switch_takes_a_fill_and_a_text_says_that_it_does_not(run, refused):
     modes = "eco", "boost", "away"
     rows = (f"{('on', 'off')[n % 2]},{modes[n % 3]},{n * 7 % 41 / 3:.2f}\n" for n in range(90))
     Path("rows.csv").write_text("fan,mode,watts\n" + "".join(rows))
     create = "cluster", "create", "home", "--like", "rows.csv", "--target", "watts"
+    assert "0 (off) or 1 (on)" in refused(*create, "--fill", "fan=off")
     _, said, errors = run(*create, "--fill", "fan=1", "--fill", "mode=1")
     assert "--fill has no effect on mode" in said + errors
     fan = Operator(find_cluster(None)).manifest.schema.named_rules["fan"]

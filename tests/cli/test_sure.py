@@ -61,6 +61,13 @@ def test_only_single_classes_can_be_unsure(refused):
     )
 
 
+@pytest.mark.parametrize("model", ["rooms", "pumps"])
+def test_top_warns_unless_the_model_has_classes(run, model):
+    status, _, errors = run("predict", "usual.csv", "--model", model, "--top", "3")
+    assert status == 0
+    assert ("--top has no effect" in errors) == (model == "rooms")
+
+
 def test_a_share_is_no_percentage(refused):
     assert "sure" in refused("node", "--sure", "0.9")
 

@@ -195,7 +195,7 @@ async def test_groups_of_a_definition_need_consent_once_a_member_can_have_them(
         signer = Operator(shutil.copytree(signer.path, tmp_path / "laptop"))
     async with cluster.open():
         await trio.sleep(5)
-        file = release_groups(signer, plan_groups(signer, switches_on=True))
+        file = release_groups(signer, plan_groups(signer, by_define=True))
         if sender == "viewer":
             steering = OperatorSteering(signer, cluster.watch(), cluster.viewing_device)
             await trio.sleep(5)

@@ -63,6 +63,8 @@ def predict_windows(
 
     if output.whole:
         raise ConfigError("--whole is for files. A stream gets an answer for each window")
+    if output.has_range:
+        output.note("--range has no effect: the windows of a stream get no prediction intervals")
     if parsed.port is not None:
         find_port(parsed.path)
     task = task_of(schema)

@@ -11,6 +11,7 @@ from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.switches import STATES
 from gossipfl.data.quality.sizes import OUTGROWN
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.registry import task_name, task_of
 
@@ -30,6 +31,24 @@ def changes(old: Manifest, new: Manifest) -> list[str]:
     if old.show_predictions != new.show_predictions:
         found.append(f"{'shows' if new.show_predictions else 'hides'} the devices' predictions")
     return found
+
+
+def fill_changes(before: Schema, after: Schema) -> list[str]:
+    """Those of --fill. Unlike `changes`, they cause no definition unless the owner asks."""
+    clauses = []
+    for name, rule in after.named_rules.items():
+        spelt = find_name(name, before.named_rules)
+        former = _given_fill(before.named_rules[spelt]) if spelt else ""
+        fill = _given_fill(rule)
+        if fill and fill != former:
+            clauses.append(f"fills gaps in {name} with {fill}")
+        elif former and not fill:
+            clauses.append(f"no longer fills gaps in {name} with {former}")
+    return clauses
+
+
+def _given_fill(rule: ColumnRule) -> str:
+    return f"{rule.fill + rule.offset:.10g}" if rule.is_fill_given else ""
 
 
 def is_alike(old: Manifest | Schema, new: Manifest | Schema) -> bool:

@@ -20,7 +20,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, OptionError
 from gossipfl.learning.settings import TrainingSettings
-from gossipfl.operator.definitions.changes import changes, is_alike
+from gossipfl.operator.definitions.changes import changes, fill_changes, is_alike
 from gossipfl.operator.definitions.common_columns import Compared, Offers
 from gossipfl.operator.definitions.deriving import Former, derive
 from gossipfl.operator.definitions.evidence import propose_task
@@ -391,6 +391,8 @@ def plan(
         if new is not None and isinstance(old, Manifest):
             own = [each for each in changes(old, new) if not (ignores and each.startswith(ignores))]
         if new is not None and (old is None or (old.id != new.id and (own or task.asks_for(new)))):
+            if isinstance(old, Manifest):
+                own += fill_changes(old.schema, new.schema)
             news += [f"{each} ({task.name})" if len(tasks) > 1 else each for each in own]
             task = Task(task.options, new)
             renewed.append(new)

@@ -47,7 +47,7 @@ class GroupPlan:
     after: number of the release that it replaces, or 0.  is_new: whether it differs from that.
     is_restored: whether the directory was restored from a backup since that release.
     consequence: the sentence to which the operator has to consent, or "".
-    switches_on: whether it comes with the definition that switches secure aggregation on.
+    by_define: whether `cluster define` has chosen the groups.
     ignores_size: whether the size that was asked for has formed no group, and they have others.
     """
 
@@ -56,7 +56,7 @@ class GroupPlan:
     is_new: bool
     is_restored: bool
     consequence: str
-    switches_on: bool = False
+    by_define: bool = False
     ignores_size: bool = False
 
 
@@ -67,14 +67,14 @@ def plan_groups(
     *,
     regroup: bool = False,
     without: Sequence[str] = (),
-    switches_on: bool = False,
+    by_define: bool = False,
 ) -> GroupPlan:
     """Groups for all devices that learn; see `arrange`. Raises ConfigError.
 
     without: names of devices that get no group.
-    switches_on: whether the definition with secure aggregation is about to be signed.
+    by_define: whether `cluster define` asks, which may be about to switch the protection on.
     """
-    if not (operator.manifest.has_groups or switches_on):
+    if not (operator.manifest.has_groups or by_define):
         raise ConfigError(
             "this cluster has no secure aggregation: switch it on with "
             f"`gossipfl cluster define --secure-aggregation{cluster_flag(operator.path)}`"
@@ -126,7 +126,7 @@ def plan_groups(
     placed = {key for group in (*used, *named) for key in keys_of(group)}
     has_new_group = any(map(placed.isdisjoint, added))
     ignores_size = size is not None and not has_new_group and not has_sizes(groups, size)
-    return GroupPlan(planned, after, is_new, is_restored, consequence, switches_on, ignores_size)
+    return GroupPlan(planned, after, is_new, is_restored, consequence, by_define, ignores_size)
 
 
 def release_groups(operator: Operator, plan: GroupPlan) -> bytes:
@@ -139,7 +139,7 @@ def release_groups(operator: Operator, plan: GroupPlan) -> bytes:
         if (newest.number if newest else 0) != plan.after:
             raise ConfigError("another command has just changed the groups: run this one again")
         release = compose_groups(number, operator.joined.id, plan.groups)
-        if plan.switches_on:
+        if plan.by_define:
             return evolve(release, salt=_WITH_DEFINITION), b""
         _add_to_history(operator, plan.groups)  # first, so that no crash leaves a group out
         return release, b""
