@@ -89,7 +89,9 @@ class Broker:
             if self.certificate is not None:
                 context.load_cert_chain(self.certificate, self.key)
         except (OSError, ssl.SSLError) as error:
+            files = filter(None, (self.authority, self.certificate, self.key))
             raise ConfigError(
-                f"cannot read the certificates for MQTT: {error.strerror or error}; name PEM files"
+                f"cannot read the certificates for MQTT: {error.strerror or error} "
+                f"({', '.join(map(str, files))}); name PEM files"
             ) from None
         return context

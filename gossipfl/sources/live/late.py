@@ -87,7 +87,8 @@ class LateValues:
         if track.delay_s - self._usual_delay_s(track) <= prompt_s:
             return
         delay_s = track.delay_s - track.lag_s
-        track.is_late = delay_s > prompt_s
+        allowed_s = max(prompt_s, SPREAD_MAX_S) if track.lag_s else prompt_s
+        track.is_late = delay_s > allowed_s
         self._report_once(track)
         if not track.is_late:
             return

@@ -141,6 +141,8 @@ class MqttDriver(Driver):
                 self._decoder.note_command(topic)
         self._decoder.reconnected()
         session = await self._log_in()
+        if self.address.option("password_file") and not self.address.user:
+            sink.warn("password_file has no effect without a user name: write USER@HOST")
         reader = Reader(session, self._decoder, self._pattern, self._requests)
         try:
             await reader.subscribe()

@@ -125,3 +125,13 @@ async def test_a_late_result_goes_by_the_present_clock_of_its_sender(
         sample_s = rig.clock() - 600
         await send(rig, [delay_s])
         assert recorder.late.take("")[-1][1] == pytest.approx(sample_s, abs=1)
+
+
+async def test_a_known_lag_may_vary_by_a_minute_also_with_short_rows(rig, autojump_clock):
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        await send(rig, [300] * 5)
+        recorder.late.take("")
+        recorder.listener.row_s = 1.0
+        publish(rig, "lab", time=round(rig.clock() - 350), moisture=22.2)
+        assert not recorder.late.take("")

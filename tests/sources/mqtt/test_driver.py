@@ -61,6 +61,7 @@ async def failure(address):
         ("mqtt://127.0.0.1?authority=ca.pem", "write mqtts://"),
         ("mqtts://127.0.0.1?key=a.pem", "needs its certificate"),
         ("mqtts://127.0.0.1?authority=absent.pem", "name PEM files"),
+        ("mqtts://127.0.0.1?authority=absent.pem", "absent.pem"),
     ],
 )
 def test_an_address_that_cannot_work_is_refused(address, remedy):
@@ -200,3 +201,12 @@ async def test_a_broker_that_hangs_up_on_further_subscriptions_is_read_without_t
     assert "refuses topics beside the filter" in listener.feeds[0].warnings[0]
     assert listener.table.tracks["a.t"].readings == 3  # they precede the reply
     assert set(kinds) <= {0x82, PING[0]}
+
+
+async def test_a_password_without_a_user_gets_a_warning(tmp_path):
+    port = free_port()
+    secret = tmp_path / "secret"
+    secret.write_text("s3cret\n")
+    with mosquitto(tmp_path, port, "allow_anonymous true"):
+        async with connected(f"mqtt://127.0.0.1:{port}?password_file={secret}") as sink:
+            assert "USER@HOST" in sink.warnings[0]
