@@ -25,12 +25,10 @@ def damage_stored_model(device: Device, factor: float) -> None:
 
 @pytest.mark.parametrize("factor", [5, *soaked([1e3]), 1e8])
 async def test_a_node_with_a_damaged_model_recovers_and_damages_no_other(
-    autojump_clock, tmp_path, rng, factor, sized
+    autojump_clock, tmp_path, rng, factor
 ):
     homes = [load(rng, i % SOUND) for i in range(SOUND + 1)]
-    cluster = Cluster(
-        tmp_path, homes, manifest=agreed(scaled=True), validation=0.1, round_s=sized(0.06, 0.0)
-    )
+    cluster = Cluster(tmp_path, homes, manifest=agreed(scaled=True), validation=0.1)
     *sound, ruined = cluster.devices
     test = load(rng, 1, 500)
     async with cluster.open():

@@ -107,8 +107,8 @@ async def test_predictions_cost_few_bytes(autojump_clock, tmp_path, rng, sized):
         assert 0 < spent <= BYTES_PER_MINUTE_MAX
 
 
-async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_path, rng, sized):
-    cluster = Cluster(tmp_path, skewed(rng, 2), round_s=sized(0.3, 0.0))
+async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_path, rng):
+    cluster = Cluster(tmp_path, skewed(rng, 2))
     device = cluster.devices[0]
     log = tmp_path / "log.csv"
     log.write_text("x,y\n-2,-1.2\n")  # without times
@@ -120,7 +120,7 @@ async def test_a_device_knows_its_last_day_after_a_restart(autojump_clock, tmp_p
         return newest.predictions[0]
 
     async with cluster.open():
-        await cluster.start(*sized([device], cluster.devices))
+        await cluster.start()
         await trio.sleep(300)
         before = await ask()
         await cluster.stop(device)
