@@ -160,9 +160,6 @@ def command(
     has_range = source is not click.core.ParameterSource.DEFAULT
     if top > 1 and not schema.classes:
         click.echo("warning: --top has no effect: this model does not predict classes", err=True)
-    if has_range and not task_of(schema).has_intervals:
-        click.echo("warning: --range has no effect: this model has no intervals", err=True)
-        has_range = False
 
     def write(place: TextIO) -> None:
         how = Output(

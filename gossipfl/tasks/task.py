@@ -83,8 +83,6 @@ class Task:
     is_supervised: ClassVar[bool] = True
     # Whether each row gets a result when it arrives. Otherwise one result needs all rows.
     answers_each_row: ClassVar[bool] = True
-    # Whether `predict --range` has an effect.
-    has_intervals: ClassVar[bool] = True
     # What stands for the task in the table of conflicts, once there is a manifest.
     features: ClassVar[frozenset[str]] = frozenset()
     score: ClassVar[Score] = Score("R squared")

@@ -53,8 +53,13 @@ class ScorePrinter(Printer):
         parts = builder.read_parts(path, given, self.model.row_scale, self.output.note)
         first = next(parts)  # an invalid file leaves no header in the output
         found = score_parts(self.model, chain([first], parts), self.output.note)
-        ScoreWriter(self.output, scored_names(self.schema)).write(found)
+        self._score_writer().write(found)
 
     def predict_stream(self, stream: Stream, given: FileFormat) -> None:
         found = score_stream(self.model, stream, given, self.output.note)
-        ScoreWriter(self.output, scored_names(self.schema)).write(found, live=True)
+        self._score_writer().write(found, live=True)
+
+    def _score_writer(self) -> "ScoreWriter":
+        if self.output.has_range:
+            self.output.note("--range has no effect: anomaly scores have no intervals")
+        return ScoreWriter(self.output, scored_names(self.schema))

@@ -35,7 +35,6 @@ class AnomalyDetection(Task):
     trial = lazy("gossipfl.tasks.anomaly_detection.trial:AlarmTrial")
     live = lazy("gossipfl.tasks.anomaly_detection.live:Live")
     is_supervised = False
-    has_intervals = False
 
     def __init__(self, schema: Schema) -> None:
         super().__init__(schema)

@@ -27,7 +27,6 @@ class WindowAnomalies(Task):
     trial = lazy("gossipfl.tasks.window_anomalies.evaluation:WindowTrial")
     live = lazy("gossipfl.tasks.window_anomalies.live:Live")
     is_supervised = False
-    has_intervals = False
 
     def __init__(self, schema: Schema) -> None:
         super().__init__(schema)
