@@ -30,7 +30,7 @@ PASSES: Final = 30
 
 
 def keep_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
-    """shared: has a hidden layer."""
+    """The own model with a further head, if it needs one.  shared: must have a hidden layer."""
     drawn = drawn.take(np.flatnonzero(_are_apart(drawn.features, sample.features)))
     if not drawn:
         return own
@@ -56,7 +56,7 @@ def keep_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -
 
 
 def _are_apart(drawn: Floats, own: Floats) -> Flags:
-    """bool[n]. The usual distance is the median of those from an own row to its nearest one."""
+    """bool[n]: the drawn rows that are much further from the own rows than these lie apart."""
     compared = own[:: math.ceil(len(own) / COMPARED_ROWS)].astype(np.float64)
     to_nearest = np.sort(squared_distances(compared, compared))[:, 1]
     usual = np.sort(to_nearest)[len(compared) // 2]

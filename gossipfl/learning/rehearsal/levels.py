@@ -23,7 +23,10 @@ COMMON_ROWS_MIN: Final = 3
 def at_own_level(
     summaries: Sequence[Summary], device: Sequence[Summary], coverage: Coverage
 ) -> Sequence[Summary]:
-    """Some summaries of this device. They stay as they are without any common conditions."""
+    """The summaries at this node's level. They stay as they are without common conditions.
+
+    device: all summaries of the device that has made them.
+    """
     has_level = bool(coverage.schema.target_scale)  # classes and labels have none
     if not (summaries and has_level):
         return summaries

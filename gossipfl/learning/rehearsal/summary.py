@@ -63,7 +63,7 @@ class Summary:
         return np.asarray(np.clip(values, -FLOAT32_MAX, FLOAT32_MAX), np.float32)
 
     def squared_distances(self, features: Floats, blur: Exact) -> Exact:
-        """f64[n]: those of Mahalanobis for f32[n, inputs]. Its own rows have about `inputs`.
+        """The squared Mahalanobis distances f64[n] of the readings f32[n, inputs].
 
         blur: f64[inputs], a deviation that is added to each. Unknown and constant inputs count 0.
         """
