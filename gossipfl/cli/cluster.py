@@ -26,8 +26,9 @@ from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cli.support.delivering import print_disputes
 from gossipfl.cli.support.watching import ask_fleet, usual_watch_state, watch_state
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Draft, Step
+from gossipfl.cluster.draft import CONTINUAL, Draft, Step
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
@@ -146,6 +147,9 @@ def create(
         start = read_model_file(Path(cluster.start))
         manifest = continued_manifest(name, start, spec, cluster, given)
     options = _options_of(spec.given | cluster.given)
+    is_continual = _is_continual(cluster)
+    if is_continual:
+        options[CONTINUAL] = True
     drafted: Options = {}
     if manifest is None and like is None and features is None and "classes" not in given:
         drafted = _draft_options(name, options, show_predictions)
@@ -167,12 +171,14 @@ def create(
     for built in (each for each in manifests if isinstance(each, Manifest) and manifest is None):
         for hint in scale_hints(spec, built):
             click.echo(f"warning: {hint}", err=True)
+    flags: dict[str, Any] = {"continual": is_continual}
     if show_predictions:
-        with explained():
-            manifests = [
-                attrs.evolve(each, show_predictions=True) if isinstance(each, Manifest) else each
-                for each in manifests
-            ]
+        flags["show_predictions"] = True
+    with explained():
+        manifests = [
+            attrs.evolve(each, **flags) if isinstance(each, Manifest) else each
+            for each in manifests
+        ]
     if former is not None and manifests[0].has_groups:
         check_group_size(former)
     operator = Operator.create(path, manifests[0])
@@ -207,6 +213,13 @@ def create(
     if operator.draft is not None and operator.draft.has_groups:
         releases.remove("groups")  # `cluster define` forms them
     print_first_releases(operator, releases)
+
+
+def _is_continual(cluster: ClusterSpec) -> bool:
+    """With shared noise, scripts start a training run later, which needs the whole budget."""
+    if cluster.privacy:
+        return parse_privacy(cluster.privacy).alone
+    return cluster.secure_aggregation
 
 
 def _lasting(options: Options, manifest: Agreement, show_predictions: bool | None) -> Options:

@@ -228,13 +228,16 @@ class Agreement(ABC):
         """The bytes that the authority signs. Equal agreements have equal bytes, and so equal
         ids.
         """
-        body = bytes(msgpack.packb(WRITER.write(self)))
+        body = bytes(msgpack.packb(self._signed_fields()))
         if len(body) > BODY_MAX:
             raise ConfigError(
                 f"the names of columns, classes and arrays take {len(body)} bytes, at most "
                 f"{BODY_MAX} fit: shorten them"
             )
         return body
+
+    def _signed_fields(self) -> dict[str, Any]:
+        return WRITER.write(self)
 
     @property
     def id(self) -> bytes:

@@ -35,6 +35,8 @@ TASKS_MAX: Final = 8
 NAME_MAX: Final = 200
 # The option of a draft with the public key of the node that made it, as text.
 DEFINER: Final = "definer"
+# The option for `Protection.is_continual`. Clusters of releases up to 0.8 lack it.
+CONTINUAL: Final = "continual"
 # What the node of a microcontroller offers instead of columns.
 CHIP_OFFER: Final = b"chip"
 
@@ -103,7 +105,8 @@ class Draft(Agreement):
 def _protection(options: Mapping[str, Any]) -> Protection:
     text = options.get("privacy")
     privacy = parse_privacy(str(text)) if text else Privacy()
-    return Protection(privacy, bool(options.get("secure_aggregation")))
+    is_summed = bool(options.get("secure_aggregation"))
+    return Protection(privacy, is_summed, is_continual=bool(options.get(CONTINUAL)))
 
 
 def without_model(joined: Agreement, protection: Protection) -> Draft:

@@ -16,7 +16,7 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.protection import Protection
-from gossipfl.cluster.signed_rules import read_rule, write_rule
+from gossipfl.cluster.signed_rules import read_continual, read_rule, write_continual, write_rule
 from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import unpack_floats
 from gossipfl.common.conversion import Reader
@@ -108,6 +108,7 @@ class Manifest(Agreement):
         device.
     first_scale: factor of the first layer's initial weights.
     secure_aggregation: whether updates and statistics leave a device only as parts of a sum.
+    continual: see `Protection.is_continual`.
     Raises ConfigError for a value outside its range, and for parts that do not fit together.
     """
 
@@ -128,6 +129,7 @@ class Manifest(Agreement):
     show_predictions: bool = field(default=False, validator=one_of(False, True))
     first_scale: float = field(default=1.0, validator=check_share)
     secure_aggregation: bool = field(default=False, validator=one_of(False, True))
+    continual: bool = field(default=False, validator=one_of(False, True))
 
     def __attrs_post_init__(self) -> None:
         if self.secure_aggregation:
@@ -156,6 +158,9 @@ class Manifest(Agreement):
         if self.privacy:
             self._check_private()
         _ = self.body
+
+    def _signed_fields(self) -> dict[str, Any]:
+        return write_continual(super()._signed_fields())
 
     @property
     def task_name(self) -> str:
@@ -294,7 +299,7 @@ class Manifest(Agreement):
 
     @property
     def protection(self) -> Protection:
-        return Protection(self.privacy, self.secure_aggregation)
+        return Protection(self.privacy, self.secure_aggregation, is_continual=self.continual)
 
     @property
     def private(self) -> tuple[str, ...]:
@@ -427,6 +432,7 @@ WRITER.optional[Manifest] = {
     "show_predictions",
     "first_scale",
     "secure_aggregation",
+    "continual",
     "codec",
 }
 WRITER.optional[ArraySpec] = {"is_frozen"}
@@ -452,7 +458,7 @@ def decode_manifest(body: bytes) -> Agreement:
         plain: Any = msgpack.unpackb(body)
         kind = ForeignManifest if "framework" in plain else Draft if "draft" in plain else Manifest
         lacking = _unknown(plain, Manifest, kind) or _unknown(plain.get("schema", {}), Schema)
-        manifest: Agreement = _READER.read(kind, plain)
+        manifest: Agreement = _READER.read(kind, read_continual(plain))
         if manifest.body == body:
             return manifest
     except (ValueError, TypeError, AttributeError):

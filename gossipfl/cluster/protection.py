@@ -8,7 +8,7 @@ The device's owner can release some things that a measure hides. Code that sends
 from collections.abc import Mapping
 from typing import Final, Literal
 
-from attrs import Factory
+from attrs import Factory, field
 
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.common.records import frozen
@@ -85,11 +85,16 @@ _RELEASED: Final = "the device's owner has released it"
 
 @frozen
 class Protection:
-    """The measures of a cluster. A manifest or an owner can withhold more than these allow."""
+    """The measures of a cluster. A manifest or an owner can withhold more than these allow.
+
+    is_continual: whether the owner has agreed that the cluster goes on learning by itself. It then
+        sends protected summaries, and spends the budget of new rows. The promise is the same.
+    """
 
     privacy: Privacy = Factory(Privacy)
     secure_aggregation: bool = False
     released: frozenset[Release] = frozenset()
+    is_continual: bool = field(default=False, eq=False)
 
     @property
     def measures(self) -> frozenset[str]:

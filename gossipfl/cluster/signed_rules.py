@@ -1,8 +1,8 @@
-"""The rule of a column in a signed manifest.
+"""Signs two flags of a manifest in a form that earlier releases accept.
 
-Releases up to 0.8 refuse a manifest with an unknown key, and `--fill` must not shut them out. So an
-offset of -0.0 stands for `is_fill_given`: they compute with it as with 0, and sign it again.
-Only a column with a true offset, such as a large counter, needs the key.
+Releases up to 0.8 refuse a manifest with an unknown key, and neither `--fill` nor a protection may
+shut them out. So a -0.0 stands for the flag: they compute with it as with 0, and sign it again.
+The key is needed only where that number is not 0, as with the offset of a large counter.
 """
 
 import math
@@ -27,5 +27,24 @@ def write_rule(rule: ColumnRule) -> dict[str, Any]:
 def read_rule(plain: object) -> ColumnRule:
     """Raises InvalidValue."""
     rule = Reader({}).read(ColumnRule, plain)
-    is_negative_zero = not rule.offset and math.copysign(1.0, rule.offset) < 0
-    return evolve(rule, offset=0.0, is_fill_given=True) if is_negative_zero else rule
+    return evolve(rule, offset=0.0, is_fill_given=True) if _is_flag(rule.offset) else rule
+
+
+def write_continual(plain: dict[str, Any]) -> dict[str, Any]:
+    """The fields of a manifest, with `continual` as the sign of the proximal term."""
+    if plain.get("continual") and not plain["training"]["proximal"]:
+        del plain["continual"]
+        plain["training"]["proximal"] = -0.0
+    return plain
+
+
+def read_continual(plain: dict[str, Any]) -> dict[str, Any]:
+    """The inverse of `write_continual`."""
+    training = plain.get("training", {})
+    if not _is_flag(training.get("proximal", 0.0)):
+        return plain
+    return {**plain, "continual": True, "training": {**training, "proximal": 0.0}}
+
+
+def _is_flag(number: float) -> bool:
+    return not number and math.copysign(1.0, number) < 0

@@ -205,6 +205,7 @@ def _shared(cluster: ClusterSpec) -> dict[str, Any]:
     parts = {
         "exchange_basis": cluster.exchange_basis,
         "secure_aggregation": cluster.secure_aggregation,
+        "continual": bool(cluster.privacy or cluster.secure_aggregation),
         **cluster.agreed(),
     }
     if not cluster.privacy:

@@ -157,14 +157,23 @@ def _slopes(centred: Exact, values: Exact) -> Exact:
 
 
 def _loadings(centred: Exact) -> Floats:
-    """f32[factors, inputs], by principal components of the correlations."""
     rows, inputs = centred.shape
-    factors = min(FACTORS_MAX, rows // ROWS_MIN - 1, LOADINGS_MAX // inputs, inputs)
-    if not factors:
+    if not _count_factors(rows, inputs):
         return np.zeros((0, inputs), np.float32)
     lengths = np.linalg.norm(centred, axis=0)
     unit = centred / np.where(lengths > 0, lengths, 1)
-    rest = unit.T @ unit
+    return find_loadings(unit.T @ unit, rows)
+
+
+def _count_factors(rows: int, inputs: int) -> int:
+    return min(FACTORS_MAX, rows // ROWS_MIN - 1, LOADINGS_MAX // inputs, inputs)
+
+
+def find_loadings(correlations: Exact, rows: int) -> Floats:
+    """f32[factors, inputs], the principal components of the correlations in this many rows."""
+    inputs = len(correlations)
+    factors = _count_factors(rows, inputs)
+    rest = correlations.copy()
     loadings = np.zeros((factors, inputs), np.float32)
     for factor in range(factors):
         if rest.trace() < VARIANCE_MIN:

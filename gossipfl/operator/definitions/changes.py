@@ -26,6 +26,8 @@ def changes(old: Manifest, new: Manifest) -> list[str]:
     before = old.protection
     after = new.protection
     found += [f"switches {MEASURES[name]} on" for name in sorted(after.measures - before.measures)]
+    if before.measures and after.is_continual and not before.is_continual:
+        found.append("lets devices learn new rows by themselves, and send protected summaries")
     if lost := before.lost_in(after):
         found.append(f"has {lost}")
     if old.show_predictions != new.show_predictions:

@@ -8,6 +8,7 @@ import numpy as np
 from attrs import Factory, evolve, frozen
 
 from gossipfl.cluster.carrying import hidden_widths
+from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
@@ -108,6 +109,7 @@ def derive(
     fresh = manifest_for(name, schema, spec, cluster, like)
     is_continued = former is not None and task_name(former.manifest.schema) == task_name(schema)
     kept = _kept_fields(former, fresh, spec) if former and is_continued else {}
+    kept["continual"] = fresh.continual and bool(options.get(CONTINUAL))
     with explained():
         return evolve(fresh, show_predictions=bool(options.get("show_predictions")), **kept)
 

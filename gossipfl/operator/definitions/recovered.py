@@ -7,6 +7,7 @@ from typing import Any
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.carrying import hidden_widths
+from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.operator.definitions.merge import is_outlined
 from gossipfl.tasks.draft_options import ANOMALIES, NAMED_COLUMNS, given_only
@@ -22,6 +23,7 @@ def recovered_options(manifest: Agreement) -> dict[str, Any]:
         "trust": manifest.trust,
         "privacy": protection.privacy.text or None,
         "secure_aggregation": protection.secure_aggregation,
+        CONTINUAL: protection.is_continual,
     }
     if isinstance(manifest, Manifest):
         widths = hidden_widths(manifest)

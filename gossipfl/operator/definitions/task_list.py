@@ -11,7 +11,7 @@ from attrs import Factory, asdict, evolve, frozen
 
 from gossipfl.cluster.additions import Additions
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import TASKS_MAX, Definition, Draft, Step
+from gossipfl.cluster.draft import CONTINUAL, TASKS_MAX, Definition, Draft, Step
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import write_private
 from gossipfl.common.listing import join_names
@@ -51,7 +51,7 @@ from gossipfl.tasks.spec import ClusterSpec
 # These only matter to a task if its columns change.
 _OF_COLUMNS: Final = frozenset({"column", "without", "states"})
 # All tasks of a cluster have these in common.
-OF_CLUSTER: Final = frozenset({*options_of(ClusterSpec), "show_predictions"})
+OF_CLUSTER: Final = frozenset({*options_of(ClusterSpec), "show_predictions", CONTINUAL})
 # A further task has its own examples.
 _OF_ROWS: Final = ("front_end", "every", "class_weights")
 _OF_ANOMALIES: Final = frozenset({"judge", "rare"})
@@ -260,6 +260,8 @@ def revised(
     if add and common:
         flag = flag_of(min(common))
         raise OptionError(f"{flag} concerns all tasks: change it without --add")
+    if any(map(common.get, _PROTECTIONS)):
+        common[CONTINUAL] = True
     if add or (drop and not given):
         found = [evolve(each, is_fixed=True) for each in found]
     else:

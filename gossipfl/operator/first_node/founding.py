@@ -10,7 +10,7 @@ from typing import Final
 from attrs import evolve
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import DEFINER, Draft, Step
+from gossipfl.cluster.draft import CONTINUAL, DEFINER, Draft, Step
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import open_agreement
 from gossipfl.cluster.privacy.course import MEMBERS_MIN
@@ -166,7 +166,7 @@ def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
         is_protected = bool(config.privacy or config.secure_aggregation)
         usual = {"show_predictions": not is_protected, UNEQUAL: True, DEFINER: encode_public(key)}
         given = {**config.task_options, **config.model_options, **left_out_by(config.without)}
-        options = corrected(usual, given)
+        options = corrected({**usual, CONTINUAL: is_protected}, given)
         joined = partial(Draft.of, options=for_members(options))
         tasks = _try_out(home, config, joined(name), [*map(Task, split(options))])
         for sentence in describe_others(home):
