@@ -459,7 +459,8 @@ class NodeConfig(Sensitivity, FormatFields):
         settings = {key: getattr(self, key) for key in FORMAT_KEYS}
         left_out = ((name, "") for name in self.without if (name, name) not in self.columns)
         settings["columns"] = (*self.columns, *left_out)
-        return FileFormat(**settings)
+        names = self.machine if len(self.machine) == 1 else ()
+        return FileFormat(**settings, machine_names=names)
 
     @property
     def forget_before_s(self) -> float:

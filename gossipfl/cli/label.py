@@ -24,7 +24,7 @@ FILE: Final = click.Path(path_type=Path, dir_okay=False, allow_dash=True)
 TAKES: Final = {
     "": ("WORD", "--machine", "--since", "--until"),
     "--correct": ("WORD", "--machine", "--since", "--until"),
-    "--withdraw": ("--machine",),
+    "--withdraw": ("--machine", "--since", "--until"),
     "--rename": ("WORD",),
     "--list": ("--machine", "--json"),
     "--import": ("WORD", "--machine", "--before"),
@@ -50,8 +50,9 @@ TAKES: Final = {
 @click.option("--correct", type=int, metavar="NUMBER", help="Change what is given of this label.")
 @click.option(
     "--withdraw",
-    metavar="NUMBER|WORD",
-    help="Remove this label, or this device's labels with this word, and what they taught.",
+    metavar="NUMBER|WORD|FILE",
+    help="Remove this label, or this device's labels with this word, and what they taught. "
+    "Or the results of an imported file, or with a TARGET those from --since to --until.",
 )
 @click.option(
     "--rename", metavar="OLD", help="Give WORD to this device's labels with the word OLD."
@@ -106,6 +107,8 @@ def command(  # noqa: PLR0913
         _import(state, source, word, machine, before)
     elif action in ("--list", "--export"):
         _show(ask_labels(state, "labels", machine=machine), export, as_json=as_json)
+    elif withdraw is not None and (since or until):
+        _withdraw_results(state, withdraw, machine, since, until)
     elif withdraw is not None:
         _withdraw(state, withdraw, machine)
     elif rename is not None:
@@ -140,10 +143,36 @@ def _change(state: Path, what: str, **more: float | str | None) -> None:
     click.echo(f"{ask_labels(state, what, zone=local_zone() or '', **more)['done']}.")
 
 
+def _models(state: Path, machine: str | None) -> list[Any]:
+    models: list[Any] | None = ask_labels(state, "labels", machine=machine).get("models")
+    if not models:
+        raise ConfigError("only a running node with a target withdraws results: start it")
+    return models
+
+
+def _withdraw_results(
+    state: Path, target: str, machine: str | None, since: str | None, until: str | None
+) -> None:
+    from gossipfl.cli.support.result_import import withdraw_results
+
+    if target.isdecimal() or since is None:
+        raise click.UsageError("--withdraw takes times only as in: --withdraw TARGET --since TIME")
+    target = assigned_name(target) or target
+    with in_zone(_models(state, machine)[0]["time_zone"] or ""):
+        since_s, until_s = parse_stretch(since, until, time.time())
+    times = {"since": since_s, "until": until_s or since_s}
+    withdraw_results(state, [{"task": target, "machine": machine or "", **times}])
+
+
 def _withdraw(state: Path, which: str, machine: str | None) -> None:
 
     if which.isdecimal():
         _change(state, "withdraw", number=int(which[:18]), machine=machine)
+        return
+    if Path(which).suffix and Path(which).is_file():
+        from gossipfl.cli.support.result_import import withdraw_import
+
+        withdraw_import(state, Path(which), machine, _models(state, machine))
         return
     word = clean_word(which)
     before = ask_labels(state, "labels", machine=machine)

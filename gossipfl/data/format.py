@@ -90,12 +90,14 @@ class FileFormat(FormatFields):
     known: what earlier files have shown, if the settings do not say it. This is no setting.
     before_s: a whole file is loaded only up to this Unix time. This is no setting either.
     is_of_folder: whether the file is one of many, which can be from before a column was renamed.
+    machine_names: choose the lines in a file with the results of several machines.
     Raises ConfigError.
     """
 
     known: KnownFormat = NOTHING_KNOWN
     before_s: float | None = None
     is_of_folder: bool = False
+    machine_names: tuple[str, ...] = attrs.field(default=(), eq=False)
 
     def __attrs_post_init__(self) -> None:
         if self.separator is not None and self.separator not in SEPARATORS:

@@ -11,6 +11,7 @@ from attrs import evolve
 from gossipfl.common.arrays import Exact
 from gossipfl.common.paths import natural_order
 from gossipfl.common.patterns import regex
+from gossipfl.data.cleaning.late_lines import fold_late_lines
 from gossipfl.data.cleaning.timeline import order_all
 from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.cursors.days import DayReader
@@ -96,9 +97,11 @@ def load_files(
         from gossipfl.data.results.tables import join_result_tables  # few folders have results
 
         targets = selection.layout.targets if selection.layout else ()
-        logs = join_result_tables(tables, selection.target or next(iter(targets), None), given)
+        if selection.target and selection.target not in targets:
+            targets = (selection.target,)
+        logs = join_result_tables(dict(zip(files, tables, strict=True)), targets, given)
         tables = [*logs.values()]
-        files = [files[place] for place in logs]
+        files = [*logs]
     if len(files) > 1 and has_days:
         tables = with_all_columns(tables, given.zone)
     elif selection.layout is not None:
@@ -109,6 +112,8 @@ def load_files(
 
 def merged(table: Table, selection: Selection, grid: Grid | None) -> tuple[Table, Grid | None]:
     """A table with one row for each time, and the grid of a log of changes."""
+    if grid is None:
+        table, _ = fold_late_lines(table, selection)
     table = lengthen(table, selection.target, selection.names)
     if needs_changes(table, selection.target, selection.names, grid):
         if selection.every_row:
@@ -147,6 +152,6 @@ def is_log(table: Table, selection: Selection, grid: Grid | None) -> bool:
     """Whether each row has the new value of one sensor, so that earlier rows belong to it."""
     return (
         grid is not None
-        or is_scattered(table, selection.names, grid)
+        or is_scattered(fold_late_lines(table, selection)[0], selection.names, grid)
         or find_roles(table.header, selection.target, selection.names) is not None
     )

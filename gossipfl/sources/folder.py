@@ -14,6 +14,7 @@ from attrs import Factory, evolve
 
 from gossipfl.common.paths import natural_order
 from gossipfl.common.records import define
+from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
 from gossipfl.data.cursors.files import Stamp, is_still, scan
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat
@@ -29,6 +30,7 @@ from gossipfl.fleet.states import State
 from gossipfl.tasks.registry import task_of
 
 if TYPE_CHECKING:
+    from gossipfl.data.results.matching import Result
     from gossipfl.data.store.examples import GrowingFile
 
 # Appended rows are read once they add this share of bytes to all that was read, or after this
@@ -117,6 +119,7 @@ class Folder:
     format: the settings, with what the files so far have shown.
     runs: how long each column has had its newest number.
     warnings: sentences about lost rows. Their reader empties this list.
+    verdicts: the same for the arguments of `note_verdict`.
     """
 
     # False for fast signals, whose windows `WindowSource` keeps in memory.
@@ -129,6 +132,7 @@ class Folder:
         self.path = path
         self.renamed: list[tuple[str, str]] = []
         self.warnings: list[str] = []
+        self.verdicts: list[tuple[str, str, bool]] = []
         self._has_warned = False
         self._only = only
         self.format = given
@@ -164,6 +168,29 @@ class Folder:
         """Unix time of the newest row in all present files, or None if rows have no dates."""
         times = [file.newest_s for file in self._files.values()]
         return max((each for each in times if each is not None), default=None)
+
+    @property
+    def log_names(self) -> list[str]:
+        """Those of the present files from which rows were read."""
+        return [name for name, file in [*self._files.items()] if file.seen and file.was_read]
+
+    @property
+    def clock(self) -> LogClock:
+        """That of the newest log which shows its step."""
+        clocks = filter(None, [file.report.clock for file in [*self._files.values()]])
+        return max(clocks, key=lambda clock: (clock.step_s > 0, clock.last_s), default=LogClock())
+
+    @property
+    def late_lines(self) -> list["Result"]:
+        """See `FileReport`."""
+        files = [*self._files.values()]
+        return [line for file in files if file.seen for line in file.report.late_lines]
+
+    def note_verdict(self, name: str, text: str, *, is_refused: bool) -> None:
+        """Note what was taken from a file of results, or why it is refused."""
+        if name in self._files:
+            self._files[name].failing = is_refused
+        self.verdicts.append((name, text, is_refused))
 
     @property
     def known(self) -> KnownFormat:
@@ -353,6 +380,7 @@ class Folder:
             self.format = self.format.after(examples.timeline.table.known)
             file.whole.newest_s = examples.timeline.newest_s(self.format.zone)
             file.whole.oldest_s = examples.timeline.oldest_s(self.format.zone)
+            file.whole.clock = clock_of_log(examples.timeline.table)
             self.runs.read(examples.timeline, self.format)
             arrival = arrival_of(examples, self.schema.windowing)
             if file.has_labels and self._is_supervised and self.schema.grid is None:

@@ -1,7 +1,6 @@
-"""Checks the values of results, and reads files of them."""
+"""Checks the values of results."""
 
 import math
-from pathlib import Path
 from shlex import quote
 from typing import Final, Protocol
 
@@ -10,20 +9,14 @@ from attrs import evolve
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.numbers import FLOAT32_MAX
-from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.codes import CODES
 from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_text
-from gossipfl.data.preprocessing.named_rows import own_inputs
-from gossipfl.data.readers.faults import file_errors
-from gossipfl.data.readers.selection import Selection
 from gossipfl.data.recipe import CLASS_ROWS_MIN
-from gossipfl.data.results.matching import Cell, Result
-from gossipfl.data.results.tables import read_results, result_columns
+from gossipfl.data.results.matching import Cell
 from gossipfl.data.schema import Schema
-from gossipfl.data.sources import load_one
 from gossipfl.data.table import Column, Table, number_column
 from gossipfl.errors import DataError, NoKnownClass
 from gossipfl.tasks.registry import task_of
@@ -103,21 +96,3 @@ def _means_class(word: str, source: Naming) -> bool:
     except NoKnownClass:
         return False
     return bool(is_known[0])
-
-
-def read_result_file(path: Path, source: Naming) -> list[Result] | None:
-    """None unless the file has the targets and no input. Raises DataError."""
-    given = source.own_format
-    targets = source.own_targets
-    words = targets if source.schema.classes else ()
-    with file_errors(path):
-        table = load_one(path, Selection(target=targets[0], words=words), given)
-        written_s = path.stat().st_mtime
-    names = result_columns(table.names, targets)
-    if not names or any(find_name(name, table.names) for name in own_inputs(source.schema, given)):
-        return None
-    # Beside many other columns, it is a log whose inputs have other names.
-    numbers = [each for each in table.columns if each.kind == "numbers" and each.name not in names]
-    if len(numbers) >= len(source.schema.required_columns):
-        return None
-    return [result._replace(given_s=written_s) for result in read_results(table, names, given)]

@@ -25,7 +25,7 @@ from gossipfl.fleet.view import Silence
 from gossipfl.sources.folder import Folder
 
 if TYPE_CHECKING:
-    from gossipfl.data.results.matching import Result
+    from gossipfl.data.results.reader import ResultFile
     from gossipfl.data.store.ends import Ends
     from gossipfl.data.store.readings import Tailing
     from gossipfl.data.streaming.signals import Measure
@@ -58,8 +58,8 @@ class Source(Folder):
         folder = self.recording if self.single is None else self.recording.parent
         super().__init__(folder, schema, given, only=self.single)
         self._has_read = False
-        # The lines of each file that has targets and no readings, by its name.
-        self.result_files: dict[str, list[Result]] = {}
+        # Each file that has targets and no readings, by its name.
+        self.result_files: dict[str, ResultFile] = {}
 
     @cached_property
     def _ends(self) -> "Ends":
@@ -102,12 +102,13 @@ class Source(Folder):
     def _take_results(self, name: str) -> bool:
         if self.single is not None or not self.takes_results:
             return False
-        from gossipfl.sources.result_values import read_result_file  # few folders have any
+        from gossipfl.sources.results.files import open_result_file  # few folders have any
 
         with suppress(DataError):  # the error of the log's reader is reported
-            if (results := read_result_file(self.path / name, self)) is not None:
-                self.result_files[name] = results
+            if (file := open_result_file(self.path / name, self)) is not None:
+                self.result_files[name] = file
                 return True
+            self.result_files.pop(name, None)
         return False
 
     def _forget(self, name: str) -> None:

@@ -105,8 +105,10 @@ class TrainingRows:
     @property
     def has_results(self) -> bool:
         """Whether there are late results to follow."""
-        has_files = isinstance(self.folder, Source) and bool(self.folder.result_files)
-        return has_files or bool(self._results)
+        source = self.folder
+        if not isinstance(source, Source) or self.results_path is None:
+            return False
+        return bool(self._results or source.result_files or source.late_lines)
 
     def open_results(self) -> "Results":
         """The late results. The first call blocks."""
@@ -161,6 +163,15 @@ class TrainingRows:
                 observer.emit("data.unknown_class", label=label, rows=rows, advice=UNKNOWN_ADVICE)
         self.unknown.clear()
         self.unknown.update(newest)
+
+    def report_results(self, observer: Observer) -> None:
+        """Say what was taken from each file of results, or why nothing was."""
+        while self.folder is not None and self.folder.verdicts:
+            name, text, is_refused = self.folder.verdicts.pop(0)
+            if is_refused:
+                observer.emit("data.refused", file=name, reason=text)
+            else:
+                observer.emit("data.results", file=name, summary=text)
 
     def note_doubts(self, rows: Dataset, observer: Observer) -> None:
         """Report guesses about the file of these rows, unless an earlier file had the same."""
@@ -319,6 +330,7 @@ def read_rows(
         found = evolve(found, results_path=path)
         if found.has_results or path.exists():
             found.relabel(found.open_results().update(), is_start=True)
+            found.report_results(observer)
     try:
         found.save()
     except StateError as error:  # saved again with the next rows

@@ -24,11 +24,13 @@ from tests.equipment.dryer import START_S, at, write_log, write_results
 SCHEMA = Schema(columns=("flow", "pressure"), target="moisture")
 
 
-def start(data, schema=SCHEMA, **settings):
+def start(data, schema=SCHEMA, events=None, **settings):
     for path in data.iterdir():
         os.utime(path, (START_S, START_S))  # it is complete
     config = NodeConfig(data=data, state=data.with_suffix(".state"), **settings)
-    return read_rows(Source(data, schema), config, b"seed", Observer(lambda _: None))
+    return read_rows(
+        Source(data, schema), config, b"seed", Observer(([] if events is None else events).append)
+    )
 
 
 def look(rows, *names):

@@ -1,84 +1,121 @@
-"""Gives a running node a file of times and results, for `gossipfl label --import`."""
+"""Gives a running node the results of a file, or withdraws them, for `gossipfl label`."""
 
 from pathlib import Path
-from typing import Any, Final
+from shlex import quote
+from typing import Any
 
 import click
-import numpy as np
 
 from gossipfl.cli.output.plain import print_note
-from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.units import conversion
+from gossipfl.data.cleaning.log_clock import LogClock
 from gossipfl.data.format import FileFormat
-from gossipfl.data.readers.faults import file_errors
-from gossipfl.data.readers.selection import Selection
-from gossipfl.data.results.tables import read_results, result_columns
-from gossipfl.data.sources import load_one
-from gossipfl.data.table import Table, count_rows
-from gossipfl.errors import DataError
+from gossipfl.data.known_format import KnownFormat
+from gossipfl.data.results.matching import Cell, Result
+from gossipfl.data.results.reader import Reading, ResultFile
+from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.calls.client import call_node, unless_refused
-from gossipfl.jobs.calls.limits import BATCH_MAX
-
-_BOUNDS: Final = tuple("<>≤≥")
+from gossipfl.jobs.calls.limits import BATCH_MAX, Document
+from gossipfl.monitoring.teaching.log_file import has_fault_columns
 
 
 def import_results(state: Path, path: Path, machine: str | None, models: list[Any]) -> bool:
-    """Returns False unless the file has only a time and the targets of a model. Raises DataError.
+    """Returns False for a log of faults. Raises DataError.
 
     models: see `TargetLabels.models`.
     """
-    for model in models:
-        targets = model["targets"]
-        given = FileFormat(time_zone=model["time_zone"], day_first=model["day_first"])
-        try:
-            with file_errors(path):
-                table = load_one(path, Selection(target=targets[0]), given)
-        except DataError:  # it can be a log of faults
-            return False
-        names = result_columns(table.names, targets)
-        if not names or len(table.columns) != len(names) + 1:
-            continue
-        with file_errors(path):
-            written = load_one(path, Selection(target=targets[0], words=tuple(names)), given)
-        if model.get("has_classes"):
-            table = written
-        else:
-            _check_numbers(written, names)
-        for name, target in zip(names, targets, strict=True):
-            if (unit := table.column(name).measured_in) not in ("", unit_of_name(target)):
-                raise DataError(f"{path}: {name} is in {unit}: write plain numbers, as in the log")
-        address = {"task": targets[0], "machine": machine or ""}
-        requests = [
-            address | {"time": line.since_s, "value": dict(zip(targets, line.values, strict=True))}
-            for line in read_results(table, names, given)
-        ]
-        if skipped := len(table) - len(requests):
-            print_note(f"{path}: {count_rows(skipped)} without a time or a value left out")
-        _send(state, requests)
-        return True
-    return False
-
-
-def _check_numbers(written: Table, names: list[str]) -> None:
-    """The reader of logs would take "<0.5" for 0.5, and skip "n.d." in silence."""
-    for column in map(written.column, names):
-        numbers = column.numbers()
-        for row in np.flatnonzero(~column.missing).tolist():
-            cell = str(column.cell(row)).strip()
-            if cell.startswith(_BOUNDS) or np.isnan(numbers[row]):
-                raise DataError(
-                    f"{written.where(row, column.name)}: {cell!r:.40} is no exact number: write "
-                    "the number to learn, or empty the cell. Nothing was imported"
-                )
-
-
-def _send(state: Path, requests: list[Any]) -> None:
-    replies = []
-    size = BATCH_MAX // 2  # so that long names fit into a request too
-    for start in range(0, len(requests), size):
-        replies += unless_refused(call_node(state, "learn", requests[start : start + size]))
+    readings = _read(path, models)
+    if questions := [text for _, reading in readings for text in reading.questions]:
+        raise DataError(f"{'. '.join(questions)}. Nothing was imported")
+    if not readings:
+        return False
+    replies = _send(state, _requests(readings, machine))
     errors = [reply["error"] for reply in replies if "error" in reply]
     for error in [*dict.fromkeys(errors)][:10]:
         print_note(error)
     click.echo(f"The model learns {len(replies) - len(errors):,} of {len(replies):,} results.")
+    if len(errors) < len(replies):
+        print_note(f"--withdraw {quote(str(path))} in place of --import takes them back")
     if errors:
         raise DataError(f"{len(errors):,} results were refused: correct them, and import again")
+    return True
+
+
+def withdraw_import(state: Path, path: Path, machine: str | None, models: list[Any]) -> None:
+    """Withdraw the results with the times and values of a file. Raises GossipFLError."""
+    readings = _read(path, models)
+    if not readings:
+        raise ConfigError(f"{path} is a log of faults: withdraw its labels by number or word")
+    withdraw_results(state, _requests(readings, machine))
+
+
+def withdraw_results(state: Path, requests: list[Document]) -> None:
+    """requests: as for `learn`. Raises DataError if none has a result."""
+    replies = _send(state, [request | {"withdraw": True} for request in requests])
+    count = sum(reply.get("withdrawn", 0) for reply in replies)
+    if replies and not count:
+        raise DataError(replies[0]["error"])
+    click.echo("1 result is withdrawn." if count == 1 else f"{count:,} results are withdrawn.")
+
+
+def _read(path: Path, models: list[Any]) -> list[tuple[Any, Reading]]:
+    """The results for each model that the file has any for. Empty for a log of faults."""
+    has_faults = has_fault_columns(path)
+    readings = []
+    for model in models:
+        known = KnownFormat(time_zone=model["time_zone"], day_first=model.get("log_day_first"))
+        zone = model["time_zone"] if model.get("is_zone_set", True) else None
+        given = FileFormat(time_zone=zone, day_first=model["day_first"], known=known)
+        try:
+            file = ResultFile(path, model["targets"], given)
+        except DataError:
+            if has_faults:
+                return []
+            raise
+        if not file.names or (has_faults and not file.is_plain):
+            continue
+        clock = LogClock(*model.get("clock", ()))
+        reading = file.read(clock, model.get("machines", ()), bool(model.get("has_classes")))
+        readings.append((model, reading))
+        if not file.names_target:  # its column `result` would suit every model
+            break
+    if not (readings or has_faults):
+        targets = " and ".join(map(repr, models[0]["targets"]))
+        raise DataError(
+            f"{path} has no column {targets} with results, and no column 'word' with faults: in "
+            "its first line, give one column such a heading"
+        )
+    return readings
+
+
+def _requests(readings: list[tuple[Any, Reading]], machine: str | None) -> list[Document]:
+    requests = []
+    for model, reading in readings:
+        print_note(reading.summary)
+        address = {"task": model["targets"][0], "machine": machine or ""}
+        for line in reading.results:
+            requests.append(address | {"time": line.since_s, "value": _in_log_units(line, model)})
+    return requests
+
+
+def _in_log_units(line: Result, model: Any) -> dict[str, Cell]:
+    values = {}
+    units = model.get("units") or [""] * len(line.values)
+    for name, cell, stated, unit in zip(
+        model["targets"], line.values, line.units, units, strict=True
+    ):
+        values[name] = cell
+        if stated and isinstance(cell, float):
+            change = None if unit is None else conversion(stated, unit)
+            if change is None:
+                raise DataError(f"{name} is in {stated}: write plain numbers, as in the log")
+            values[name] = cell * change[0] + change[1]
+    return values
+
+
+def _send(state: Path, requests: list[Document]) -> list[Document]:
+    replies = []
+    size = BATCH_MAX // 2  # so that long names fit into a request too
+    for start in range(0, len(requests), size):
+        replies += unless_refused(call_node(state, "learn", requests[start : start + size]))
+    return replies

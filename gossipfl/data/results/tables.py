@@ -1,104 +1,121 @@
-"""Reads tables that have times and results, but no readings."""
+"""Joins the files of results in a folder with its logs, for commands that read it once."""
 
+from collections import defaultdict
 from collections.abc import Sequence
-from typing import Final
+from pathlib import Path
 
 import numpy as np
 from attrs import evolve
 
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.timeline import join_clock, order_all
+from gossipfl.data.cleaning.log_clock import clock_of_log
+from gossipfl.data.cleaning.timeline import order_all
 from gossipfl.data.format import FileFormat
+from gossipfl.data.known_format import Doubt
+from gossipfl.data.results.lines import names_in
 from gossipfl.data.results.matching import Result, find_owners, find_rows, with_results
+from gossipfl.data.results.reader import ResultFile, combine, result_columns
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
-# The column of a single target can have this name instead.
-RESULT: Final = "result"
+Logs = dict[Path, Table]
 
 
-def result_columns(header: Sequence[str], targets: Sequence[str]) -> list[str]:
-    """The name of each target in this header. Empty unless it has all."""
-    names = [find_name(target, header) for target in targets]
-    if names == [None]:
-        names = [find_name(RESULT, header)]
-    return [] if None in names else [*filter(None, names)]
+def join_result_tables(tables: Logs, targets: Sequence[str], given: FileFormat) -> Logs:
+    """The logs among the tables of a folder, with the results of the others.
 
-
-def read_results(table: Table, names: Sequence[str], given: FileFormat) -> list[Result]:
-    """Those of all lines with a time and a value, in their order. Raises DataError."""
-    table, clock = join_clock(table)
-    if clock is not None:
-        table = table.take(~clock.missing)  # they would get the time of a neighbour
-    if not len(table):
-        return []
-    timeline, places = order_all(table)
-    times = timeline.unix_times(given.zone)
-    if times is None:
-        raise DataError(f"{table.source}: results need a column with their dates and times")
-    columns = [table.column(name) for name in names]
-    units = tuple(column.measured_in for column in columns)
-    has_values = ~np.all([column.missing for column in columns], axis=0)
-    results = []
-    for row in np.flatnonzero(has_values & (places >= 0)).tolist():
-        time_s = float(times[places[row]])
-        values = tuple(column.cell(row) for column in columns)
-        results.append(Result(time_s, time_s, values, units=units))
-    return results
-
-
-def join_result_tables(
-    tables: Sequence[Table], target: str | None, given: FileFormat
-) -> dict[int, Table]:
-    """The logs among the tables of a folder by their places, with the results of the others.
-
-    Without a known target, a table of results has one column beside its times. Raises DataError.
+    Without known targets, a table of results has one column beside its times.
+    Raises DataError with a question about the results, if the logs have no target without them.
     """
-    logs = dict(enumerate(tables))
-    largest = max(tables, key=lambda table: len(table) * len(table.columns))
-    for place, table in enumerate(tables):
-        own = _readings(table)
-        name = target or (own[0] if len(own) == 1 else "")
-        inputs = [each for each in _readings(largest) if not find_name(name, [each])]
-        if not inputs or any(table.find(each) is not None for each in inputs):
+    largest = max(tables.values(), key=lambda table: len(table) * len(table.columns))
+    singles = (names for names in map(_readings, tables.values()) if len(names) == 1)
+    names = targets or next(singles, [])
+    inputs = _inputs(largest, names)
+    if not names or not inputs:
+        return tables
+    logs = dict(tables)
+    files = []
+    for path, table in tables.items():
+        has_input = any(table.find(name) is not None for name in inputs)
+        if has_input or not result_columns(table.header or table.names, names):
             continue
-        if not result_columns(table.header or own, [name]) or not _is_dated(table, given):
-            continue
-        columns = result_columns(own, [name])  # predictions do not read it
-        results = read_results(table, columns, given) if columns else []
-        others = {key: log for key, log in logs.items() if key != place}
-        joined, matched = _join(others, name, results, given)
-        if target or matched:
-            logs = joined
-            first = min(logs)
-            note = f"{table.source}: {len(results) - matched} results without a row left out"
-            if matched < len(results):
-                logs[first] = logs[first].replaced(logs[first].columns, note)
-    return logs
+        file = ResultFile(path, names, given)
+        if file.is_for(inputs, [largest]):
+            del logs[path]
+            files.append(file)
+    if not files:
+        return tables
+    logs, matched, notes = _join_files(logs, files, names, given)
+    if not (targets or matched):
+        return tables
+    questions = [note for note in notes if isinstance(note, Doubt)]
+    # Predictions do not read the target.
+    is_needed = any(result_columns(tables[file.path].names, names) for file in files)
+    if questions and is_needed and not any(_has_values(log, names[0]) for log in logs.values()):
+        raise DataError(questions[0])
+    path, first = next(iter(logs.items()))
+    return logs | {path: first.replaced(first.columns, *notes)} if is_needed else logs
+
+
+def _join_files(
+    logs: Logs, files: list[ResultFile], targets: Sequence[str], given: FileFormat
+) -> tuple[Logs, int, list[str]]:
+    """The logs with the results, the number of those that have a row, and notes."""
+    clock = clock_of_log(max(logs.values(), key=len))
+    by_machine = defaultdict[tuple[str, ...], Logs](dict)
+    for path, log in logs.items():
+        constants = [column.words[0] for column in log.columns if len(column.words) == 1]
+        by_machine[*given.machine_names, *constants, *names_in(path)][path] = log
+    joined = dict(logs)
+    notes: list[str] = []
+    read: set[float] = set()
+    matched: set[float] = set()
+    for machines, own in by_machine.items():
+        lines = {}
+        for file in files:
+            try:
+                reading = file.read(clock, machines, None)
+            except DataError as error:
+                notes.append(Doubt(error))
+            else:
+                lines[file.path.name] = reading.results
+                notes += [reading.summary, *map(Doubt, reading.questions)]
+        results, questions = combine(lines)
+        notes += map(Doubt, questions)
+        read.update(result.since_s for result in results)
+        for path, log in own.items():
+            joined[path], times = _join(log, targets, results, given)
+            matched.update(times)
+    if unmatched := len(read - matched):
+        notes.append(f"{unmatched} results without a row left out")
+    return joined, len(matched), notes
 
 
 def _join(
-    logs: dict[int, Table], name: str, results: Sequence[Result], given: FileFormat
-) -> tuple[dict[int, Table], int]:
-    """The logs with these results, and the number of those that have a row."""
-    joined = dict(logs)
-    has_row = np.zeros(len(results), np.bool_)
-    for key, log in logs.items():
-        timeline, places = order_all(log)
-        times = timeline.unix_times(given.zone)
-        if times is None or not results:
-            continue
-        firsts, ends = find_rows(times, results)
-        has_row |= ends > firsts
-        owners = np.append(find_owners(times, results), -1)[places]
-        header = log.header if find_name(name, log.header) else (*log.header, name)
-        joined[key] = evolve(with_results(log, [name], results, owners), header=header)
-    return joined, int(has_row.sum())
+    log: Table, targets: Sequence[str], results: Sequence[Result], given: FileFormat
+) -> tuple[Table, list[float]]:
+    """The log with these results, and the times of those that have a row."""
+    timeline, places = order_all(log)
+    times = timeline.unix_times(given.zone)
+    if times is None or not results:
+        return log, []
+    firsts, ends = find_rows(times, results)
+    owners = np.append(find_owners(times, results), -1)[places]
+    header = (*log.header, *(name for name in targets if not find_name(name, log.header)))
+    log = evolve(with_results(log, targets, results, owners), header=header)
+    return log, [results[place].since_s for place in np.flatnonzero(ends > firsts)]
 
 
 def _readings(table: Table) -> list[str]:
     return [column.name for column in table.columns if column.name and column.kind != "times"]
 
 
-def _is_dated(table: Table, given: FileFormat) -> bool:
-    return order_all(table)[0].unix_times(given.zone) is not None
+def _inputs(log: Table, targets: Sequence[str]) -> list[str]:
+    """Those with numbers, if there are any. A laboratory can repeat a text, such as the product."""
+    names = [name for name in _readings(log) if not find_name(name, targets)]
+    return [name for name in names if log.column(name).kind == "numbers"] or names
+
+
+def _has_values(log: Table, name: str) -> bool:
+    column = log.find(name)
+    return column is not None and not column.missing.all()

@@ -12,6 +12,9 @@ import numpy as np
 from gossipfl.common.arrays import Flags
 from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
+from gossipfl.data.cells.zones import unix_time
+from gossipfl.data.cleaning.late_lines import fold_late_lines
+from gossipfl.data.cleaning.log_clock import clock_of_log
 from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.cursors.cursor import Cursor, Query, Rows
@@ -53,6 +56,7 @@ class Context:
 
 
 NO_CONTEXT: Final = Context()
+LATE_LINES_MAX: Final = 10_000
 
 
 class GrowingFile:
@@ -212,6 +216,7 @@ class GrowingFile:
         self._waiting = []
         self._checksum = Checksum()
         self.report.unknown.clear()
+        self.report.late_lines = []
         self._carry_context()
 
     def _carry_context(self) -> None:
@@ -274,10 +279,13 @@ class GrowingFile:
         return arrival_of(examples, self._schema.windowing, fresh, start).fresh()
 
     def _query(self) -> Query:
-        target = self._selection.target
-        names = self._selection.names
-        grid = self._schema.grid
-        return Query(self._selection, self.format, lambda x: needs_changes(x, target, names, grid))
+        return Query(self._selection, self.format, self._needs_changes)
+
+    def _needs_changes(self, table: Table) -> bool:
+        selection = self._selection
+        if self._schema.grid is None:
+            table, _ = fold_late_lines(table, selection)
+        return needs_changes(table, selection.target, selection.names, self._schema.grid)
 
     def _taken(self, rows: Rows) -> Rows:
         """Note what the rows show, and give scattered readings a row each."""
@@ -303,6 +311,10 @@ class GrowingFile:
         known = self._context.table
         from_s = self._context.from_s
         table = new if known is None else joined(new.source, [known, new])
+        if self._can_replace:
+            table = self._without_late_lines(table, first_line)
+        if self._reports_edits:
+            self.report.clock = clock_of_log(table)
         roles = find_roles(table.header, self._selection.target, self._selection.names)
         rows = lengthen(table, self._selection.target, self._selection.names)
         try:
@@ -333,6 +345,23 @@ class GrowingFile:
         )
         self.labelled = examples.dataset.is_labelled
         return examples
+
+    def _without_late_lines(self, table: Table, first_line: int) -> Table:
+        """Results for new rows go into their cells, and those for earlier rows into the report."""
+        table, results = fold_late_lines(table, self._selection)
+        _, clock = join_clock(table) if results else (table, None)
+        if clock is None:
+            return table
+        new_s = np.nanmin(clock.values[table.lines >= first_line], initial=math.inf)
+        lines = [*self.report.late_lines]
+        for result in results:
+            if result.since_s < new_s:
+                time_s = (
+                    result.since_s if clock.utc else unix_time(result.since_s, self.format.zone)
+                )
+                lines.append(result._replace(since_s=time_s, until_s=time_s))
+        self.report.late_lines = lines[-LATE_LINES_MAX:]
+        return table
 
     def _keep_context(self, table: Table, roles: Roles | None, timeline: Timeline) -> None:
         first = self._builder.first_needed(timeline)

@@ -214,6 +214,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         solved_by=("data.usual",),
     ),
     "data.usual": Sentence("New rows are like the first ones again."),
+    "data.results": Sentence("Read results from {summary}.", about=("file",)),
     "data.replaced": Sentence(
         "Rows that were corrected or deleted in {file}: {rows}.", about=("file",), sums=("rows",)
     ),

@@ -111,6 +111,7 @@ class FolderWatcher:
         self._progress.oldest_row_s = self._folder.oldest_s
         self._progress.newest_row_s = self._folder.newest_s
         self._progress.refused_files = self._folder.refused
+        self._rows.report_results(self._observer)
         while self._folder.warnings:
             self._observer.emit("data.warning", warning=self._folder.warnings.pop())
         before = self._problems

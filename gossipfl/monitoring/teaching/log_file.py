@@ -14,7 +14,7 @@ from gossipfl.common.files import read_bytes
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.spreadsheets import without_marks, write_rows
-from gossipfl.errors import ConfigError, DataError
+from gossipfl.errors import ConfigError, DataError, StateError
 from gossipfl.monitoring.teaching.times import is_time_of_day, parse_stretch
 from gossipfl.tasks.teaching.labels import NORMAL, Label
 from gossipfl.tasks.teaching.words import WORD_MAX, clean_word, key_of
@@ -67,6 +67,15 @@ def write_log(file: TextIO, labels: Iterable[Label]) -> None:
 
     rows = [(x.machine, x.word, text(x.since_s), text(x.until_s)) for x in labels if x.until_s]
     write_rows(file, [tuple(COLUMNS), *rows])
+
+
+def has_fault_columns(path: Path) -> bool:
+    """Whether a heading in its first line announces the words of faults."""
+    try:
+        (_, headings), *_ = _rows(path) or [(0, [])]
+    except (DataError, StateError):  # a workbook, or too large
+        return False
+    return bool(_places("word", [key_of(each) for each in headings]))
 
 
 def read_log(

@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from gossipfl.common.listing import first_names
+from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.table import count_rows
 from gossipfl.errors import ConfigError, DataError
@@ -31,15 +32,7 @@ class TargetLabels:
 
     def models(self, machine: str) -> list[dict[str, object]]:
         """The targets of each model that takes results, and how the machine writes its times."""
-        return [
-            {
-                "targets": late.source.written_targets,
-                "has_classes": bool(late.source.schema.classes),
-                "time_zone": late.time_zone,
-                "day_first": late.source.format.day_first,
-            }
-            for late in self._of(machine)
-        ]
+        return [_describe_model(late, machine) for late in self._of(machine)]
 
     async def follow(self, book: Book, machine: str) -> None:
         """Bring the training rows of a machine in line with its labels."""
@@ -108,6 +101,36 @@ class TargetLabels:
             raise ConfigError(f"{machine} has no readings {when}: check the date and the time zone")
         rows = count_rows(joined.rows[result.key])
         return f"The model learns that {name} was {value} {when} ({rows})"
+
+
+def _describe_model(late: LateResults, machine: str) -> dict[str, object]:
+    from gossipfl.sources.results.files import machine_names
+
+    source = late.source
+    given = source.format
+    return {
+        "targets": source.written_targets,
+        "units": [*_written_units(late)],
+        "has_classes": bool(source.schema.classes),
+        "machines": [*machine_names(source), machine],
+        "clock": [*source.clock],
+        "time_zone": late.time_zone,
+        "is_zone_set": given.time_zone is not None,
+        "day_first": given.day_first,
+        "log_day_first": given.known.day_first,
+    }
+
+
+def _written_units(late: LateResults) -> Iterator[str | None]:
+    """Of each target in the log. None if only a setting that converts it says so."""
+    source = late.source
+    schema = source.schema
+    for place, written in enumerate(source.written_targets):
+        stated = dict(source.format.known.units).get(written) or unit_of_name(written)
+        if stated or source.format.converts(schema.target[place]):
+            yield stated or None
+        else:
+            yield "" if schema.classes else schema.units[place]
 
 
 def _warn_of_zone(label: Label, late: LateResults) -> Iterator[str]:

@@ -12,9 +12,9 @@ from attrs import evolve
 
 from gossipfl.data.cursors.files import Stamp
 from gossipfl.data.results.matching import Key, Result
-from gossipfl.errors import DataError, StateError
+from gossipfl.errors import StateError
 from gossipfl.fleet.words import moment
-from gossipfl.sources.result_values import check_value
+from gossipfl.sources.results.files import ResultFiles
 from gossipfl.sources.results.joining import Joined, Joiner
 from gossipfl.sources.results.store import ResultStore
 from gossipfl.sources.source import Source
@@ -40,7 +40,8 @@ class Results:
         self._store = ResultStore(path)
         self._joiner = Joiner(source)
         self._applied: dict[Key, Result] = {}
-        self._files: dict[str, list[Result]] | None = None
+        self._files = ResultFiles(source)
+        self._has_read_files = False
         self._of_files: dict[Key, Result] = {}
         self._logs: dict[Path, Stamp] = {}
         self._newest_s = -math.inf
@@ -117,15 +118,14 @@ class Results:
         return waiting
 
     def _follow_files(self) -> None:
-        files = dict(self._source.result_files)
-        if files == self._files:
+        lines = self._files.changed()
+        if lines is None:
             return
-        is_first = self._files is None
+        is_first = not self._has_read_files
+        self._has_read_files = True
         former = self._of_files
-        self._files = files
-        lines = (line for name in sorted(files) for line in self._checked(name, files[name]))
         # A file has no time for each line. So its results give way to all others.
-        self._of_files = {line.key: line._replace(given_s=0.0) for line in _in_order(lines)}
+        self._of_files = {line.key: line for line in lines}
         corrected = [
             Result(line.since_s, line.until_s, ())
             for key, line in self._of_files.items()
@@ -133,25 +133,6 @@ class Results:
         ]
         with suppress(StateError):  # the journal reports such a disk
             self._keep(corrected)
-
-    def _checked(self, name: str, lines: Sequence[Result]) -> list[Result]:
-        checked = []
-        reason = ""
-        for line in lines:
-            try:
-                units = line.units or ("",) * len(line.values)
-                values = [
-                    None if cell is None else check_value(cell, self._source, place, units[place])
-                    for place, cell in enumerate(line.values)
-                ]
-                checked.append(line._replace(values=tuple(values)))
-            except DataError as error:
-                reason = str(error)
-        if reason:
-            count = len(lines) - len(checked)
-            fate = "wait for their class" if self._source.schema.classes else "are left out"
-            self._source.warnings.append(f"{name}: {count} results {fate}: {reason}")
-        return checked
 
     def _keep(self, results: Sequence[Result]) -> None:
         if not results:

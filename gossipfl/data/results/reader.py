@@ -1,0 +1,272 @@
+"""The one reader of files of results: for `train`, a node's folder, and `label --import`."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.listing import join_names
+from gossipfl.common.local_time import local_time
+from gossipfl.data.cells.units import stated_unit
+from gossipfl.data.cells.words import MISSING_NUMBERS, find_name
+from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
+from gossipfl.data.format import FileFormat
+from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.selection import Selection
+from gossipfl.data.results.lines import (
+    check_one_quantity,
+    choose_machine,
+    choose_quantity,
+    lines_with,
+    machine_question,
+)
+from gossipfl.data.results.matching import PAUSE_STEPS, Result
+from gossipfl.data.results.times import read_times
+from gossipfl.data.sources import load_one
+from gossipfl.data.table import Column, Table, count_rows
+from gossipfl.errors import DataError
+
+# The column of a single target can have this name instead.
+RESULT: Final = "result"
+_BOUNDS: Final = tuple("<>≤≥")
+
+
+class Reading(NamedTuple):
+    """summary: the columns, machine, zone and lines that were used.
+
+    questions: about lines that teach nothing until the owner corrects them.
+    """
+
+    results: list[Result]
+    summary: str
+    questions: list[str]
+
+
+def result_columns(header: Sequence[str], targets: Sequence[str]) -> list[str]:
+    """The name of each target in this header. Empty unless it has all."""
+    names = [find_name(target, header) for target in targets]
+    if names == [None]:
+        names = [find_name(RESULT, header)]
+    return [] if None in names else [*filter(None, names)]
+
+
+class ResultFile:
+    """A table that may have results.  names: of the targets' columns; empty if it lacks any."""
+
+    def __init__(self, path: Path, targets: Sequence[str], given: FileFormat) -> None:
+        """It blocks. Raises DataError."""
+        self.path = path
+        self._targets = targets
+        self._given = given
+        self._table = self._load(())
+        self._written: Table | None = None
+        self.names = result_columns(self._table.names, targets)
+
+    def _load(self, words: tuple[str, ...]) -> Table:
+        with file_errors(self.path):
+            return load_one(self.path, Selection(target=self._targets[0], words=words), self._given)
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it has one column beside those of the targets."""
+        return len(self._table.columns) == len(self.names) + 1
+
+    @property
+    def names_target(self) -> bool:
+        """Whether a heading is the name of the target, and not just `result`."""
+        return find_name(self._targets[0], self.names) is not None
+
+    def is_for(self, inputs: Sequence[str], logs: Iterable[Table]) -> bool:
+        """Whether it has results for a log with these inputs, and is no log itself.
+
+        logs: rows of the folder's other files. Most files are recognised without them.
+        """
+        table = self._table
+        if not self.names or any(table.find(name) is not None for name in inputs):
+            return False
+        clock = clock_of_log(table)
+        if len(table) and not clock.last_s:
+            return False
+        numbers = [each for each in table.columns if each.kind == "numbers" and each.name]
+        if sum(column.name not in self.names for column in numbers) < len(inputs):
+            return True
+        # A log whose inputs were renamed has the target and the step of its predecessor.
+        for log in logs:
+            if any(log.find(name) is not None for name in inputs):
+                target = log.find(self._targets[0])
+                is_sparser = clock.step_s > PAUSE_STEPS * clock_of_log(log).step_s
+                return target is None or bool(target.missing.all()) or is_sparser
+        return False
+
+    def read(self, log: LogClock, machines: Sequence[str], has_classes: bool | None) -> Reading:
+        """Raises DataError with a question, if that concerns the whole file.
+
+        machines: what the log's machine is called, the most reliable name first.
+        has_classes: None leaves that to the cells.
+        """
+        if not len(self._table):
+            return Reading([], f"{self.path}: has no results yet", [])
+        if self._written is None:
+            self._written = self._load(tuple(filter(None, self._table.names)))
+        try:
+            return self._read(self._written, log, machines, has_classes)
+        except DataError as error:
+            raise DataError(f"{self.path}: {error}") from None
+
+    def _read(
+        self, written: Table, log: LogClock, machines: Sequence[str], has_classes: bool | None
+    ) -> Reading:
+        table = self._table.take(np.isin(self._table.lines, written.lines))
+        written = written.take(np.isin(written.lines, table.lines))
+        times = read_times(table, written, log, self._given)
+        others = [written.column(each.name) for each in table.columns if self._describes(each)]
+        is_own, choices = self._choose_lines(others, times.unix, machines)
+        is_used = is_own.copy()
+        questions = []
+        for question, is_meant in times.ambiguous.items():
+            if (rows := np.flatnonzero(is_meant & is_used)).size:
+                questions.append(f"{self._where(table, rows.tolist())}: {question}")
+                is_used[rows] = False
+        columns = []
+        for name in self.names:
+            column = (written if has_classes else table).column(name)
+            if has_classes is False or (has_classes is None and _has_numbers(column, is_used)):
+                column = _as_numbers(column)
+                is_inexact = _find_inexact(column, written.column(name)) & ~np.isnan(times.unix)
+                if (rows := np.flatnonzero(is_inexact & is_used)).size:
+                    questions.append(
+                        f"{self._where(table, rows.tolist())}, column {name!r}: "
+                        f"{written.column(name).cell(rows[0])!r:.40} is no exact number: write "
+                        "the number to learn, or empty the cell"
+                    )
+                    is_used[rows] = False
+            columns.append(column)
+        is_empty = np.isnan(times.unix) | np.all([column.missing for column in columns], axis=0)
+        lines = _make_results(columns, written, times.unix, is_used & ~is_empty)
+        if conflicts := find_conflicts(lines):
+            _check_one_machine(others, conflicts, len(lines))
+            disputed = [row for group in conflicts for row in group]
+            questions.append(
+                f"{self._where(table, disputed)}: which value is right? Line "
+                f"{table.lines[disputed[1]]} has another for the same time. Keep one, or their mean"
+            )
+            for row in disputed:
+                del lines[row]
+        parts = [join_names([*map(repr, self.names)]), *choices, f"by {times.described}"]
+        summary = f"{self.path}: took {len(lines):,} of {len(table):,} lines: {', '.join(parts)}"
+        summary += self._span(times.unix[[*lines]])
+        if empty := int((is_used & is_empty).sum()):
+            summary += f"; {count_rows(empty)} without a time or a value left out"
+        return Reading([*lines.values()], summary, questions)
+
+    def _describes(self, column: Column) -> bool:
+        """Whether a column can name a machine or a quantity."""
+        is_whole = column.kind == "numbers" and not np.nan_to_num(column.values % 1).any()
+        return column.name not in ("", *self.names) and (column.kind == "words" or is_whole)
+
+    def _choose_lines(
+        self, others: list[Column], times: Exact, machines: Sequence[str]
+    ) -> tuple[Flags, list[str]]:
+        """Those of the target and the machine, and the conditions in words."""
+        target = self._targets[0]
+        quantity = None
+        if not self.names_target:
+            quantity = choose_quantity(others, target)
+            if quantity is None:
+                check_one_quantity(others, target)
+        order = np.argsort(times, kind="stable")
+        rest = [column for column in others if quantity is None or column is not quantity[0]]
+        machine = choose_machine([column.take(order) for column in rest], machines)
+        is_own = np.ones(len(times), np.bool_)
+        if quantity is not None:
+            is_own &= lines_with(*quantity)
+        if machine is not None:
+            is_own[order] &= lines_with(*machine)
+        chosen = filter(None, (quantity, machine))
+        return is_own, [f"where {column.name!r} is {words[0]}" for column, words in chosen]
+
+    def _where(self, table: Table, rows: list[int]) -> str:
+        more = f" and {len(rows) - 1:,} more" if len(rows) > 1 else ""
+        return f"{self.path}, line {table.lines[rows[0]]}{more}"
+
+    def _span(self, times: Exact) -> str:
+        if not times.size:
+            return ""
+        first = local_time(float(times.min()), self._given.zone)
+        last = local_time(float(times.max()), self._given.zone)
+        return f", from {first:%d %b %Y %H:%M} to {last:%d %b %Y %H:%M %Z}"
+
+
+def find_conflicts(results: dict[int, Result]) -> list[list[int]]:
+    """The keys of those that have the same time and different values, for each such time."""
+    by_time = defaultdict[float, list[int]](list)
+    for key, result in results.items():
+        by_time[result.since_s].append(key)
+    return [keys for keys in by_time.values() if len({results[key].values for key in keys}) > 1]
+
+
+def combine(files: dict[str, list[Result]]) -> tuple[list[Result], list[str]]:
+    """The results of several files without those in which they differ, and a question for these."""
+    names = [name for name, results in files.items() for _ in results]
+    lines = dict(enumerate(result for results in files.values() for result in results))
+    conflicts = find_conflicts(lines)
+    for group in conflicts:
+        for key in group:
+            del lines[key]
+    if not conflicts:
+        return [*lines.values()], []
+    question = (
+        f"{join_names(sorted({names[key] for key in conflicts[0]}))}: which is right? Times with "
+        f"different results: {len(conflicts):,}. Remove the wrong lines, or another machine's file"
+    )
+    return [*lines.values()], [question]
+
+
+def _check_one_machine(others: list[Column], conflicts: list[list[int]], lines: int) -> None:
+    """If most lines conflict, and a few texts tell them apart, the rest is as doubtful."""
+    if 2 * sum(map(len, conflicts)) < lines:
+        return
+    for column in others:
+        differs = all(len({*column.values[rows].tolist()}) > 1 for rows in conflicts)
+        if differs and 2 * len(column.words) <= lines and not column.words[0].isdecimal():
+            raise machine_question(column)
+
+
+def _has_numbers(column: Column, among: Flags) -> bool:
+    present = among & ~column.missing
+    return bool(2 * np.isfinite(column.numbers()[present]).sum() > present.sum())
+
+
+def _as_numbers(column: Column) -> Column:
+    if column.kind != "words":
+        return column
+    return Column(name=column.name, kind="numbers", values=column.numbers())
+
+
+def _find_inexact(numbers: Column, texts: Column) -> Flags:
+    """The reader of logs takes "<0.5" for 0.5, and skips "n.d." in silence."""
+    if texts.kind != "words":
+        return np.zeros(len(texts), np.bool_)
+    bounds = [word for word in texts.words if word.startswith(_BOUNDS)]
+    gaps = [word for word in texts.words if word.lower() in MISSING_NUMBERS]
+    is_written = ~texts.missing & ~lines_with(texts, gaps)
+    return lines_with(texts, bounds) | (numbers.missing & is_written)
+
+
+def _make_results(
+    columns: list[Column], written: Table, times: Exact, is_used: Flags
+) -> dict[int, Result]:
+    """By their rows. The column `result` can have its units in a column `unit`."""
+    usual = tuple(column.measured_in for column in columns)
+    stated = written.find("unit") if find_name(RESULT, [columns[0].name]) else None
+    results = {}
+    for row in np.flatnonzero(is_used).tolist():
+        line = slice(row, row + 1)  # `cell` looks at all rows of its column
+        values = tuple(column.take(line).cell(0) for column in columns)
+        unit = "" if stated is None else stated_unit(str(stated.take(line).cell(0) or ""))
+        time_s = float(times[row])
+        results[row] = Result(time_s, time_s, values, units=(unit,) if unit else usual)
+    return results

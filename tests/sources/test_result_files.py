@@ -1,0 +1,247 @@
+"""`train`, a node's folder and the import read a laboratory's file alike."""
+
+import json
+import time
+from datetime import datetime, timedelta
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+from gossipfl.cli.support import result_import
+from gossipfl.config import NodeConfig
+from gossipfl.data.readers.selection import Selection
+from gossipfl.data.results.matching import Result
+from gossipfl.data.sources import load
+from gossipfl.errors import DataError
+from gossipfl.monitoring.teaching.targets import TargetLabels
+from gossipfl.tasks.reading import infer_schema, read
+from tests.sources.test_results import kept, learn, look, start
+
+FIRST = datetime(2026, 6, 7)
+SAMPLED = range(10, 200, 24)
+RIGHT = {row: row + 0.5 for row in SAMPLED}
+PLAIN = "time,moisture", "{at},{value}"
+TWO_DRYERS = "time,machine,moisture", "{at},Dryer 1,{value}\n{at},Dryer 2,7"
+
+
+@pytest.fixture(autouse=True)
+def in_utc():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "UTC")
+        time.tzset()
+        yield
+    time.tzset()
+
+
+def at(row):
+    return FIRST + timedelta(hours=row)
+
+
+def write_log(path, offset="", rows=range(200)):
+    """The flow is the number of the row."""
+    lines = (f"{at(row).isoformat()}{offset},{row},{row * 7 % 5}\n" for row in rows)
+    path.write_text("time,flow,pressure\n" + "".join(lines))
+
+
+def write_lab(path, header, line, rows=SAMPLED):
+    lines = (line.format(at=at(row), later=at(row + 5), row=row, value=row + 0.5) for row in rows)
+    path.write_text("\n".join([header, *lines, ""]))
+
+
+def by_train(data, **settings):
+    """Like the other ways, it returns the result of each row, and all that it has said."""
+    given = NodeConfig(data=data, **settings).format
+    try:
+        table, _ = load(data, Selection(target="moisture"), given, None)
+    except DataError as error:
+        return {}, str(error)
+    pairs = zip(table.column("flow").numbers(), table.column("moisture").numbers(), strict=True)
+    return {row: value for row, value in pairs if not np.isnan(value)}, " ".join(table.notes)
+
+
+def by_node(data, **settings):
+    events = []
+    rows = start(data, events=events, **settings)
+    texts = [str(field) for event in events for field in event.values()]
+    return learnt(rows), " ".join([*texts, *rows.folder.warnings])
+
+
+def learnt(rows):
+    return {flow: value for _, value, flow, _ in kept(rows)} if rows.readings.train else {}
+
+
+def by_import(data, **settings):
+    (path,) = data.glob("lab.*")
+    path = path.rename(data.parent / path.name)
+    rows = start(data, **settings)
+    late = SimpleNamespace(source=rows.folder, time_zone=settings.get("time_zone", "UTC"))
+    models = TargetLabels([SimpleNamespace(late_results_of=lambda _: late)]).models("pi")
+    notes = []
+
+    def call(state, name, requests):
+        results = (Result(x["time"], x["time"], (*x["value"].values(),)) for x in requests)
+        return [{"rows": count} for count in learn(rows, *results)]
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(result_import, "call_node", call)
+        patch.setattr(result_import, "print_note", notes.append)
+        try:
+            assert result_import.import_results(data, path, None, json.loads(json.dumps(models)))
+        except DataError as error:
+            notes.append(str(error))
+    return learnt(rows), " ".join(notes)
+
+
+@pytest.fixture(params=[by_train, by_node, by_import])
+def way(request):
+    return request.param
+
+
+@pytest.fixture
+def data(tmp_path):
+    (tmp_path / "data").mkdir()
+    write_log(tmp_path / "data/log.csv")
+    return tmp_path / "data"
+
+
+@pytest.mark.parametrize(
+    ("header", "line"),
+    [
+        ("sample,time,moisture", "S-{row},{at},{value}"),
+        ("date,time,moisture", "{at:%Y-%m-%d},{at:%H:%M},{value}"),
+        ("time,moisture,", "{at},{value},"),
+        ("time,Moisture (%)", "{at},{value}"),
+        ("time,moisture,protein,ash", "{at},{value},1{value},2{value}"),
+        ("reported,sampled,moisture", "{later},{at},{value}"),
+        ("Report 7\n\nDatum;Zeit;moisture", "{at:%d.%m.%Y};{at:%H:%M};{row},5"),
+        ("time,parameter,result", "{at},Moisture,{value}\n{at},Ash,2"),
+        ("time,machine,moisture", "{at},dryer1,{value}"),
+        ("time,moisture", "{at},{value}\n{at},{value}"),
+    ],
+)
+def test_an_export_is_taken_as_it_comes(data, way, header, line):
+    write_lab(data / "lab.csv", header, line)
+    results, text = way(data)
+    assert results == RIGHT, text
+    assert "in UTC, from 07 Jun 2026 10:00 to 14 Jun 2026 10:00" in text
+
+
+def test_a_workbook_is_imported(data):
+    book = pytest.importorskip("openpyxl").Workbook()
+    book.active.append(["sample", "time", "moisture"])
+    for row, value in RIGHT.items():
+        book.active.append([f"S-{row}", at(row), value])
+    book.save(data / "lab.xlsx")
+    assert by_import(data)[0] == RIGHT
+
+
+@pytest.mark.parametrize(
+    ("header", "line", "question"),
+    [
+        (*TWO_DRYERS, "has Dryer 1"),
+        ("time,from,moisture", "{at},kiln1,{value}\n{later},kiln2,7", "which lines are for"),
+        ("time,side,moisture", "{at},north,{value}\n{at},south,7", "which lines are for"),
+        ("time,moisture", "{at},{value}\n{at},7", "which value is right"),
+        ("time,moisture", "{at:%Y-%m-%d},{value}", "which time of day"),
+        ("time,moisture", "07/06/2026 10:{at:%d},{value}", "day or the month first"),
+        ("first,second,moisture", "{at},{later},{value}", "time of the sample"),
+        ("time,moisture", "{at}+02:00,{value}", "which time zone has the log"),
+        ("time,test,result", "{at},H2O,{value}\n{later},Ash,2", "is moisture?"),
+    ],
+)
+def test_an_ambiguous_file_gets_a_question_and_teaches_nothing(data, way, header, line, question):
+    write_lab(data / "lab.csv", header, line)
+    results, text = way(data)
+    assert question in text
+    assert not results
+
+
+@pytest.mark.parametrize(
+    "lines",
+    ["2026-06-15,7", "2026-06-15 02:00,<0.5", "2026-06-15 02:00,7\n2026-06-15 02:00,8"],
+)
+def test_a_doubtful_line_is_named_and_stops_only_an_import(data, way, lines):
+    write_lab(data / "lab.csv", *PLAIN)
+    with (data / "lab.csv").open("a") as file:
+        file.write(f"{lines}\n")
+    results, text = way(data)
+    assert "lab.csv, line 10" in text
+    assert results == ({} if way is by_import else RIGHT)
+
+
+@pytest.mark.parametrize("is_in_name", [False, True])
+def test_a_named_machine_gets_its_own_lines(data, way, is_in_name):
+    write_lab(data / "lab.csv", *TWO_DRYERS)
+    if is_in_name:
+        (data / "log.csv").rename(data / "dryer1_2026-06.csv")
+    results, text = way(data, machine=() if is_in_name else ("dryer1",))
+    assert results == RIGHT
+    assert "took 8 of 16 lines: 'moisture', where 'machine' is Dryer 1" in text
+
+
+def test_the_file_of_another_machine_teaches_nothing(data, way):
+    write_lab(data / "lab.csv", "time,machine,moisture", "{at},dryer2,{value}")
+    assert not way(data, machine=("dryer1",))[0]
+
+
+@pytest.mark.parametrize("zone", [{}, {"time_zone": "Europe/Berlin"}])
+def test_a_log_with_another_offset_than_the_computer_needs_a_zone(data, way, zone):
+    write_log(data / "log.csv", "+02:00")
+    write_lab(data / "lab.csv", *PLAIN)
+    results, text = way(data, **zone)
+    assert results == (RIGHT if zone else {})
+    assert ("in Europe/Berlin" if zone else "The log has UTC+2") in text
+
+
+def test_the_hour_that_comes_twice_gets_a_question(data, way):
+    write_lab(data / "lab.csv", "time,moisture", "2026-10-25 02:30,7", [0])
+    assert "clocks went back" in way(data, time_zone="Europe/Berlin")[1]
+
+
+@pytest.mark.parametrize("offset", ["", "+02:00"])
+def test_a_date_names_the_row_of_a_daily_log(data, way, offset):
+    write_log(data / "log.csv", offset, range(23, 900, 24))
+    write_lab(data / "lab.csv", "day,moisture", "{at:%Y-%m-%d},{value}", [47, 95])
+    assert way(data)[0] == {47: 47.5, 95: 95.5}
+
+
+def test_samples_can_be_taken_at_midnight(data, way):
+    write_lab(data / "lab.csv", *PLAIN, [24, 48])
+    assert way(data)[0] == {24: 24.5, 48: 48.5}
+
+
+@pytest.mark.parametrize("way", [by_train, by_node])
+def test_two_files_that_differ_get_a_question(data, way):
+    write_lab(data / "lab.csv", *PLAIN)
+    write_lab(data / "other.csv", "time,moisture", "{at},7", [10])
+    results, text = way(data)
+    assert "lab.csv and other.csv: which is right?" in text
+    assert [*results] == [*SAMPLED[1:]]
+
+
+def test_a_log_with_renamed_inputs_is_no_file_of_results(data):
+    write_lab(data / "log.csv", "time,flow,pressure,moisture", "{at},{row},1,{value}", range(90))
+    write_lab(data / "new.csv", "time,rate,bar,moisture", "{at},{row},1,7", range(60, 120))
+    assert start(data).folder.refused == ["new.csv"]
+
+
+@pytest.mark.parametrize("late", [range(50, 400), [399], [60]])
+def test_lines_that_are_appended_to_the_log_label_their_rows(data, late):
+    path = data / "log.csv"
+    lines = (f"{at(row)},{row},{row % 7},{row + 0.5 if row < 50 else ''}\n" for row in range(400))
+    path.write_text("time,flow,pressure,moisture\n" + "".join(lines))
+    rows = start(data)
+    with path.open("a") as file:
+        file.writelines(f"{at(row)},,,{row + 0.5}\n" for row in late)
+    look(rows, "log.csv")
+    right = {row: row + 0.5 for row in (*range(50), *late)}
+    assert learnt(rows) == learnt(start(data)) == right
+    assert len(kept(rows)) == len(read(path, schema=infer_schema(path, "moisture"))) == len(right)
+
+
+def test_a_row_whose_sensors_failed_is_no_result_for_its_neighbour(data):
+    lines = (f"{at(row)},{',' if row == 20 else f'{row},1'},{row + 0.5}\n" for row in range(40))
+    (data / "log.csv").write_text("time,flow,pressure,moisture\n" + "".join(lines))
+    table, _ = load(data, Selection(target="moisture"), NodeConfig().format, None)
+    assert table.column("moisture").numbers().tolist() == [row + 0.5 for row in range(40)]
