@@ -24,6 +24,7 @@ from gossipfl.monitoring.page.outflow_routes import outflow_routes
 from gossipfl.monitoring.page.sensor_routes import sensor_routes
 from gossipfl.monitoring.page.server import NoteGuess, PageServer
 from gossipfl.monitoring.teaching.service import Teaching
+from gossipfl.runtime.gate import WhenReady
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.throttled_events import ThrottledEvents
 from gossipfl.tasks.teaching.labels import NORMAL
@@ -45,12 +46,22 @@ class OwnPage:
         """Raises ConfigError if the page needs a password."""
         assert config.page is not None
         self._server = PageServer(config.page, config.page_password_file)
+        self._address = ""
 
-    async def run(self, agent: ShownNode, log: Path) -> None:
+    async def run(
+        self,
+        agent: ShownNode,
+        log: Path,
+        lasting: trio.Nursery,
+        when_ready: WhenReady,
+        *,
+        task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
+    ) -> None:
         """Show the node until cancelled. Raises ConfigError if the address cannot be used.
 
-        log: the node's event log.
+        log: the node's event log.  lasting: gets the server, which also serves later agents.
         """
+        self._call = agent.call
         fleet = OwnFleet(agent, log, shows_readings=True)
         clock = agent.context.environment.wall_clock
         async with trio.open_nursery() as nursery:
@@ -60,7 +71,7 @@ class OwnPage:
             accept = first.accept if first.can_accept and len(agent.machines) == 1 else None
             teaching = agent.teaching if isinstance(agent.teaching, Teaching) else None
             disclosing = Disclosing(agent.context, teaching)
-            calls = call_routes(agent.call)
+            calls = call_routes(lambda name, body: when_ready(lambda: self._call(name, body)))
             routes = FleetRoutes(
                 fleet,
                 self._server.token,
@@ -77,8 +88,15 @@ class OwnPage:
             answers = SensorAnswers(agent.machines)
             routes = {**routes, **calls, **sensor_routes(answers.replace, answers.deny)}
             note_guess = guess_reporter(agent.context.observer)
-            address = await nursery.start(self._server.serve, routes, note_guess)
-            agent.context.observer.emit("page.ready", address=address)
+            self._server.show(routes, note_guess)
+            try:
+                if not self._address:
+                    self._address = await lasting.start(self._server.serve, routes, note_guess)
+                agent.context.observer.emit("page.ready", address=self._address)
+                task_status.started()
+                await trio.sleep_forever()
+            finally:
+                self._server.withdraw()
 
 
 def _offer_pictures(agent: ShownNode, nursery: trio.Nursery) -> Routes | None:

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 import numpy as np
 import trio
@@ -22,6 +22,7 @@ from gossipfl.jobs.opening import JobOpener, open_job
 from gossipfl.kernels import engine
 from gossipfl.node.agent import Agent
 from gossipfl.node.dropped_files import DroppedFile, watch_dropped
+from gossipfl.node.listeners import Listeners
 from gossipfl.node.opened_device import OpenedDevice, warm_for
 from gossipfl.node.settings import with_answer
 from gossipfl.protocol.gossip.scheme import Scheme
@@ -46,17 +47,13 @@ from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import noted_inviter, take_admission
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
-from gossipfl.runtime.status_socket import Answer, Query, start_status
+from gossipfl.runtime.status_socket import Answer, Query
 from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.base import LINKS_MAX, Link
 from gossipfl.transports.discovery import Discovery
 from gossipfl.transports.interfaces import interfaces, wait_for_change
 from gossipfl.transports.tcp import TcpTransport
 from gossipfl.transports.web.transport import WebTransport
-
-if TYPE_CHECKING:
-    from gossipfl.monitoring.home_assistant.publisher import HomeAssistant
-    from gossipfl.monitoring.own_page import OwnPage
 
 # Seconds in which the reply to an owner's answer leaves, before the node stops.
 REPLY_S = 0.2
@@ -106,10 +103,12 @@ class Device(OpenedDevice):
         links_max: int = LINKS_MAX,
         may_move: bool = True,
         open_custody: Callable[["Device"], KeyCustody] | None = None,
+        listeners: Listeners | None = None,
     ) -> None:
         """Raises ConfigError, DataError or StateError. See `OpenedDevice` for the other arguments.
 
         links_max: maximum number of links to accept at a time.
+        listeners: those of the device that this one replaces.
         """
         self.agent: Agent | None = None
         self.next_config: NodeConfig | None = None
@@ -118,8 +117,7 @@ class Device(OpenedDevice):
         self._links_max = links_max
         self._listen = config.listen
         self._has_started = False
-        self._page = open_page(config)
-        self._home_assistant = open_home_assistant(config)
+        self.listeners = listeners or Listeners(config)
         super().__init__(
             config, *sinks, run_blocking=run_blocking, opener=opener, may_move=may_move
         )
@@ -155,6 +153,7 @@ class Device(OpenedDevice):
     async def _stop_when_answered(self, answered: trio.Event, scope: trio.CancelScope) -> None:
         await answered.wait()
         await trio.sleep(REPLY_S)  # a signal meanwhile stops the node for good
+        await self.listeners.pause()
         self.next_config = self._answered_config
         scope.cancel()
 
@@ -184,14 +183,9 @@ class Device(OpenedDevice):
             from gossipfl.node.early_node import Starting  # only addresses need it
 
             node = Starting(self.make_context())
-            page = None if self._page is None else partial(self._page.run, node, self.home.events)
-            await node.run_during(self._load, partial(self._answer, node.answers()), page)
+            await node.run_during(self._load, partial(self.listeners.show_start, node))
             self._end_pending()
         return self.make_agent()
-
-    async def _answer(self, answers: Mapping[str, Query]) -> None:
-        async with trio.open_nursery() as nursery:
-            await start_status(nursery, self.home.status_socket, answers, self.observer)
 
     async def _load(self) -> None:
         await self._compile()
@@ -203,12 +197,9 @@ class Device(OpenedDevice):
         forget_sources()
         if self.has_several:
             return_unused()
-        outlets = [each for each in (self._page, self._home_assistant) if each is not None]
         with trio.CancelScope() as replacing:
-            async with running(
-                *(partial(outlet.run, agent, self.home.events) for outlet in outlets),
-                partial(self._cancel_for_another_job, replacing),
-            ):
+            replace = partial(self._cancel_for_another_job, replacing)
+            async with self.listeners.showing(agent), running(replace):
                 await self._run_agent(agent)
         return replacing.cancel_called
 
@@ -227,6 +218,7 @@ class Device(OpenedDevice):
                 manifest = self.definitions.agreement()
                 warm = partial(warm_for, manifest, self._from_thread(), trains=False)
                 await self.run_blocking(warm)
+        await self.listeners.pause()
         scope.cancel()
 
     async def _compile(self) -> None:
@@ -271,6 +263,7 @@ class Device(OpenedDevice):
                         partial(self.clock.watch, self.observer, self.config.usual_interval_s),
                         *(each.run for each in self.recorders.values()),  # `_release` closes them
                         self.custody,
+                        self.listeners,
                     ):
                         yield
                 finally:
@@ -386,8 +379,6 @@ class Device(OpenedDevice):
                 answers["announce"] = self.own_knocks.replace
             if self._answered is not None and self.config.data is not None:
                 answers["answer"] = self._take_answer
-            socket = self.home.status_socket
-            await start_status(nursery, socket, answers, self.observer)
             dropped = (
                 DroppedFile(self.home.revocations, SIGNED_MAX, agent.take_revocations),
                 DroppedFile(self.home.release, FILE_MAX, agent.take_release),
@@ -396,30 +387,13 @@ class Device(OpenedDevice):
             )
             watch = partial(watch_dropped, has_events=agent.context.environment.watches_files)
             nursery.start_soon(watch, dropped, self.run_blocking, self.observer)
-            await agent.run()
+            async with self.listeners.answering(answers, self.observer):
+                await agent.run()
 
 
 async def _offer_of_chip() -> bytes:
     await trio.lowlevel.checkpoint()
     return CHIP_OFFER
-
-
-def open_page(config: NodeConfig) -> "OwnPage | None":
-    """The page of this node, if it has one. Raises ConfigError if it needs a password."""
-    if config.page is None:
-        return None
-    from gossipfl.monitoring.own_page import OwnPage  # other nodes do not load a web server
-
-    return OwnPage(config)
-
-
-def open_home_assistant(config: NodeConfig) -> "HomeAssistant | None":
-    """The connection to Home Assistant, if there is one. Raises ConfigError or StateError."""
-    if config.mqtt is None:
-        return None
-    from gossipfl.monitoring.home_assistant.publisher import HomeAssistant
-
-    return HomeAssistant(config)
 
 
 def _make_rng(seed: int | None, public_key: bytes) -> np.random.Generator:

@@ -23,7 +23,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.running import RunningJob
 from gossipfl.node import device as device_module
-from gossipfl.node import opened_device
+from gossipfl.node import listeners, opened_device
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
 from gossipfl.node.seeding import coordinator_opener
@@ -143,7 +143,7 @@ class Drafted:
         monkeypatch.setattr(opened_device, "open_recorders", _open_recorders)
         monkeypatch.setattr(device_module, "interfaces", tuple)
         monkeypatch.setattr(device_module, "wait_for_change", trio.sleep)
-        monkeypatch.setattr(device_module, "start_status", _without_socket)
+        monkeypatch.setattr(listeners, "start_status", _without_socket)
 
     def admit(self, name: str, *columns: str, role: str = "peer", **settings: Any) -> Machine:
         given = {"state": str(self.folder / name), "listen": f"{name}:7411", "mdns": False}

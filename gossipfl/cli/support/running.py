@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +16,7 @@ from gossipfl.common.options import flag_of
 from gossipfl.common.systems.memory import share_free_blocks
 from gossipfl.common.systems.processes import raise_file_limit
 from gossipfl.config import SOURCES, NodeConfig
+from gossipfl.errors import GossipFLError
 from gossipfl.node.settings import replaced_lists
 from gossipfl.runtime.late_openssl import postpone_openssl
 from gossipfl.runtime.late_zeroconf import postpone_zeroconf
@@ -99,6 +101,7 @@ def run_device(
             from gossipfl.node.device import Device
             from gossipfl.operator.custody import Custody
             from gossipfl.runtime.event_printers import SINKS
+            from gossipfl.runtime.service import running
             from gossipfl.runtime.state.home import Home
             from gossipfl.runtime.state.moving import FORMER, settle_move
 
@@ -121,12 +124,27 @@ def run_device(
         device = Device(settings, *sinks, open_custody=Custody, **brought)
     if on_open is not None:
         on_open()
-    trio.run(device.run)
-    while (answered := device.next_config) is not None:
-        say("starts again with your answer")
-        del device  # with its rows
-        device = Device(answered, *sinks, open_custody=Custody, **brought)
-        trio.run(device.run)
+
+    async def run() -> None:
+        nonlocal device
+        listeners = device.listeners
+        refusal = None
+        async with running(listeners):
+            await device.run()
+            while (answered := device.next_config) is not None:
+                say("starts again with your answer")
+                del device  # with its rows
+                reopen = partial(Device, open_custody=Custody, listeners=listeners, **brought)
+                try:
+                    device = await trio.to_thread.run_sync(reopen, answered, *sinks)
+                except GossipFLError as error:  # raised below, so that it is in no group
+                    refusal = error
+                    break
+                await device.run()
+        if refusal is not None:
+            raise refusal
+
+    trio.run(run)
 
 
 def take_join(settings: NodeConfig, join: Path, *, role: str) -> None:

@@ -3,6 +3,7 @@
 import json
 import math
 from collections import Counter
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Final
@@ -23,10 +24,15 @@ MESSAGE_BYTES: Final = 256
 class CallTopics:
     """Those of one session.  topics: the name of the call for each."""
 
-    def __init__(self, session: BrokerSession, node: ShownNode) -> None:
+    def __init__(
+        self,
+        session: BrokerSession,
+        node: ShownNode,
+        call: Callable[[str, bytes], Awaitable[object]],
+    ) -> None:
         self.topics = {f"{node.id.topics.prefix}/{name}": name for name in node.calls}
         self._session = session
-        self._call = node.call
+        self._call = call
         self._arrived, self._waiting = trio.open_memory_channel[Published](math.inf)
         self._waiting_bytes = 0
         self._dropped = Counter[str]()

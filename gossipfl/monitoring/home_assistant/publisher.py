@@ -21,10 +21,10 @@ from gossipfl.monitoring.home_assistant.reach import Reach
 from gossipfl.monitoring.home_assistant.shown import ShownNode
 from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
 from gossipfl.protocol.devices.mqtt import Published, Will, publish
+from gossipfl.runtime.gate import WhenReady
 from gossipfl.runtime.mqtt.broker import Broker, is_on_this_device, read_password
 from gossipfl.runtime.mqtt.client import Client
 from gossipfl.runtime.mqtt.session import BrokerSession
-from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.service import running
 
 # Seconds between two looks at the node, or less if it looks for new rows more often. Only changes
@@ -56,51 +56,79 @@ class HomeAssistant:
         self._greeted = trio.Event()
         self._reach = Reach()
         self._limited = ""
+        self._is_started = False
+        self._link: tuple[BrokerSession, CallTopics] | None = None
+        self._link_changed = trio.Event()
 
-    async def run(self, agent: MonitoredNode, log: Path) -> None:
+    async def run(
+        self,
+        agent: MonitoredNode,
+        log: Path,
+        lasting: trio.Nursery | None = None,
+        when_ready: WhenReady = lambda call: call(),
+        *,
+        task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
+    ) -> None:
         """Until cancelled. The broker can be absent at any time.
 
-        log: the node's event log.
+        log: the node's event log.  lasting: gets the session, which also serves later agents.
         """
         fleet = OwnFleet(agent, log)
-        node = ShownNode(agent, fleet, self._config)
+        self._node = node = ShownNode(agent, fleet, self._config)
+        self._observer = agent.context.observer
         self._client.client_id = client_id(agent.context.own_key)
-        async with running(fleet, node.obey):
+        task_status.started()
+        async with running(fleet, node.obey) as nursery:
             await fleet.changed()  # until the state is known
-            await self._connect(node, agent.context.observer)
+            if not self._is_started:
+                self._is_started = True
+                (lasting or nursery).start_soon(self._connect, when_ready)
+            while True:
+                changed = self._link_changed
+                async with running(self._link and partial(self._publish, *self._link, node)):
+                    await changed.wait()
 
-    async def _connect(self, node: ShownNode, observer: Observer) -> None:
+    async def _connect(self, when_ready: WhenReady) -> None:
         reported = None
         pause_s = PAUSE_S
-        will = Will(node.id.topics.alive, OFFLINE)
+        will = Will(self._node.id.topics.alive, OFFLINE)
         while True:
             try:
                 session = await self._client.open(None, will)
             except PeerError as error:
                 reason = str(error)
             else:
-                observer.emit("mqtt.connected", broker=self._client.name)
+                self._observer.emit("mqtt.connected", broker=self._client.name)
                 reported = None
                 pause_s = PAUSE_S
                 began_s = trio.current_time()
-                reason = f"{self._client.name}: {await self._serve(session, node, observer)}"
+                reason = f"{self._client.name}: {await self._serve(session, when_ready)}"
                 self._reach.note_end(trio.current_time() - began_s)
             if reason != reported:  # once for each reason, not for each attempt
-                observer.emit("mqtt.lost", reason=reason, advice=self._advice)
+                self._observer.emit("mqtt.lost", reason=reason, advice=self._advice)
                 reported = reason
             await trio.sleep(pause_s)
             pause_s = min(2 * pause_s, PAUSE_MAX_S)
 
-    async def _serve(
-        self, session: BrokerSession, node: ShownNode, observer: Observer
-    ) -> PeerError:
-        calls = CallTopics(session, node)
-        async with running(partial(self._publish, session, node, calls, observer), calls):
-            error = await session.run(partial(self._receive, node, calls))
+    async def _serve(self, session: BrokerSession, when_ready: WhenReady) -> PeerError:
+        async def call(name: str, body: bytes) -> object:
+            return await when_ready(lambda: self._node.call(name, body))
+
+        calls = CallTopics(session, self._node, call)
+        async with running(calls):
+            self._note_link((session, calls))
+            error = await session.run(partial(self._receive, calls))
+            self._note_link(None)
         return error
 
-    def _receive(self, node: ShownNode, calls: CallTopics, message: Published) -> None:
+    def _note_link(self, link: tuple[BrokerSession, CallTopics] | None) -> None:
+        self._link = link
+        self._link_changed.set()
+        self._link_changed = trio.Event()
+
+    def _receive(self, calls: CallTopics, message: Published) -> None:
         """Everything is sent again when Home Assistant has started, or has wrong information."""
+        node = self._node
         if message.topic in calls.topics:
             calls.take(message)
             return
@@ -115,9 +143,7 @@ class HomeAssistant:
         if greets or is_denied or any(is_stale):
             self._greeted.set()
 
-    async def _publish(
-        self, session: BrokerSession, node: ShownNode, calls: CallTopics, observer: Observer
-    ) -> None:
+    async def _publish(self, session: BrokerSession, calls: CallTopics, node: ShownNode) -> None:
         own = (node.id.topics.alive, *node.commands, *calls.topics)
         wanted = (*own, STATUS_TOPIC, *node.descriptions)
         tried = [topic for topic in wanted if self._reach.subscribes(is_own=topic in own)]
@@ -127,7 +153,7 @@ class HomeAssistant:
             for topic in tried:
                 await session.subscribe(topic)
             await trio.sleep(STORED_S)
-            self._report([t for t in wanted if t not in tried or t in session.refused], observer)
+            self._report([t for t in wanted if t not in tried or t in session.refused])
             while True:
                 self._greeted = trio.Event()
                 for topic, text in node.removals() if self._reach.describes else ():
@@ -135,11 +161,11 @@ class HomeAssistant:
                 await self._send_changes(session, node, calls)
                 await trio.sleep(GREETED_S)
 
-    def _report(self, lacking: list[str], observer: Observer) -> None:
+    def _report(self, lacking: list[str]) -> None:
         """Once for each set of topics that the node cannot read."""
         topics = ", ".join(lacking)
         if topics and topics != self._limited:
-            observer.emit("mqtt.limited", topics=topics)
+            self._observer.emit("mqtt.limited", topics=topics)
         self._limited = topics
 
     async def _send_changes(

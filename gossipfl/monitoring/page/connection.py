@@ -60,6 +60,7 @@ class Connection:
 
     refuse: returns the answer to a request that is refused. It is called before the body arrives.
     waits_since_s: trio time since which no request has been accepted; None during an answer.
+    answered_path: that of the request which is being answered, or None.
     """
 
     def __init__(
@@ -73,6 +74,7 @@ class Connection:
         self._handler = handler
         self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_BYTES_MAX)
         self.waits_since_s: float | None = trio.current_time()
+        self.answered_path: str | None = None
 
     async def run(self) -> None:
         """Until the browser closes the connection, breaks the protocol or is too slow."""
@@ -85,6 +87,7 @@ class Connection:
     async def _answer_one(self) -> bool:
         """Returns whether the connection can carry another request."""
         self.waits_since_s = trio.current_time()
+        self.answered_path = None
         request = None
         try:
             with trio.move_on_after(REQUEST_S) as patience:
@@ -99,6 +102,7 @@ class Connection:
             return False
         if request is None:
             return False
+        self.answered_path = request.path
         answer = await self._handler(request)
         if isinstance(answer, Response):
             await self._respond(answer, has_body=request.method != "HEAD")

@@ -19,7 +19,7 @@ from gossipfl.monitoring.page.guards import (
     read_password,
     source_of,
 )
-from gossipfl.monitoring.page.messages import Request, Response, Routes, Stream, say
+from gossipfl.monitoring.page.messages import CALLS, Request, Response, Routes, Stream, say
 from gossipfl.transports.address import format_address, is_loopback, parse_address
 from gossipfl.transports.tcp import listen
 
@@ -28,6 +28,8 @@ ADDRESS: Final = "127.0.0.1:7480"
 CONNECTIONS_MAX: Final = 64
 # Seconds that a wrong password takes, so that guessing is slow.
 GUESS_S: Final = 1.0
+# The routes that need no particular agent.
+LASTING: Final = (*CALLS, "/model")
 NoteGuess = Callable[[str], None]
 
 
@@ -51,6 +53,7 @@ class PageServer:
         self._routes: Routes = {}
         self._note_guess: NoteGuess = lambda _: None
         self._turns = Turns()
+        self._shown = trio.Event()
         self._open: dict[Connection, trio.CancelScope] = {}
 
     async def serve(
@@ -65,13 +68,29 @@ class PageServer:
         note_guess: gets the source of each wrong password.
         Raises ConfigError if the address cannot be used.
         """
-        self._routes = routes
-        self._note_guess = note_guess
+        self.show(routes, note_guess)
         listeners = await listen(self._host, self._port, "--page")
-        # A node serves again after a new definition, and the browser knows this port.
         host, self._port = listeners[0].socket.getsockname()[:2]
         task_status.started(page_url(host, self._port))
         await trio.serve_listeners(self._accept, listeners)
+
+    def show(self, routes: Routes, note_guess: NoteGuess) -> None:
+        """Serve these routes from now on."""
+        self._routes = routes
+        self._note_guess = note_guess
+        self._shown.set()
+
+    def withdraw(self) -> None:
+        """End the answers and streams of the present routes, except for calls.
+
+        Further requests wait for `show`.
+        """
+        if self._shown.is_set():
+            self._shown = trio.Event()
+        self._routes = {key: each for key, each in self._routes.items() if key[1] in LASTING}
+        for connection, scope in self._open.items():
+            if connection.answered_path not in (None, *LASTING):
+                scope.cancel()
 
     async def _accept(self, stream: trio.SocketStream) -> None:
         async with stream:
@@ -115,6 +134,8 @@ class PageServer:
         return refused
 
     async def _respond(self, request: Request) -> Response | Stream:
+        while not self._shown.is_set() and request.path not in LASTING:
+            await self._shown.wait()
         method = "GET" if request.method == "HEAD" else request.method
         if handler := self._routes.get((method, request.path)):
             return await handler(request)

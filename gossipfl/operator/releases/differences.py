@@ -12,13 +12,14 @@ from gossipfl.data.cells.counts import span
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, name_key
 from gossipfl.data.cleaning.pace import TOLERANCE
-from gossipfl.data.preprocessing.examples import STEP_RATIO
+from gossipfl.data.preprocessing.examples import STEP_RATIO, WHOLE_ROWS
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.recordings.media import medium_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import LOCAL
 from gossipfl.learning.models.declaration import describe
 from gossipfl.learning.models.layers import Layer
+from gossipfl.operator.definitions.merge import is_row_model
 from gossipfl.tasks.registry import task_name, task_of
 
 KINDS: Final = {"number": "a number", "flag": "a switch", "category": "a text", "clock": "a time"}
@@ -80,7 +81,10 @@ def _schema(model: Schema, cluster: Schema) -> Iterator[str]:
         increases = _listed(model.increases), _listed(cluster.increases)
         yield f"it uses the increase of {increases[0]}, not of {increases[1]}"
     own, wanted = (s.grid.step_s if s.grid else s.step_s for s in (model, cluster))
-    if (model.grid is None) != (cluster.grid is None) or not _are_near(own, wanted):
+    # A model of single rows has a step only so that its members record alike.
+    is_timeless = is_row_model(model) and model.windowing == WHOLE_ROWS and not model.increases
+    has_same_step = (is_timeless and model.grid is None) or _are_near(own, wanted)
+    if (model.grid is None) != (cluster.grid is None) or not has_same_step:
         yield f"it takes a row every {span(own)}, not every {span(wanted)}"
 
 

@@ -1,0 +1,45 @@
+"""Holds requests back while a node replaces the agent that serves them."""
+
+from collections.abc import Awaitable, Callable
+from typing import Final, TypeVar
+
+import trio
+
+T = TypeVar("T")
+# Makes a call when an agent can serve it, and returns its reply.
+WhenReady = Callable[[Callable[[], Awaitable[object]]], Awaitable[object]]
+# Seconds that a request waits for the next agent. Local clients give up after a minute.
+WAIT_S: Final = 50.0
+
+
+class Gate:
+    """It begins closed."""
+
+    def __init__(self) -> None:
+        self._opened = trio.Event()
+        self._served: dict[trio.CancelScope, trio.Event] = {}
+
+    def open(self) -> None:
+        self._opened.set()
+
+    async def close(self, patience_s: float = 0.0) -> None:
+        """Returns when no request is being served. Those that take longer are cancelled."""
+        if self._opened.is_set():
+            self._opened = trio.Event()
+        for scope in self._served:
+            scope.deadline = trio.current_time() + patience_s
+        for ended in [*self._served.values()]:
+            await ended.wait()
+
+    async def serve(self, request: Callable[[], Awaitable[T]], refusal: T) -> T:
+        """The result of the request, or the refusal if the gate stays closed or cancels it."""
+        with trio.move_on_after(WAIT_S) as scope:
+            while not self._opened.is_set():
+                await self._opened.wait()
+            scope.deadline = float("inf")
+            self._served[scope] = trio.Event()
+            try:
+                return await request()
+            finally:
+                self._served.pop(scope).set()
+        return refusal
