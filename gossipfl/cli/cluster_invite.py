@@ -227,7 +227,10 @@ def _describe_use(operator: Operator, issued: Issued, offer: Offer, terms: Terms
 
         yield from describe_viewers(operator, offer.former)
     if terms.has_groups and PEER in offer.roles:
-        if offer.former is None:
+        if offer.former is None and terms.forms_groups:
+            yield "Invited devices train only in a group. A node on this computer forms it a minute"
+            yield "after the last one has joined. To form or choose groups before, run"
+        elif offer.former is None:
             yield "Invited devices train only in a group. Check their names, then form it"
         else:
             yield "It trains only in a group. Once it has joined, form the groups anew"

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+import trio
 from click.core import ParameterSource
 
 from gossipfl.cli.options.fields import NETWORK_KEYS, config_options
@@ -15,13 +16,13 @@ from gossipfl.cli.status import describe_conspiracy, describe_release
 from gossipfl.cli.support import delivering
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_node, ask_viewer, watch_state
-from gossipfl.cluster.groups import USUAL_SIZE
+from gossipfl.cluster.groups import USUAL_SIZE, Groups, allows_idle
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.status import NodeStatus, ReleaseStatus
 from gossipfl.node.settings import given_config
-from gossipfl.operator.beside import running_member, running_states
+from gossipfl.operator.beside import running_member, running_states, unlabelled_devices
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import cluster_flag, find_cluster
 from gossipfl.protocol.wire.groups import SIZE_MAX, SIZE_MIN
@@ -291,6 +292,18 @@ def course(
     _tell_lacking(operator)
 
 
+def _warn_of_labels(operator: Operator, groups: Groups, *, asks: bool) -> None:
+    """A node on this computer knows which of its neighbours lack labels."""
+    from gossipfl.operator.releases.grouping import describe_unlabelled
+
+    names = trio.run(unlabelled_devices, operator)
+    sentences = describe_unlabelled(groups, names, allows_idle=allows_idle(operator.manifest))
+    for sentence in sentences:
+        click.echo(f"warning: {sentence}", err=True)
+    if sentences and asks:
+        click.confirm("Form the groups nevertheless?", default=True, abort=True)
+
+
 def _tell_lacking(operator: Operator) -> None:
     """Private clusters with secure aggregation need two releases."""
     flag = cluster_flag(operator.path)
@@ -342,6 +355,9 @@ def groups(
 ) -> None:
     """Form the groups of secure aggregation, of all admitted devices that learn.
 
+    A group trains while three of its devices have about 25 labelled rows each. A node beside the
+    signing key forms new groups by itself, until you choose a size or devices here.
+
     Run it again after you have admitted or revoked devices. Existing groups stay, and three or
     more new devices form new ones. Any other change needs your consent, unless `gossipfl cluster
     define` has formed the groups and no device has them yet.
@@ -367,6 +383,7 @@ def groups(
         raise ConfigError(f"{plan.consequence} To consent, add --regroup")
     for line in grouping.describe_groups(operator, plan.groups):
         click.echo(line)
+    _warn_of_labels(operator, plan.groups, asks=plan.is_new and not regroup and sys.stdin.isatty())
     if plan.consequence:
         click.echo(plan.consequence)
         if not regroup:

@@ -25,7 +25,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import clean_text
 from gossipfl.errors import StateError
 from gossipfl.fleet.gain import describe_gain, write_error
-from gossipfl.fleet.groups import STALLED, GroupStatus, explain_status
+from gossipfl.fleet.groups import STALLED, GroupStatus, explain_idle, explain_status
 from gossipfl.fleet.status import JobStatus, MachinesStatus, NodeStatus, ReleaseStatus, TaskStatus
 from gossipfl.learning.quality import CONVERGED, IMPROVES, count_validation_rows, describe_classes
 from gossipfl.microcontrollers.gateway.status import GatewayStatus
@@ -386,7 +386,8 @@ def _group(group: GroupStatus | None) -> Lines:
     if not group.members:
         return [("group", " ".join(explain_status(group)))]
     names = (f"{name} (host)" if name == group.host else name for name in group.members)
-    return [("group", f"{', '.join(names)}; {group.sums:,} sums of masked updates since the start")]
+    text = f"{', '.join(names)}; {group.sums:,} sums of masked updates since the start"
+    return [("group", f"{text}. {explain_idle(group.idle)}" if group.idle else text)]
 
 
 def _pace(status: NodeStatus) -> Lines:

@@ -1,7 +1,9 @@
 """What people read about a device's group, in clusters with secure aggregation."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
+
+from attrs import Factory
 
 from gossipfl.common.limits import COUNT_MIN, STEPS
 from gossipfl.common.listing import join
@@ -22,8 +24,9 @@ _ENOUGH: Final = f"If fewer than {SIZE_MIN} devices remain, admit another one fi
 _STATES: Final = {
     "none": (
         "It has no group for secure aggregation yet, so it does not train.",
-        "The operator forms them with `gossipfl release groups`. If that has been done, `gossipfl "
-        "doctor` on this device finds out why they do not arrive.",
+        f"A group needs {SIZE_MIN} devices with labelled rows. If the node beside the signing key "
+        "forms none within minutes, the operator runs `gossipfl release groups`. If that has been "
+        "done, `gossipfl doctor` on this device finds out why they do not arrive.",
     ),
     "other": (
         "It is in no group, so it learns from the others, and its rows are not used.",
@@ -106,6 +109,8 @@ class GroupStatus:
     state: "training", or a key of `_STATES`.  problem: why the device refuses the group.
     waits_for: device -> a key of `_REASONS`.  is_only: whether the cluster has no other group.
     adds_noise_alone: see `explain_group`.
+    idle: the members whose rows are not in the sums.
+    unlabelled: those with too few labelled rows, of this device and its neighbours in other groups.
     """
 
     number: int
@@ -117,6 +122,16 @@ class GroupStatus:
     sums: int
     is_only: bool
     adds_noise_alone: bool = False
+    idle: list[str] = Factory(list)
+    unlabelled: list[str] = Factory(list)
+
+
+def explain_idle(names: Sequence[str]) -> str:
+    return (
+        f"The group trains without {join(names)}, which had too few labelled rows. With about 25, "
+        "a device takes part once each other member has a tenth more rows, or after "
+        f"{_REGROUP}, which could expose it."
+    )
 
 
 def explain_status(group: GroupStatus) -> tuple[str, str]:

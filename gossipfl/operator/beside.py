@@ -43,6 +43,15 @@ def running_member(operator: Operator) -> Path | None:
     return next((each for each in running_states(operator) if each.absolute() in listed), None)
 
 
+async def unlabelled_devices(operator: Operator) -> list[str]:
+    """`GroupStatus.unlabelled` of that member; empty if none answers."""
+    with suppress(StateError):
+        if state := running_member(operator):
+            status = await ask(state / "status.sock", "status")
+            return list((status.get("group") or {}).get("unlabelled", ()))
+    return []
+
+
 async def local_addresses(operator: Operator) -> tuple[str, ...]:
     """Where a viewer can dial the first of these nodes that answers; empty if none does."""
     for state in running_states(operator):

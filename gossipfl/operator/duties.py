@@ -4,6 +4,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+import trio
+
 from gossipfl.errors import StateError
 from gossipfl.node.device import Device
 from gossipfl.operator.directory import Operator
@@ -24,11 +26,26 @@ async def run_duties(directory: Path, device: Device) -> None:
         return
     sync = DirectorySync(operator, device, lambda: device.agent.records() if device.agent else ())
     await sync.look()  # the directory can be an old backup, which must catch up before it signs
-    async with running(partial(run_definer, operator, device, sync.next_look)):
+    async with (
+        running(partial(run_definer, operator, device, sync.next_look)),
+        running(partial(_form_groups, operator, device, sync)),
+    ):
         await sync.run(LOOK_S, partial(_wait_for_peers, device), has_events=device.watches_files)
     device.definitions.is_alone = False
     device.definitions.waiting = ""
     device.observer.emit("signing.ended", directory=str(directory))
+
+
+async def _form_groups(operator: Operator, device: Device, sync: DirectorySync) -> None:
+    while not (device.agent and device.agent.context.agreement.has_groups):
+        await sync.next_look().wait()
+    from gossipfl.operator.releases.forming import GroupForming  # few clusters have groups
+
+    forming = GroupForming(operator, device)
+    while True:
+        looked = sync.next_look()
+        with trio.move_on_after(await forming.look()):
+            await looked.wait()
 
 
 async def _wait_for_peers(device: Device) -> None:

@@ -333,7 +333,7 @@ class ClusterSpec:
     secure_aggregation: bool = switch(
         "Secure aggregation: members and seeds get only sums over a group of 3 to 8 devices, never "
         "one device's update, statistics or number of rows. A group waits while one of its devices "
-        "is away. Devices train after `gossipfl release groups`."
+        "is away. A node beside the signing key forms the groups, or `gossipfl release groups`."
     )
     trust: Literal["closed", "open"] = setting(
         "closed",

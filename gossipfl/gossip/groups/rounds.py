@@ -60,6 +60,8 @@ class GroupRounds(Rounds):
         self._fallback.may_join = False
         self._rounds_before = 0
         self._has_started = False
+        # Rows often arrive soon after a start, and an idle seat would leave them unused for long.
+        self._expects_rows_until_s = trio.current_time() + self._round.patience_s
 
     async def run(self) -> None:
         async with trio.open_nursery() as nursery:
@@ -234,8 +236,11 @@ class GroupRounds(Rounds):
                     delay = Delay.FAILS
             if answer is not None and self._round.seat is seat:
                 group.answer(answer)
-        if delay is not group.delay:
+            if not seat.census.totals and self._is_idle():
+                delay = delay or Delay.NO_ROWS  # the others may be too few
+        if (delay, self._lacks_labels) != (group.delay, group.lacks_labels):
             group.delay = delay
+            group.lacks_labels = self._lacks_labels
             group.review()
 
     def _receive(self) -> Answer | None:
@@ -263,10 +268,23 @@ class GroupRounds(Rounds):
         """Why the node sends no share now. One without content would leave a smaller group."""
         if self._boards is not None and not self._boards.is_awake:
             return Delay.NO_BOARDS
+        if self._is_idle():
+            return Delay.NONE
         lacks_moments = self.group.terms.inputs and self._sharing.own is None
         if lacks_moments or not self._may_share():
             return Delay.NO_ROWS
         return Delay.NONE if self._progress.may_train else Delay.PAUSED
+
+    def _is_idle(self) -> bool:
+        seat = self._round.seat
+        return seat is not None and seat.terms.allows_idle and seat.is_idle(self._summary())
+
+    @property
+    def _lacks_labels(self) -> bool:
+        if self._boards is not None:
+            return False
+        lacks_statistics = self.group.terms.inputs > 0 and not has_enough(self._inputs.summed)
+        return lacks_statistics or not has_enough(len(self._inputs.train or ()))
 
     def _may_share(self) -> bool:
         seat = self._round.seat
@@ -295,7 +313,10 @@ class GroupRounds(Rounds):
         samples = max(1, self._learner.samples)
         weight = self._inputs.weight or samples
         readings = self._inputs.readings if moments else None
-        return Summary(weight, self._seen, moments, self._held, pledge, samples, readings)
+        lacks_labels = self._lacks_labels and trio.current_time() >= self._expects_rows_until_s
+        return Summary(
+            weight, self._seen, moments, self._held, pledge, samples, readings, lacks_labels
+        )
 
     def _substitute(self, blank: Flags) -> Exact:
         """The scale that the cluster has already, or else that of the operator's example."""
@@ -336,6 +357,8 @@ class GroupRounds(Rounds):
             sharing.add(moments)
         statistics = sharing.moments.digest() if group.terms.inputs else b""
         await self._inputs.refresh()
+        if seat.census.is_idle:
+            return seat.share_masks(statistics)
         if not self._may_share():
             return None
         try:

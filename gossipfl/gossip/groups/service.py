@@ -39,6 +39,8 @@ from gossipfl.runtime.state.saved import Kept
 CENSUS: Final = "census"
 # Messages that wait on a blocked link: a state and a call. Further ones count as lost.
 WAITING_MAX: Final = 2
+# The `waits` of a node's state for other groups, if it has too few labelled rows.
+UNLABELLED: Final = bytes([Delay.NO_ROWS])
 REGROUPED: Final = (
     "it has trained in another group, and the operator has not consented to the change: "
     "run `gossipfl release groups --regroup` there"
@@ -67,6 +69,7 @@ class GroupService:
     calls: for each seat, its newest call that this node has not processed yet.
     handed: rounds and model f32[d] of a member that is far ahead of this host.
     delay: why this node does not answer.
+    lacks_labels: whether it has too few labelled rows for a sum.
     news: set when there can be work.
     problem: why the node refuses its group.
     """
@@ -106,6 +109,7 @@ class GroupService:
         self.calls: dict[int | None, Call] = {}
         self.handed: tuple[int, Vector] | None = None
         self.delay = Delay.NONE
+        self.lacks_labels = False
         self.news = trio.Event()
         self.problem: str | None = None
         self.review()
@@ -139,7 +143,10 @@ class GroupService:
         roles = self.roles
         if self._track.number != self._number:
             self._number = self._track.number
-            self._assign(self._track.read())
+            groups = self._track.read()
+            self._assign(groups)
+            if groups is not None and self.round.seat is not None:
+                self.round.seat.has_consent = self._has_consent(groups)
         host = None if roles.host is None else roles.mates.get(roles.host)
         self.round.review(trio.current_time(), host_trains=host is not None and host.trains)
         roles.review(waits=self.round.waits)
@@ -152,7 +159,8 @@ class GroupService:
     def _send_states(self) -> None:
         """Send the node's state where it is due. Only mates get the reasons for delays."""
         roles = self.roles
-        for_others = GroupState(roles.id, roles.hosts, b"", self.round.trains)
+        waits = UNLABELLED if self.lacks_labels and self.terms.allows_idle else b""
+        for_others = GroupState(roles.id, roles.hosts, waits, self.round.trains)
         for_mates = self._state()
         neighbours = self._mesh.peers if self._nursery else []
         told = {}
@@ -187,13 +195,15 @@ class GroupService:
             self._is_new = not seat.census.totals
             context.observer.emit("group.joined", members=self._names())
 
+    def _has_consent(self, groups: Groups) -> bool:
+        serial, _, _ = self.roles.group[self.roles.seat]
+        return serial in groups.consent
+
     def _open_seat(self, groups: Groups) -> Seat:
         context = self._context
         roles = self.roles
         has_changed = self._stored and Census(*self._stored).group != roles.id
-        serial, _, _ = roles.group[roles.seat]
-        has_consent = serial in groups.consent
-        if (has_changed and not has_consent) or not self._track.own_keys():
+        if (has_changed and not self._has_consent(groups)) or not self._track.own_keys():
             raise Untrusted(REGROUPED)
         return Seat(
             self.terms,
@@ -234,7 +244,9 @@ class GroupService:
             if isinstance(message, GroupJoin) and message.rounds > replica.rounds + YOUNG_ROUNDS:
                 self.handed = message.rounds, decode_model(message.model, self.terms.initial)
             self._asked_s.pop(seat, None)
-            self.round.host.take(seat, message)
+            # A model takes the place of the mark. The seat is called again, and sends that then.
+            if not (self.terms.mark and isinstance(message, GroupJoin) and message.rounds):
+                self.round.host.take(seat, message)
         self.news.set()
 
     def send(self, seat: int, call: Call) -> None:
@@ -290,7 +302,7 @@ class GroupService:
         if not is_repeat or now_s >= due_s:
             repeats = min(repeats + 1, DOUBLINGS_MAX) if is_repeat else 0
             due_s = now_s + self._context.config.resend_s * 2**repeats
-            rounds = self._rounds if state.waits else 0
+            rounds = self._rounds if state.waits not in (b"", UNLABELLED) else 0
             self.post(neighbour, attrs.evolve(state, rounds=rounds))
         return state, due_s, repeats
 
@@ -337,6 +349,17 @@ class GroupService:
     def _names(self) -> list[str]:
         return [name for _, _, name in self.roles.group]
 
+    def _idle_names(self) -> list[str]:
+        seat = self.round.seat
+        pledges = seat.pledges if seat and self.terms.allows_idle else []
+        return [name for name, x in zip(self._names(), pledges, strict=False) if x.is_idle]
+
+    def _unlabelled_names(self) -> list[str]:
+        names = [x.name for x in self._mesh.peers if x.group and x.group.waits == UNLABELLED]
+        if self.lacks_labels:
+            names.append(self._context.credentials.certificate.name)
+        return sorted(names)
+
     def status(self) -> GroupStatus:
         """The status of the group. It is "waiting" as soon as a cause of a delay is known."""
         roles = self.roles
@@ -366,6 +389,8 @@ class GroupService:
             sums=self.round.sums,
             is_only=roles.is_only,
             adds_noise_alone=self._context.agreement.protection.privacy.alone,
+            idle=self._idle_names(),
+            unlabelled=self._unlabelled_names(),
         )
 
     def _report(self) -> None:

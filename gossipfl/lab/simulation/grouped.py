@@ -44,13 +44,13 @@ class Grouped:
     """The algorithm of a cluster with secure aggregation.
 
     groups: the nodes of each, in the order of their seats.
-    summaries: of each node; None if it has too few rows to send a share.
+    summaries: of each node.
     quorum: that of a seed whose clients the hosts are. None: they gossip.
     """
 
     manifest: Manifest
     groups: Sequence[range]
-    summaries: Sequence[Summary | None]
+    summaries: Sequence[Summary]
     resend_s: float
     faults: FaultScript
     quorum: float | None
@@ -239,7 +239,7 @@ class GroupedNode(SimulatedNode):
         seat = self.round.seat
         rows = self._rows
         learner = self.member.learner
-        if seat is None or rows is None:
+        if seat is None:
             return None
         private = learner if isinstance(learner, PrivateLearner) else None
         rows = evolve(rows, pledge=pledge_of(learner, private))
@@ -247,11 +247,14 @@ class GroupedNode(SimulatedNode):
             return answer
         if seat.due == "statistics":
             return seat.share_statistics(rows)
+        statistics = STATISTICS if self._group.terms.inputs else b""
+        if seat.census.is_idle:
+            return seat.share_masks(statistics)
         try:
             update, _ = seat.train(learner, self.member.rates, private)
         except TrainingFailed:
             return None
-        return seat.share_update(update, STATISTICS if self._group.terms.inputs else b"", rows.seen)
+        return seat.share_update(update, statistics, rows.seen)
 
     def _count(self, *, has_sum: bool) -> None:
         """Short waits are no rounds."""

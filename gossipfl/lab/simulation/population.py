@@ -10,6 +10,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gossipfl.cluster.groups import allows_idle
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.privacy.course import SALT_BYTES, plan_course
@@ -41,7 +42,7 @@ from gossipfl.learning.trainer.personal import personalise
 from gossipfl.learning.trainer.prior import with_decay
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.groups.census import Census, Summary, add_statistics, moments_in
-from gossipfl.protocol.groups.promise import has_enough
+from gossipfl.protocol.groups.promise import has_enough, may_sum
 from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey, pair_secret
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.trial import Trial
@@ -271,20 +272,26 @@ class Population:
         entries = related + (alone - related) * min(1.0, links / received)
         return round(links * frame + received * (entries + 3 * frame + links * digest))
 
-    def _summary(self, node: int) -> Summary | None:
-        """What the node contributes to the sums of its group. None if it has too few rows."""
+    def _summary(self, node: int) -> Summary:
+        """What the node contributes to the sums of its group."""
         manifest = self.manifest
         rows = self.split(node)[0]
         if not has_enough(len(rows)) and not manifest.has_courses:
-            return None
+            return Summary(1, 0, None, len(rows), lacks_labels=True)
         moments = moments_of(rows, b"", manifest.standardise) if manifest.pools_statistics else None
         return Summary(max(1, len(rows)), len(rows), moments, len(rows))
+
+    def contributors(self, group: range) -> list[int]:
+        """The nodes whose rows are in the sums of this group. Empty if it can make none."""
+        nodes = [node for node in group if not self.summaries[node].lacks_labels]
+        idle = len(group) - len(nodes)
+        is_stopped = idle and not (allows_idle(self.manifest) and may_sum(len(group), idle))
+        return [] if is_stopped else nodes
 
     def _group_moments(self, inputs: int) -> Iterator[Moments]:
         """What the sums of the complete groups will be."""
         for number, group in enumerate(self.groups):
-            rows = [own for node in group if (own := self.summaries[node])]
-            if len(rows) == len(group):
+            if rows := [self.summaries[node] for node in self.contributors(group)]:
                 numbers = [Census(b"").contributing(1, own).numbers for own in rows]
                 totals = add_statistics(numbers, inputs, 1, number.to_bytes(8, "big"))
                 yield from filter(None, [moments_in(totals, inputs)])

@@ -8,14 +8,24 @@ from gossipfl.operator.directory import Operator
 
 @frozen
 class Terms:
-    """source: see `source_option`.  has_groups: whether devices train only in groups."""
+    """source: see `source_option`.  has_groups: whether devices train only in groups.
+
+    forms_groups: whether the inviting node forms these by itself.
+    """
 
     source: str
     has_groups: bool
+    forms_groups: bool = False
 
 
 def read_terms(operator: Operator) -> Terms:
-    return Terms(source_option(operator), operator.manifest.has_groups)
+    if not operator.manifest.has_groups:
+        return Terms(source_option(operator), has_groups=False)
+    from gossipfl.cluster.manifest import Manifest
+    from gossipfl.operator.releases.grouping import forms_by_itself
+
+    forms_groups = isinstance(operator.manifest, Manifest) and forms_by_itself(operator)
+    return Terms(source_option(operator), has_groups=True, forms_groups=forms_groups)
 
 
 def source_option(operator: Operator) -> str:

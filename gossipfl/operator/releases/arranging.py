@@ -56,6 +56,21 @@ def arrange(
     return tuple(groups)
 
 
+def new_groups(newcomers: Group, unlabelled: Collection[str]) -> list[Group]:
+    """Groups that can all train.  unlabelled: names of devices with too few labelled rows.
+
+    One or two such devices become further seats. More of them can form their own group later.
+    """
+    lacking = [member for member in newcomers if member[2] in unlabelled]
+    labelled = tuple(member for member in newcomers if member not in lacking)
+    if len(labelled) < SIZE_MIN:
+        return []
+    groups = _divided(labelled, None)
+    for member in lacking if len(lacking) < SIZE_MIN else ():
+        groups[groups.index(min(groups, key=len))] += (member,)
+    return groups
+
+
 def has_sizes(groups: Sequence[Group], size: int) -> bool:
     """Whether a new division of their devices by this size would give groups as large as these."""
     sizes = sorted(map(len, groups))

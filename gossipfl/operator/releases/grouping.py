@@ -2,7 +2,8 @@
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
+from itertools import chain
 from typing import Final
 
 from attrs import evolve, frozen
@@ -20,6 +21,7 @@ from gossipfl.operator.definitions.chips import chip_names, protected_learners
 from gossipfl.operator.directory import RELEASES, VIEWER, Operator
 from gossipfl.operator.places import cluster_flag
 from gossipfl.operator.releases.arranging import Keys, arrange, exposed, has_sizes, keys_in, movers
+from gossipfl.protocol.groups.promise import may_sum
 from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.protocol.wire.releases import GROUPS
 
@@ -28,6 +30,11 @@ HISTORY: Final = "groups-history.json"
 # Groups have no slices, so their salt can mark those that `cluster define` has chosen by itself.
 # It writes no file of them, so they enter the history only when a viewer has a link.
 _WITH_DEFINITION: Final = b"\1" * SALT_BYTES
+# The same for those that a node has added.
+_BY_NODE: Final = b"\2" * SALT_BYTES
+# The number of the newest release, unless the operator has chosen its groups or sizes. A node adds
+# groups only to that one: in any other, devices may have been left out on purpose.
+UNCHOSEN: Final = "groups-unchosen"
 RESTORED: Final = (
     "This directory was restored from a backup, and lacks groups and devices from after it. Those "
     "devices stop training, and a device that has trained in such a group refuses its new one. "
@@ -49,6 +56,7 @@ class GroupPlan:
     consequence: the sentence to which the operator has to consent, or "".
     by_define: whether `cluster define` has chosen the groups.
     ignores_size: whether the size that was asked for has formed no group, and they have others.
+    is_chosen: whether the operator has named a size or devices.
     """
 
     groups: Groups
@@ -58,6 +66,7 @@ class GroupPlan:
     consequence: str
     by_define: bool = False
     ignores_size: bool = False
+    is_chosen: bool = False
 
 
 def plan_groups(
@@ -101,7 +110,7 @@ def plan_groups(
     # A device that has made a sum nevertheless refuses another group, since it lacks the consent.
     used = () if _are_unsent(operator) and not is_restored else former.groups
     groups = arrange(used, devices, named, size, regroup=regroup, without=out)
-    is_unchosen = newest is not None and newest.salt == _WITH_DEFINITION
+    is_unchosen = newest is not None and newest.salt in (_WITH_DEFINITION, _BY_NODE)
     may_divide = (regroup or is_unchosen) and not named and keys_in(groups) == keys_in(used)
     if size is not None and may_divide and not has_sizes(groups, size):
         groups = arrange((), devices, (), size, regroup=regroup)
@@ -119,32 +128,103 @@ def plan_groups(
             f"the groups of {len(devices)} devices do not fit into a release, which holds about "
             f"{len(devices) * COURSE_MAX // len(planned.body)}: divide them among several clusters"
         )
-    consequence = _consequence(operator, exposed(earlier, added)) if moved else ""
+    shown = exposed(earlier, added)
+    # A script that chooses groups can come after the node.
+    only_unites = all(any(keys <= new for new in keys_in(groups)) for keys in keys_in(used))
+    is_harmless = only_unites and not shown and newest is not None and newest.salt == _BY_NODE
+    consequence = _consequence(operator, shown) if moved and not is_harmless else ""
     is_new = planned != former or is_restored
     if is_general:
         consequence = UNKNOWN
     placed = {key for group in (*used, *named) for key in keys_of(group)}
     has_new_group = any(map(placed.isdisjoint, added))
     ignores_size = size is not None and not has_new_group and not has_sizes(groups, size)
-    return GroupPlan(planned, after, is_new, is_restored, consequence, by_define, ignores_size)
+    is_chosen = bool(size or chosen or without)
+    return GroupPlan(
+        planned, after, is_new, is_restored, consequence, by_define, ignores_size, is_chosen
+    )
 
 
 def release_groups(operator: Operator, plan: GroupPlan) -> bytes:
     """The file for the devices. Raises ConfigError if the plan is outdated."""
     if not plan.is_new:
         note_sent(operator)
+        _note_unchosen(operator, 0 if plan.is_chosen else plan.after)
         return read_bytes(operator.path / RELEASES[GROUPS], FILE_MAX)
 
     def composed(number: int, newest: Release | None) -> tuple[Release, bytes]:
         if (newest.number if newest else 0) != plan.after:
             raise ConfigError("another command has just changed the groups: run this one again")
         release = compose_groups(number, operator.joined.id, plan.groups)
+        _note_unchosen(operator, 0 if plan.is_chosen else number)
+        if newest is not None and newest.salt == _BY_NODE:  # it can have signed on another computer
+            _add_to_history(operator, current_groups(operator))
         if plan.by_define:
             return evolve(release, salt=_WITH_DEFINITION), b""
         _add_to_history(operator, plan.groups)  # first, so that no crash leaves a group out
         return release, b""
 
     return operator.release(GROUPS, composed)
+
+
+def find_newcomers(operator: Operator) -> Group:
+    """The devices that a node may put into new groups. They have never been in one."""
+    if not forms_by_itself(operator):
+        return ()
+    earlier = _read_history(operator) | keys_in(current_groups(operator).groups)
+    seated = frozenset().union(*earlier)
+    return tuple(member for member in _devices(operator) if member[1] not in seated)
+
+
+def forms_by_itself(operator: Operator) -> bool:
+    """Whether a node beside the key adds groups. A restored directory may lack earlier ones."""
+    newest = operator.newest_release(GROUPS)
+    number = newest.number if newest else 0
+    if not operator.manifest.protection.is_continual or operator.ledger.numbers_from > number:
+        return False
+    return not number or read_present(operator.path / UNCHOSEN, FILE_MAX) == b"%d" % number
+
+
+def add_groups(operator: Operator, added: Sequence[Group]) -> None:
+    """Sign these groups of newcomers beside the present ones. Raises ConfigError."""
+
+    def composed(number: int, _: Release | None) -> tuple[Release, bytes]:
+        if not set(find_newcomers(operator)).issuperset(chain(*added)):
+            raise ConfigError("a command has just changed the groups or the devices")
+        former = current_groups(operator)
+        groups = evolve(former, groups=(*former.groups, *added))
+        release = compose_groups(number, operator.joined.id, groups)
+        _note_unchosen(operator, number)
+        return evolve(release, salt=_BY_NODE), b""
+
+    operator.release(GROUPS, composed)
+
+
+def added_after(operator: Operator, number: int) -> bytes | None:
+    """The file of `add_groups`, if it follows the release with this number. It counts as sent."""
+    with operator.locked():
+        newest = operator.newest_release(GROUPS)
+        if newest is None or newest.salt != _BY_NODE or newest.number <= number:
+            return None
+        _add_to_history(operator, current_groups(operator))
+        return read_bytes(operator.path / RELEASES[GROUPS], FILE_MAX)
+
+
+def _note_unchosen(operator: Operator, number: int) -> None:
+    write_private(operator.path / UNCHOSEN, b"%d" % number)
+
+
+def describe_unlabelled(groups: Groups, names: Collection[str], *, allows_idle: bool) -> list[str]:
+    """A sentence for each group that these devices with too few labelled rows would stop."""
+    sentences = []
+    for number, group in enumerate(groups.groups, 1):
+        lacking = [name for _, _, name in group if name in names]
+        if lacking and not (allows_idle and may_sum(len(group), len(lacking))):
+            sentences.append(
+                f"group {number} cannot train while there are too few labelled rows on "
+                f"{join(lacking)}. Give each about 25, or choose other groups."
+            )
+    return sentences
 
 
 def note_sent(operator: Operator) -> None:

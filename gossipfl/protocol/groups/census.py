@@ -9,6 +9,8 @@ to the next edition only with enough new rows. Once it knows the totals, it only
 - In a new group, a seat first repeats the numbers that it last added in its former one. If it has
   missed the totals of its last share, it cannot know which edition the others repeat, and adds
   noise to all inputs.
+- An idle seat adds zeros, and stays idle for that edition. Its first rows then enter the sums
+  together with new rows of all others.
 """
 
 import math
@@ -24,11 +26,12 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.data.transforms.statistics import COUNT_MAX, COUNT_MIN, Moments, MomentSet
-from gossipfl.errors import RemoteProtocolError, Untrusted
+from gossipfl.errors import ConfigError, RemoteProtocolError, Untrusted
+from gossipfl.protocol.gossip.summaries import CONTENT_MAX, ENTRIES_MAX
 from gossipfl.protocol.groups.columns import find_blank, recount
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.protocol.groups.promise import Pledge, has_grown
-from gossipfl.protocol.security.fields import pack, sized, unpack, whole
+from gossipfl.protocol.security.fields import check_size, pack, sized, unpack, whole
 from gossipfl.protocol.wire.groups import BODY_MAX, EDITION_MAX, SIZE_MAX
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 
@@ -51,6 +54,7 @@ class Summary:
     seen: the rows that these two stand for, also those that a full sample has dropped.
     held: the rows that it trains on now.  divisor: of its private steps.
     readings: see `count_readings`. None if they are not counted, and then no input is blank.
+    lacks_labels: whether it has too few labelled rows, and its group need not wait for more.
     """
 
     samples: int
@@ -60,24 +64,43 @@ class Summary:
     pledge: Pledge = Factory(Pledge)
     divisor: int = Factory(lambda self: self.samples, takes_self=True)
     readings: Indices | None = field(default=None, eq=False)
+    lacks_labels: bool = False
+
+
+def _check_rehearsed(_: object, __: object, contents: Any) -> None:
+    if not isinstance(contents, tuple) or len(contents) > ENTRIES_MAX:
+        raise ConfigError(f"a group rehearses from at most {ENTRIES_MAX} entries")
+    for content in contents:
+        check_size("summaries", content, 0, CONTENT_MAX)
 
 
 @frozen
 class Totals:
-    """The result of one edition.  moments: packed, or empty."""
+    """The result of one edition.
+
+    moments, summaries: packed, or empty.  idle: the number of such seats.
+    rehearsed: only in the call that begins a session. The summaries of other groups, from which all
+        seats rehearse. If a seat had its own choice, a member could plant one and find its weight.
+    """
 
     edition: int = field(validator=whole(1, EDITION_MAX))
     samples: int = field(validator=whole(1, SAMPLES_MAX))
     moments: bytes = field(validator=sized(0, BODY_MAX))
+    idle: int = field(default=0, validator=whole(0, SIZE_MAX))
+    summaries: bytes = field(default=b"", validator=sized(0, CONTENT_MAX))
+    rehearsed: tuple[bytes, ...] = field(default=(), validator=_check_rehearsed)
 
     def encode(self) -> bytes:
-        return pack(self.edition, self.samples, self.moments)
+        """Releases up to 0.8 read only three fields."""
+        later = self.idle, self.summaries, self.rehearsed
+        return pack(self.edition, self.samples, self.moments, *(later if any(later) else ()))
 
 
 def read_totals(body: bytes) -> Totals | None:
     """None for no bytes. Raises RemoteProtocolError."""
+    names = tuple(attrs.fields_dict(Totals))
     try:
-        return unpack("totals", body, Totals, (*attrs.fields_dict(Totals),)) if body else None
+        return unpack("totals", body, Totals, names, optional=3) if body else None
     except Untrusted as error:
         raise RemoteProtocolError(str(error)) from None
 
@@ -90,7 +113,7 @@ class Census:
     samples, seen: see `Summary`, at that time.  numbers: its contribution, without masks. The
         sum of squares of a blank input has its bits inverted, and so is negative.
     totals: the newest, encoded.  added: its numbers in the newest sum that it knows, of any group.
-    counted: see `recount`.
+    counted: see `recount`.  sums: its contribution to the summaries, beside `numbers`.
     """
 
     group: bytes
@@ -101,17 +124,23 @@ class Census:
     totals: bytes = b""
     added: bytes = b""
     counted: bytes = b""
+    sums: bytes = b""
 
     @property
     def repeats(self) -> bool:
         """Whether it has yet to finish the first edition of a group, and has had another one."""
         return bool(self.added) and not self.totals
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether the seat has no rows in its edition."""
+        return self.edition > 0 and not self.samples
+
     def offer(self, seen: int) -> int:
         """The edition that the seat can contribute to, or 0."""
         if self.numbers:
             return self.edition
-        is_due = has_grown(self.seen, seen) or not self.edition
+        is_due = has_grown(self.seen, seen) or not self.edition or self.is_idle
         return self.edition + 1 if is_due and self.edition < EDITION_MAX else 0
 
     def contributing(self, edition: int, rows: Summary, others_repeat: bool = False) -> "Census":
@@ -142,6 +171,10 @@ class Census:
             self.group, edition, rows.samples, rows.seen, numbers, self.totals, self.added, counted
         )
 
+    def idling(self, edition: int, inputs: int) -> "Census":
+        """With zeros for this edition."""
+        return attrs.evolve(self, edition=edition, numbers=bytes(census_bytes(inputs)))
+
     def knowing(self, totals: Totals, rows: Summary) -> "Census":
         """With these totals, unless it has newer ones."""
         if totals.edition < self.edition:
@@ -152,9 +185,12 @@ class Census:
             seen = max(rows.seen, totals.samples)
             counted = b"" if rows.readings is None else recount(self.counted, rows.readings)
             known = Census(self.group, totals.edition, samples, seen, counted=counted)
+        elif self.is_idle:
+            known = self
         else:
             known = attrs.evolve(self, added=self.numbers or self.added)
-        return attrs.evolve(known, numbers=b"", totals=totals.encode())
+        kept = attrs.evolve(totals, rehearsed=())
+        return attrs.evolve(known, numbers=b"", sums=b"", totals=kept.encode())
 
     def with_noise(self, random_bytes: Callable[[int], bytes] | None) -> "Census":
         """What it sends: with noise in each blank input, or with its true numbers for None.
@@ -194,7 +230,7 @@ def restore_census(stored: Any, group: bytes) -> Census:
     added = found.added or found.numbers
     if found.added and found.numbers not in (b"", found.added):
         added = _blanked(added, np.ones(_inputs_in(added), np.bool_))
-    if not added:
+    if not added or found.is_idle:
         return Census(group, counted=found.counted)
     return Census(group, 0, found.samples, found.seen, added=added, counted=found.counted)
 

@@ -5,12 +5,14 @@ returns to gathering when a seat has lost the session.
 """
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.common.arrays import Exact, Flags, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.gossip.anchored import RESYNC_RATIO
 from gossipfl.protocol.gossip.guard import ResidualGuard
 from gossipfl.protocol.gossip.replica import Replica
+from gossipfl.protocol.groups.cell_sums import add_sums, sums_bytes
 from gossipfl.protocol.groups.census import (
     Substitute,
     Totals,
@@ -20,6 +22,7 @@ from gossipfl.protocol.groups.census import (
     read_totals,
 )
 from gossipfl.protocol.groups.masks import LEVELS, pack_numbers
+from gossipfl.protocol.groups.promise import count_idle, may_sum, pledge_in
 from gossipfl.protocol.groups.session import RENEWS, Session, Terms, digest_of, encode_model
 from gossipfl.protocol.wire.groups import (
     NONCE_BYTES,
@@ -38,6 +41,7 @@ class Host:
     this until it `is_summing`, then `finish`. Its own seat is one like the others.
 
     totals: the newest that it knows.  sums: number of finished ones.
+    rehearsed: see `Totals`. A change begins a new session after the next sum.
     """
 
     def __init__(
@@ -50,11 +54,13 @@ class Host:
         self._size = size
         self.totals: Totals | None = None
         self.sums = 0
+        self.rehearsed: tuple[bytes, ...] = ()
+        self._in_session = self.rehearsed
         self._guard = ResidualGuard()
         self._gather()
 
     def _gather(self) -> None:
-        self._call: Call = GroupBegin()
+        self._call: Call = GroupBegin(model=self._terms.mark)
         self._nonces: tuple[bytes, ...] = ()
         self._joins: dict[int, GroupJoin] = {}
         self._shares: dict[int, GroupShare] = {}
@@ -103,20 +109,32 @@ class Host:
         if not self._nonces:
             nonces = tuple(self._joins[seat].nonce for seat in seats)
             if all(each.offer == edition for each in self._joins.values()):
-                return GroupBegin(nonces, edition)
+                return GroupBegin(nonces, edition, model=self._common_mark())
         else:
             bodies = [self._shares[seat].body for seat in seats]
             nonces = tuple(each[:NONCE_BYTES] for each in bodies)
-            masked = [each[NONCE_BYTES:] for each in bodies]
+            end = NONCE_BYTES + census_bytes(self._terms.inputs)
+            masked = [each[NONCE_BYTES:end] for each in bodies]
             try:
                 inputs = self._terms.inputs
                 substitute = self._former if self.totals else self._substitute
-                self.totals = add_statistics(masked, inputs, edition, self._group, substitute)
+                totals = add_statistics(masked, inputs, edition, self._group, substitute)
             except RemoteProtocolError:  # the seat that has caused it is unknown
                 return None
+            if layout := self._terms.layout_in(self._call):
+                summaries = add_sums(layout, [each[end:] for each in bodies])
+                totals = evolve(totals, summaries=summaries)
+            self.totals = evolve(totals, idle=count_idle(nonces) if self._common_mark() else 0)
         if self.totals is None:
             return None
-        return GroupBegin(nonces, 0, self.totals.encode(), encode_model(model, self._terms.initial))
+        self._in_session = self.rehearsed
+        totals = evolve(self.totals, rehearsed=self.rehearsed if self._common_mark() else ())
+        return GroupBegin(nonces, 0, totals.encode(), encode_model(model, self._terms.initial))
+
+    def _common_mark(self) -> bytes:
+        """Empty if a seat runs an earlier release."""
+        mark = self._terms.mark
+        return mark if all(join.model == mark for join in self._joins.values()) else b""
 
     def _former(self, _: Flags) -> Exact:
         moments = moments_in(self.totals, self._terms.inputs) if self.totals else None
@@ -140,9 +158,13 @@ class Host:
         elif answer.tag == self._tag and seat not in self._shares:
             if self._session is not None:
                 self._session.read(answer.body)
-            elif len(answer.body) != NONCE_BYTES + census_bytes(self._terms.inputs):
+            elif len(answer.body) != self._statistics_bytes():
                 raise RemoteProtocolError("statistics for another model")
             self._shares[seat] = answer
+
+    def _statistics_bytes(self) -> int:
+        layout = self._terms.layout_in(self._call)
+        return NONCE_BYTES + census_bytes(self._terms.inputs) + sums_bytes(layout)
 
     def _take_join(self, seat: int, join: GroupJoin) -> None:
         totals = read_totals(join.totals)
@@ -154,6 +176,19 @@ class Host:
                 return
             self._gather()
         self._joins[seat] = join
+        if self._terms.allows_idle:
+            self._limit_idle()
+
+    def _limit_idle(self) -> None:
+        """If too many seats are idle, they count as missing, and so are called again.
+
+        A seat that has lost its state and its rows does not know that it has contributed.
+        """
+        idle = [seat for seat, join in self._joins.items() if pledge_in(join.nonce).is_idle]
+        has_lost_seat = self.totals is not None and len(idle) > self.totals.idle
+        if has_lost_seat or not (may_sum(self._size, len(idle)) and self._common_mark()):
+            for seat in idle:
+                del self._joins[seat]
 
     def finish(self, replica: Replica, step_size: float) -> bool:
         """Add the group's update to the model, if all shares are there. Returns whether it did.
@@ -178,6 +213,6 @@ class Host:
         end = session.model + session.expand(numbers) + session.common + correction
         replica.trained(session.model, end, step_size)
         self.sums += 1
-        if numbers[RENEWS] == self._size:
+        if numbers[RENEWS] == self._size or self.rehearsed != self._in_session:
             self._gather()
         return True

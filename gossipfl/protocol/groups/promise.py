@@ -1,11 +1,14 @@
 """The promise of a group, and the rule by which each seat keeps it.
 
 **A sum has a contribution from the rows of every seat, or of none.** So no sum, and no difference
-of two sums, is that of one device because the others had nothing to add.
+of two sums, is that of one device because the others had nothing to add. The only exception is an
+*idle* seat, which has had too few labels from the start. It adds only its masks, and the rule holds
+for the others, of which there are at least three.
 
 | a seat could add nothing, because | rule |
 | --- | --- |
 | it has too few labelled rows, or cannot train | It sends no share: `has_enough`. |
+| it is idle | All count the others: `may_sum`. It begins with an edition, or with consent. |
 | its summed rows are those of the last edition | It offers no next one: `has_grown`. |
 | it has too few new readings of an input | It adds noise to that input: `columns.py`. |
 | it has no new rows since its former group | All repeat their numbers: `Census.added`. |
@@ -30,16 +33,17 @@ import numpy as np
 from gossipfl.common.arrays import Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import COUNT_MIN
-from gossipfl.protocol.wire.groups import NONCE_BYTES
+from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MIN
 
 # New rows that a seat needs for the next edition: this share, and at least COUNT_MIN.
 GROWTH: Final = 0.1
-# The beginning of a nonce that is always random. The rest is a number below 2 * _REPEATS, or random
-# too: without a pledge, and up to release 0.4. One such nonce in 2 million looks like a pledge.
+# The beginning of a nonce that is always random. The rest is a number below 2 * _IDLE, or random
+# too: without a pledge, and up to release 0.4. One such nonce in a million looks like a pledge.
 RANDOM_BYTES: Final = 10
 _PRIVATE = 2**24
 _KNOWS_BLANKS = 2**25
 _REPEATS = 2**26
+_IDLE = 2**27
 _STEP_VALUES: Final = 2**12
 
 
@@ -94,12 +98,14 @@ class Pledge:
     steps: None without differential privacy.
     knows_blanks: whether it recognises noise in statistics. Release 0.4 would scale inputs by it.
     repeats: whether its next statistics are those that it has added in a former group.
+    is_idle: whether it adds only its masks.
     """
 
     rounds: int = 0
     steps: Steps | None = None
     knows_blanks: bool = False
     repeats: bool = False
+    is_idle: bool = False
 
     @property
     def is_only_noise(self) -> bool:
@@ -111,6 +117,7 @@ class Pledge:
         if self.steps is not None:
             number = _PRIVATE + self.steps.total * _STEP_VALUES + self.steps.with_rows
         number += self.knows_blanks * _KNOWS_BLANKS + self.repeats * _REPEATS
+        number += self.is_idle * _IDLE
         if not number:
             return nonce
         return nonce[:RANDOM_BYTES] + number.to_bytes(NONCE_BYTES - RANDOM_BYTES, "big")
@@ -118,13 +125,22 @@ class Pledge:
 
 def pledge_in(nonce: bytes) -> Pledge:
     number = int.from_bytes(nonce[RANDOM_BYTES:], "big")
-    if number >= 2 * _REPEATS:
+    if number >= 2 * _IDLE:
         return Pledge()
-    flags = (bool(number & _KNOWS_BLANKS), bool(number & _REPEATS))
+    flags = (bool(number & _KNOWS_BLANKS), bool(number & _REPEATS), bool(number & _IDLE))
     value = number % _PRIVATE
     if number & _PRIVATE:
         return Pledge(0, Steps(*divmod(value, _STEP_VALUES)), *flags)
     return Pledge(value, None, *flags)
+
+
+def count_idle(nonces: Iterable[bytes]) -> int:
+    return sum(pledge_in(nonce).is_idle for nonce in nonces)
+
+
+def may_sum(size: int, idle: int) -> bool:
+    """Whether a group of this size hides its other seats, although this number of them is idle."""
+    return size - idle >= SIZE_MIN
 
 
 def joint(pledges: Iterable[Pledge]) -> Pledge:

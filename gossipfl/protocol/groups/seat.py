@@ -15,19 +15,22 @@ from typing import Final, Literal, Protocol, runtime_checkable
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Vector
+from gossipfl.common.arrays import Exact, Vector
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.learner import Fit, Learner
 from gossipfl.learning.trainer.rate_control import RateControl
 from gossipfl.learning.trainer.training import TrainingDiverged
+from gossipfl.protocol.groups.cell_sums import Layout, mask_sums, pack_sums
 from gossipfl.protocol.groups.census import Census, Summary, Totals, moments_in, read_totals
 from gossipfl.protocol.groups.masks import LEVELS, Agree, Masks, pack_numbers
 from gossipfl.protocol.groups.promise import (
     RANDOM_BYTES,
     Pledge,
     Steps,
+    count_idle,
     has_enough,
     joint,
+    may_sum,
     pledge_in,
 )
 from gossipfl.protocol.groups.session import Session, Terms, digest_of
@@ -81,6 +84,7 @@ class Seat:
     totals, session: None until the group trains.
     sums: number of sums that this object has received.
     pledges: those of all seats when the session began.
+    has_consent: whether the operator accepts that a change of the sums shows this seat.
     """
 
     def __init__(
@@ -95,6 +99,7 @@ class Seat:
         """keys: of all seats, as the operator has signed them. Raises Untrusted for a bad one."""
         self.place, self.size = keys.index(own), len(keys)
         self.census = census
+        self.has_consent = False
         self.terms = terms
         self._masks = Masks(terms.manifest_id, keys, own, agree)
         self._random_bytes = random_bytes
@@ -110,10 +115,15 @@ class Seat:
 
     def receive(self, call: Call, rows: Summary) -> Answer | None:
         """Returns the answer if it needs no work. Raises RemoteProtocolError."""
+        if self.has_consent and self._could_begin(rows):
+            self.census = evolve(self.census, samples=rows.samples)
+            self.leave_session()
+        rows = self._as_pledged(rows)
         self._divisor, may_share = rows.divisor, self.may_share(rows)
         if not may_share or self._has_other_steps(rows.pledge) or self._is_ambiguous(call):
             self.leave_session()
-        if not may_share:
+        is_of_earlier_release = isinstance(call, GroupBegin) and not (call.totals or call.model)
+        if not may_share or (rows.pledge.is_idle and is_of_earlier_release):
             return None
         if call in self._calls:
             return self._share if call == self._calls[-1] else None
@@ -122,7 +132,8 @@ class Seat:
             if rows.readings is not None:
                 pledge = evolve(pledge, knows_blanks=True, repeats=self.census.repeats)
             nonce = pledge.written_into(self._nonce)
-            return GroupJoin(nonce, self.census.offer(rows.seen), self.census.totals)
+            offer = self.census.offer(rows.seen)
+            return GroupJoin(nonce, offer, self.census.totals, model=self.terms.mark)
         self._calls.append(call)
         self._share = None
         return None
@@ -133,9 +144,33 @@ class Seat:
         self._calls.clear()
 
     def may_share(self, rows: Summary) -> bool:
-        """Without enough rows, only in a session in which no seat uses its rows."""
+        """Without enough rows, only if it is idle, or if no seat of the session uses its rows."""
         pledge = self.pledges[self.place] if self.session else rows.pledge
-        return has_enough(rows.held) or pledge.is_only_noise
+        return has_enough(rows.held) or pledge.is_only_noise or self.is_idle(rows)
+
+    def is_idle(self, rows: Summary) -> bool:
+        """A seat that has contributed never is: the sums before and after would show it."""
+        if self.census.edition or self.census.added:
+            return self.census.is_idle
+        return rows.lacks_labels and self.terms.allows_idle and may_sum(self.size, 1)
+
+    def _could_begin(self, rows: Summary) -> bool:
+        """Whether the seat was idle in a finished edition, and has enough rows now."""
+        lacks_moments = self.terms.inputs and rows.moments is None
+        has_rows = has_enough(rows.held) and not (rows.lacks_labels or lacks_moments)
+        return has_rows and self.census.is_idle and not self.census.numbers
+
+    def _as_pledged(self, rows: Summary) -> Summary:
+        if not self.is_idle(rows):
+            return rows
+        return evolve(rows, samples=0, pledge=Pledge(knows_blanks=True, is_idle=True))
+
+    def _is_hidden_in(self, call: GroupBegin, rows: Summary) -> bool:
+        """Whether enough seats contribute. Each checks its own pledge, which a host can change."""
+        if not self.terms.allows_idle:
+            return True
+        is_true = pledge_in(call.nonces[self.place]).is_idle == rows.pledge.is_idle
+        return is_true and may_sum(self.size, count_idle(call.nonces))
 
     def _has_other_steps(self, now: Pledge) -> bool:
         """Whether a course has begun, paused or ended since the seat's pledge."""
@@ -162,10 +197,11 @@ class Seat:
         own = self._nonce[:RANDOM_BYTES]
         if len(call.nonces) != self.size or not call.nonces[self.place].startswith(own):
             return False
+        is_offered = call.edition in (0, self.census.offer(rows.seen))
+        if not (is_offered and self._is_hidden_in(call, rows)):
+            self._nonce = self._random_bytes(NONCE_BYTES)  # or the host would wait for ever
+            return False
         if call.edition:
-            if call.edition != self.census.offer(rows.seen):
-                self._nonce = self._random_bytes(NONCE_BYTES)  # or the host would wait for ever
-                return False
             self.session = None
             self.due = "statistics"
         else:
@@ -194,14 +230,17 @@ class Seat:
         self.due = "update"
         return True
 
-    def share_statistics(self, rows: Summary) -> GroupShare:
-        """It begins with the nonce for the session that follows."""
+    def share_statistics(self, rows: Summary, sums: Exact | None = None) -> GroupShare:
+        """It begins with the nonce for the session that follows.  sums: see `pack_sums`."""
         call = self._calls[-1]
         self._take("statistics")
         assert isinstance(call, GroupBegin)
         digest = digest_of(call)
         pledges = (rows.pledge, *map(pledge_in, call.nonces))
-        if not self.terms.inputs and any(each.is_only_noise for each in pledges):
+        is_idle = self.terms.allows_idle and pledge_in(call.nonces[self.place]).is_idle
+        if is_idle and not self._could_begin(rows):
+            self.census = sent = self.census.idling(call.edition, self.terms.inputs)
+        elif not self.terms.inputs and any(each.is_only_noise for each in pledges):
             sent = Census(self.census.group).contributing(call.edition, Summary(NO_COUNT, 0, None))
             self.census = (
                 self.census if self.census.numbers else evolve(sent, totals=self.census.totals)
@@ -212,9 +251,18 @@ class Seat:
             may_add_noise = all(each.knows_blanks for each in pledges[1:])
             sent = self.census.with_noise(self._random_bytes if may_add_noise else None)
         masked = sent.masked(self._masks, digest, self.terms.inputs)
-        nonce = rows.pledge.written_into(self._nonce)
+        if layout := self.terms.layout_in(call):
+            masked += mask_sums(self._stored_sums(layout, sums), self._masks, digest)
+        nonce = self._as_pledged(rows).pledge.written_into(self._nonce)
         self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)
         return self._share
+
+    def _stored_sums(self, layout: Layout, sums: Exact | None) -> bytes:
+        """They stay the same for an edition, however often the host requests it."""
+        if not self.census.sums:
+            added = np.zeros(layout.size) if self.census.is_idle else sums
+            self.census = evolve(self.census, sums=pack_sums(layout, added, self._random_bytes))
+        return self.census.sums
 
     def train(
         self, learner: Learner, rates: RateControl, private: PrivateSteps | None
@@ -268,6 +316,11 @@ class Seat:
         body = pack_numbers(masked, session.bits)
         self._share = GroupShare(session.digest[:TAG_BYTES], statistics[:TAG_BYTES], body)
         return self._share
+
+    def share_masks(self, statistics: bytes) -> GroupShare:
+        """The share of an idle seat."""
+        assert self.census.is_idle
+        return self.share_update(np.zeros_like(self.terms.initial), statistics, 0)
 
     def _weight(self) -> np.float32:
         """The seat's part of the group's rows.

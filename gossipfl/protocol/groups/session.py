@@ -10,9 +10,10 @@ from attrs import frozen
 from gossipfl.common.arrays import Indices, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec
+from gossipfl.protocol.groups.cell_sums import Layout
 from gossipfl.protocol.groups.directions import Directions
 from gossipfl.protocol.groups.masks import LEVELS, bits_for, hashed, unpack_numbers
-from gossipfl.protocol.wire.groups import Call, GroupBegin, GroupSum
+from gossipfl.protocol.wire.groups import CONTINUAL, Call, GroupBegin, GroupSum
 from gossipfl.protocol.wire.messages import encode
 
 # What one unit of a share is worth: at first, at least and at most.
@@ -40,6 +41,8 @@ class Terms:
 
     shapes: of the tensors in the shared vector.  inputs: number of shared input statistics.
     corrects: whether seats subtract their usual update. Private steps are too noisy for that.
+    allows_idle: whether a group goes on without the rows of a seat that lacks labels.
+    layout: of the sums behind the group's summaries, if it makes any.
     """
 
     manifest_id: bytes
@@ -48,6 +51,17 @@ class Terms:
     codec: Codec
     inputs: int
     corrects: bool
+    allows_idle: bool = False
+    layout: Layout | None = None
+
+    @property
+    def mark(self) -> bytes:
+        """CONTINUAL, or nothing if the group has no use for it."""
+        return CONTINUAL if self.allows_idle or self.layout else b""
+
+    def layout_in(self, call: Call) -> Layout | None:
+        """That of the shares for this call for statistics."""
+        return self.layout if isinstance(call, GroupBegin) and call.model == CONTINUAL else None
 
 
 def digest_of(call: Call, before: bytes = b"") -> bytes:

@@ -16,6 +16,9 @@ TAG_BYTES: Final = 2
 EDITION_MAX: Final = 2**32 - 1
 ROUNDS_MAX: Final = 2**31 - 1
 BODY_MAX: Final = 2**23
+# In place of a `model`, where releases up to 0.8 ignore it: the sender knows idle seats and
+# summaries. In a call for statistics, all seats do.
+CONTINUAL: Final = b"\1"
 
 
 @frozen
@@ -23,7 +26,8 @@ class GroupState:
     """The role of the sender. Each neighbour gets it.
 
     group: id of its group, or empty without one.
-    waits: only within a group. For each seat, a `Delay`. Only a host fills in those of others.
+    waits: within a group, a `Delay` for each seat. Only a host fills in those of others. Outside,
+        a single one if the sender lacks labels.
     trains: whether its group makes sums.
     reaches_all: only within a group. It has links to all seats, and offers to host.
     rounds: only within a group. Those of its model.

@@ -35,7 +35,7 @@ def summary(count: int, mean: float = 1.0, variance: float = 1.0) -> Summary:
 
 
 class Group:
-    """rows, updates: of each seat. A seat has the same update in each round."""
+    """rows, sums, updates: of each seat. A seat has the same update in each round."""
 
     def __init__(
         self, counts: Sequence[int] = (20, 30, 40, 50), terms: Terms | None = None
@@ -46,6 +46,7 @@ class Group:
         self.id = group_id(self.terms.manifest_id, self._public)
         self.rows = [summary(count) for count in counts]
         self.updates = self._rng.normal(0, 0.01, (self.size, len(self.terms.initial))).astype("f4")
+        self.sums = [None] * self.size
         self.statistics = [STATISTICS] * self.size
         self.seats = [self.open_seat(place, Census(self.id)) for place in range(self.size)]
         self.host = Host(self.terms, self.id, self.size)
@@ -67,14 +68,17 @@ class Group:
         if answer is not None or seat.due is None:
             return answer
         if seat.due == "statistics":
-            return seat.share_statistics(rows)
+            return seat.share_statistics(rows, self.sums[place])
+        if seat.census.is_idle:
+            return seat.share_masks(self.statistics[place])
         return seat.share_update(self.updates[place], self.statistics[place], rows.seen)
 
     def step(self) -> bool:
         """One call and its answers. Returns whether they gave a sum."""
         call = self.call()
         for place in self.host.missing:
-            self.host.take(place, decode(encode(self.answer(place, call))))
+            if answer := self.answer(place, call):
+                self.host.take(place, decode(encode(answer)))
         return self.host.finish(self.replica, 0.0)
 
     def train(self, sums: int = 1) -> "Group":
