@@ -149,6 +149,7 @@ MOVED: Final = {
     "gossipfl.learning.own.copies": "gossipfl.learning.own.networks",
     "gossipfl.learning.own.frame": "gossipfl.learning.own.lone",
     "gossipfl.learning.own.mixture": "gossipfl.learning.own.own_model",
+    "gossipfl.learning.own.rare": "gossipfl.learning.own.unmet.rare",
     "gossipfl.learning.own.weighing": "gossipfl.learning.own.choice",
     "gossipfl.learning.own.comparison": "gossipfl.learning.answers.scoring",
     "gossipfl.api.own_code": "gossipfl.api.comparison",

@@ -1,6 +1,6 @@
 """Sets up the own model of a device for its cluster, on a real node and in a simulation."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 import numpy as np
@@ -15,9 +15,12 @@ from gossipfl.learning.learner import Learner
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.training import OwnTraining, Terms
 from gossipfl.learning.own.twin import Twin
+from gossipfl.learning.own.unmet.keeping import Teacher
+from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.prior import prior_decay
 from gossipfl.learning.trainer.training import Trainer
+from gossipfl.learning.training_fields import TUNED_FOR_CLASSES, TUNED_FOR_VALUES, UNITS
 
 if TYPE_CHECKING:
     from gossipfl.cluster.trained import UsableModel
@@ -32,7 +35,13 @@ class HasRows(Protocol):
 
 
 def open_own_training(
-    manifest: Manifest, learner: Learner, *, adapts: bool, holds_out: bool, newest: int = 0
+    manifest: Manifest,
+    learner: Learner,
+    *,
+    adapts: bool,
+    holds_out: bool,
+    newest: int = 0,
+    teachers: Callable[[], Sequence[Teacher]] = tuple,
 ) -> OwnTraining | None:
     """For a device that learns from labelled rows. None if only an app knows the rows.
 
@@ -46,23 +55,28 @@ def open_own_training(
         holds_out=holds_out,
     )
     if isinstance(learner, Trainer):
-        return OwnTraining(learner.own_rows, terms, learner.drawn_rows)
-    return OwnTraining(learner.own_rows, terms)
+        return OwnTraining(learner.own_rows, terms, learner.drawn_rows, teachers)
+    return OwnTraining(learner.own_rows, terms, teachers=teachers)
 
 
 def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:
     """newest: see `Recipe`."""
     schema = manifest.schema
     groups = manifest.groups
+    basis = manifest.input_basis()
     if manifest.standardise == EXAMPLE and schema.knots:
         groups = schema.inputs
-    basis = manifest.input_basis()
+        basis = manifest.pieces()
+    # Privacy dictates layers and settings of the shared model, but not of what stays on the device.
+    is_private = manifest.promises_privacy and schema.is_tabular
+    tuned = TUNED_FOR_CLASSES if schema.classes else TUNED_FOR_VALUES
     return Recipe(
-        settings=manifest.training,
+        settings=TrainingSettings(**tuned) if is_private else manifest.training,
         pieces=tuple(manifest.pieces().columns.tolist()),
         table=basis if isinstance(basis, Pieces) else None,
         groups=groups if manifest.basis == "identity" else 0,
-        has_prior=_has_prior(manifest),
+        has_prior=is_private or _has_prior(manifest),
+        units=UNITS if is_private and not manifest.layers else 0,
         first_scale=manifest.first_scale,
         newest=newest,
         start=None if manifest.start is None else manifest.initial_model(),

@@ -251,6 +251,8 @@ class TrainedModel(UsableModel):
     """A model with float parameters f32[d]. Raises StateError if its parts do not fit together.
 
     shared: the parameters of the cluster's model, if this is a device's own model.
+    is_shared_linear: whether that lacks a hidden layer. Only with privacy can the two differ in
+        this, and files then never have both.
     stands_for: the cluster's present model, if this one has an earlier manifest or scale. Files do
         not keep it.
     """
@@ -266,6 +268,7 @@ class TrainedModel(UsableModel):
     shared: Floats | None = None
     stands_for: "TrainedModel | None" = None
     experience: Experience | None = None
+    is_shared_linear: bool = False
 
     def __attrs_post_init__(self) -> None:
         _check("parameters", self.parameters, self.manifest.model().parameters)
@@ -282,6 +285,7 @@ class TrainedModel(UsableModel):
             parameters=parameters,
             temperature=temperature,
             shared=self.parameters,
+            is_shared_linear=not self.manifest.layers,
         )
 
     def as_shared(self) -> "TrainedModel":
@@ -290,7 +294,10 @@ class TrainedModel(UsableModel):
             return attrs.evolve(self.stands_for, known=self.known, state=self.state)
         if self.shared is None:
             return attrs.evolve(self, experience=None) if self.reveals_rows else self
-        manifest = self._manifest_for(self.shared)
+        if self.is_shared_linear and self.manifest.layers:
+            manifest = self.manifest.with_layers((), needed_start(self.manifest))
+        else:
+            manifest = self._manifest_for(self.shared)
         return TrainedModel(manifest, self.shared, self.scale, self.known, self.state)
 
     def _manifest_for(self, parameters: Floats) -> Manifest:

@@ -3,8 +3,9 @@
 Commands load this file to show their help, so it does not import NumPy.
 """
 
-from collections.abc import Iterable
-from typing import Final, Literal
+from collections.abc import Iterable, Mapping
+from types import MappingProxyType
+from typing import Any, Final, Literal
 
 import attrs
 
@@ -19,6 +20,14 @@ SCHEDULE_STEPS_MAX: Final = 10**9
 # Squared errors can make steps longer and longer. With a deviation of 1, gradients are below this
 # limit unless that happens. With the limit, windows of 200 inputs learn at the default rate.
 VALUES_CLIP_NORM: Final = 4.0
+# The hidden units and the settings that are tuned on tables (scripts/bench/tables).
+UNITS: Final = 32
+TUNED_FOR_CLASSES: Final[Mapping[str, Any]] = MappingProxyType(
+    {"learning_rate": 0.2, "batch_size": 32, "local_steps": 10}
+)
+TUNED_FOR_VALUES: Final[Mapping[str, Any]] = MappingProxyType(
+    {"learning_rate": 0.2, "batch_size": 32, "weight_decay": 0.002, "clip_norm": 1.0}
+)
 
 
 def check_flag(_: object, attribute: "attrs.Attribute[bool]", value: bool) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,11 +15,10 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.schema import Schema
+from gossipfl.learning.training_fields import UNITS
 from gossipfl.tasks.naive import Guess, best_guess
 from gossipfl.tasks.reports import Assessment
 from gossipfl.tasks.sensitivity import Sensitivity
-
-UNITS: Final = 32
 
 
 class Fitter:

@@ -184,6 +184,54 @@ async def test_with_privacy_files_get_the_new_shared_model(cluster, autojump_clo
     assert (await stored(a)).reveals_rows
 
 
+async def switch_privacy_on(cluster: Drafted, machine: Machine, scale) -> None:
+    """Returns when the own model on the new shared one answers."""
+    schema = evolve(machine.agent.context.agreement.schema, independent=True, input_scale=scale)
+    private = {"privacy": parse_privacy("epsilon=1,alone"), "training": TrainingSettings()}
+    await define(cluster, machine, schema=schema, standardise="example", layers=(), **private)
+    await until(lambda: not is_former(machine), within_s=200)
+
+
+@pytest.fixture
+def _early_handover(monkeypatch) -> None:
+    monkeypatch.setattr(Handover, "is_due", lambda *_, awaits_own, **__: not awaits_own)
+
+
+@pytest.mark.usefixtures("_early_handover")
+async def test_privacy_keeps_the_class_of_another_device_until_it_is_withdrawn(
+    cluster, autojump_clock, tmp_path
+):
+    b = cluster.found_by("b", data=write(tmp_path / "b.csv", *CENTRES), target="state")
+    a = cluster.admit("a", data=write(tmp_path / "a.csv", "idle", "cutting"))
+    async with cluster.open():
+        await until(lambda: a.agent.model.rounds > 60, within_s=120)
+        await cluster.stop(b)
+        await switch_privacy_on(cluster, a, [(10, 9)] * len(CENTRES["idle"]))
+        for forgets_before in (None, "2026-01-01", "2026-01-01"):
+            await cluster.stop(a)
+            a.config = evolve(a.config, forget_before=forgets_before)
+            cluster.start(a)
+            await until(
+                lambda: a.agent.jobs[0].answering.own.fits and not is_former(a), within_s=90
+            )
+            await trio.sleep(5)
+            assert names(a, "cutting")
+            assert names(a, "jammed") == (forgets_before is None)
+            assert answering(a).encode() == answering(a, shared=True).encode()
+
+
+@pytest.mark.usefixtures("_early_handover")
+async def test_privacy_keeps_the_range_of_another_device(cluster, autojump_clock, tmp_path):
+    b = cluster.found_by("b", data=log(tmp_path / "b.csv", 3), target="power")
+    log(tmp_path / "b.csv", 0, flows=(0, 2))
+    a = cluster.admit("a", data=log(tmp_path / "a.csv", 3, flows=(5, 10)))
+    async with cluster.open():
+        await until(lambda: a.agent.model.rounds > 100, within_s=200)
+        await cluster.stop(b)
+        await switch_privacy_on(cluster, a, [(8, 6)])
+        assert answering(a).outputs(np.float32([[1], [8]]))[:, 0] == pytest.approx([0, 24], abs=1.5)
+
+
 async def test_rows_that_move_the_scale_at_a_restart_spoil_no_answer(
     cluster, autojump_clock, tmp_path
 ):

@@ -13,6 +13,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.block import is_newest_block
 from gossipfl.data.sampling.stamps import is_time, moments_of_rows
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.fleet.gain import describe_gain, describe_growth
 from gossipfl.gossip.mixing.model import NodeModel
@@ -299,6 +300,9 @@ class RowExaminer:
         if self._fitted_scale is not None:
             inverses = self._fitted_scale.inverse_deviation
             risen /= float(inverses[place % len(inverses)])
+        elif self._schema.input_scale:
+            _, deviation = self._schema.input_scale[place]
+            risen *= deviation / ExampleScale.factor(self._schema.inputs)
         column = self._schema.row_names[place]
         self._context.observer.emit("data.corrected", column=column, risen=round(risen, 4))
 

@@ -8,6 +8,7 @@ The first of these that exists answers:
 4. The shared model with the device's offsets.
 """
 
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -15,6 +16,7 @@ import numpy as np
 from attrs import astuple, evolve
 
 from gossipfl.cluster.own_models import open_own_training
+from gossipfl.cluster.teachers import as_teacher
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.data.dataset import Dataset
@@ -30,6 +32,7 @@ from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.learning.learner import NO_OFFSETS, Learner
 from gossipfl.learning.own.stored import OWN_TEMPERATURE
 from gossipfl.learning.own.training import OwnTraining
+from gossipfl.learning.own.unmet.keeping import Teacher
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.registry import task_of
@@ -48,7 +51,9 @@ class AnsweringModel:
     def __init__(self, context: JobContext, model: NodeModel, releases: Releases) -> None:
         manifest = context.job.manifest
         kept = context.saved.kept
-        self.own = _open_own(context, model.training.learner)
+        self._teachers = stored.read_teachers(manifest, kept) if manifest else []
+        self._has_stored_teachers = bool(self._teachers)
+        self.own = _open_own(context, model.training.learner, self._translate_teachers)
         packed = self._stored_experience = kept.get(stored.EXPERIENCE)
         self.experience = stored.read_experience(manifest, packed) if manifest else None
         self._context = context
@@ -125,6 +130,14 @@ class AnsweringModel:
     def forget_former(self) -> None:
         """Let the present models answer at once, because former knowledge is unwanted."""
         self._former = None
+        self._teachers = []
+
+    def _translate_teachers(self) -> list[Teacher]:
+        if self._manifest is None or self._inputs is None:
+            return []
+        if self._release != self._progress.release:  # `review` drops them only after this fit
+            return []
+        return [as_teacher(model, self._manifest, self._inputs.scale) for model in self._teachers]
 
     def _follow_withdrawals(self) -> None:
         """A fixed model would keep what the owner has withdrawn since it was made."""
@@ -146,7 +159,7 @@ class AnsweringModel:
         self._follow_withdrawals()
         self._fitted = self._fix_own(average)
         if self._former is not None and await self._gives_way(self._former):
-            self.forget_former()
+            self._former = None
         self._progress.own = None if self.fixed is None else self.fixed.own
 
     def _fix_own(self, average: Vector) -> FixedModel | None:
@@ -193,6 +206,9 @@ class AnsweringModel:
         values = self._encode_changes()
         values[stored.TEMPERATURE] = self._progress.temperature
         values[stored.OFFSETS] = self._progress.offsets.tolist()
+        if self._has_stored_teachers and not self._teachers:
+            values[stored.TEACHERS] = None
+            self._has_stored_teachers = False
         if self._withdrawals != self._stored_withdrawals:
             values[stored.WITHDRAWALS] = self._stored_withdrawals = self._withdrawals
         if self.experience and (packed := self.experience.encode()) != self._stored_experience:
@@ -216,7 +232,9 @@ class AnsweringModel:
         return removed | values
 
 
-def _open_own(context: JobContext, learner: Learner) -> OwnTraining | None:
+def _open_own(
+    context: JobContext, learner: Learner, teachers: Callable[[], Sequence[Teacher]]
+) -> OwnTraining | None:
     manifest = context.job.manifest
     if manifest is None or not context.job.rows or not task_of(manifest.schema).is_supervised:
         return None
@@ -227,4 +245,5 @@ def _open_own(context: JobContext, learner: Learner) -> OwnTraining | None:
         adapts=config.own_offsets,
         holds_out=config.validation > 0,
         newest=config.newest_rows,
+        teachers=teachers,
     )

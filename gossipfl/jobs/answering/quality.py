@@ -117,6 +117,7 @@ class Quality:
             may_train=may_train,
             spared_rounds=self._progress.spared_rounds,
             has_company=self._model.has_company,
+            has_gaps=self._rehearsing is None or self._rehearsing.has_gaps,
         )
 
     def _follow_rows(self, statistics: Sequence[Moments]) -> None:

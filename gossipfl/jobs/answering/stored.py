@@ -1,6 +1,6 @@
 """How a database keeps the model that answers, and passes it on to that of the next definition."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -10,6 +10,7 @@ from attrs import astuple, evolve
 
 from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.cluster.measured.experience import Experience, decode_experience
+from gossipfl.cluster.teachers import can_teach
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector, pack_floats, unpack_floats
 from gossipfl.data.transforms.statistics import MomentSet, Scale
@@ -18,6 +19,7 @@ from gossipfl.jobs.answering.handover import Handover
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.own import stored as stored_own
+from gossipfl.learning.own.training import FIRST_ROUND
 from gossipfl.runtime.state.saved import ANSWERING_BASE, UNREADABLE, ModelCheckpoint, Saved
 from gossipfl.tasks.live.registry import live_task
 
@@ -27,6 +29,7 @@ OFFSETS: Final = "offsets"
 HANDOVER: Final = "handover"
 WITHDRAWALS: Final = "withdrawals"
 EXPERIENCE: Final = "experience"
+TEACHERS: Final = "teachers"
 NAMES: Final = ANSWERING_BASE, HANDOVER, *stored_own.NAMES
 
 
@@ -109,7 +112,8 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
     if live_task(new).can_accept:
         return {}
     try:
-        fixed = read_snapshot(old, saved).as_fixed(old).translated(new)
+        snapshot = read_snapshot(old, saved)
+        fixed = snapshot.as_fixed(old).translated(new)
     except (StateError, Untrusted):  # training had diverged, or the start is lost
         return {}
     if fixed is None:
@@ -119,11 +123,31 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
     pending = read_handover(saved.kept) or Handover(ready_round=0)
     handover = pending.followed_by(old, new, rounds, had_company=had_company)
     values = encode_fixed(fixed, new) | {HANDOVER: astuple(handover)}
+    teachers = read_teachers(old, saved.kept)
+    if new.protection.measures and had_company and rounds >= FIRST_ROUND:
+        # The last one is the oldest, which can have learnt without any noise.
+        with suppress(StateError):  # only the fixed model has survived a divergence
+            teachers = [snapshot.shared(old), *teachers[-1:]]
+    if packed := _encode_teachers(teachers, new):
+        values[TEACHERS] = packed
     if WITHDRAWALS in saved.kept:
         values[WITHDRAWALS] = saved.kept[WITHDRAWALS]
     if EXPERIENCE in saved.kept and _meaning(old) == _meaning(new):
         values[EXPERIENCE] = saved.kept[EXPERIENCE]
     return values
+
+
+def read_teachers(manifest: Manifest, kept: Mapping[str, Any]) -> list[TrainedModel]:
+    """The former shared models, see cluster/teachers.py."""
+    with suppress(StateError, TypeError):
+        return [decode_base(packed, manifest) for packed in kept.get(TEACHERS) or ()]
+    return []
+
+
+def _encode_teachers(teachers: Sequence[TrainedModel], new: Manifest) -> list[bytes]:
+    translated = filter(None, (FixedModel(teacher).translated(new) for teacher in teachers))
+    models = [fixed.base for fixed in translated]
+    return [encode_base(model, new) for model in models if can_teach(model.manifest, new)]
 
 
 def _meaning(manifest: Manifest) -> object:

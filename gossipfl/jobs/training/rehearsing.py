@@ -41,6 +41,7 @@ class Rehearsing:
     claims: what the node may know from others.
     met: what other devices and its own lost rows have held.
     described: the other devices that publish summaries, named as in input statistics.
+    has_gaps: whether a device teaches without exact summaries.
     may_decay: False while the model may know something that neither rows nor summaries describe,
         as from a node of an earlier release. The weight decay of prior.py would soon erase that.
     """
@@ -61,6 +62,7 @@ class Rehearsing:
         self.claims: Sequence[Claim] = ()
         self.met: tuple[Met, ...] = ()
         self.described: set[bytes] = set()
+        self.has_gaps = False
         self._is_all_described = False
         self._peers = peers
         self._context = context
@@ -95,13 +97,20 @@ class Rehearsing:
             return
         self._state = state
         # Messages change these two meanwhile, so the thread gets copies.
-        contents = self._summaries.others()
+        contents = self._contents()
         statistics = self._moments.entries()
         published, has_news = await inputs.hold(lambda: self._update(contents, statistics))
         if has_news:
             self._own.store()
         if self._may_publish:
             self._publish(published)
+
+    def _contents(self) -> Mapping[bytes, bytes]:
+        return self._summaries.others()
+
+    def _rng(self) -> np.random.Generator:
+        """Equal summaries give equal rows, so a new reading does not disturb the training."""
+        return np.random.default_rng(int.from_bytes(self._context.own_key[:OWNER_BYTES]))
 
     def _is_ready(self) -> bool:
         """Whether summaries may leave. A device that sleeps often makes few rounds in each run."""
@@ -129,12 +138,12 @@ class Rehearsing:
         past = [memory.past for memory in self._own.memories.values()]
         self.met = met_in_summaries([*chain(*past, *others.values())], self._manifest)
         self.described = {key[:OWNER_BYTES] for key, content in contents.items() if content}
-        # Equal summaries then give equal rows, so a new reading does not disturb the training.
-        rng = np.random.default_rng(int.from_bytes(self._context.own_key[:OWNER_BYTES]))
+        rng = self._rng()
         coverage = self._find_coverage(rng)
         if coverage is not None:
             self._rehearse(own, [*others.values()], coverage, rng)
             undescribed = self._find_undescribed(statistics, others.keys())
+            self.has_gaps = bool(undescribed or self._manifest.protection.measures)
             regions = ((entry.mean, np.sqrt(entry.variance)) for entry in undescribed)
             has_all_regions = all(coverage.has_region(*region) for region in regions)
             self._is_all_described = self._has_all_classes(coverage) and has_all_regions

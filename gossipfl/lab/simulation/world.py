@@ -118,7 +118,9 @@ class Member:
         own = open_own_training(manifest, self.learner, adapts=True, holds_out=self._holds_out)
         if own is None:
             return None
-        own.finish(adapted, Moment(rounds=rounds, judges_held=False, has_company=False))
+        has_gaps = bool(manifest.protection.measures) or not manifest.can_rehearse
+        now = Moment(rounds=rounds, judges_held=False, has_company=False, has_gaps=has_gaps)
+        own.finish(adapted, now)
         return own.model
 
     def end_round(self) -> None:

@@ -45,7 +45,7 @@ class Basis:
         relevance = _relevance(ranks, wanted) * (spread > CONSTANT)
         sizes = np.sqrt(relevance / (relevance.sum() or 1.0)).astype(np.float32)
         lengths = np.sqrt(np.bincount(columns, np.square(factors) * features.var(0)))
-        gains = factors * (sizes / np.maximum(lengths, DEVIATION_MIN))[columns]
+        gains = factors * (sizes / np.maximum(lengths, DEVIATION_MIN * recipe.size))[columns]
         return cls(means=means, gains=gains.astype(np.float32))
 
     def values(self, features: Floats) -> Floats:

@@ -10,10 +10,11 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
-from gossipfl.learning.settings import TrainingSettings
+from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.trainer.model_rows import ModelRows
 
 # A candidate with less than this share of the likeliest one's probability is left out. This keeps
 # the lone networks out of most models of values.
@@ -117,15 +118,28 @@ FOR_RIDGE_CLASSES: Final = Candidates(
 )
 # Logits grow without limit. A correction of their "errors" would undo the shared model.
 FOR_LINEAR_CLASSES: Final = attrs.evolve(FOR_RIDGE_CLASSES, votes=True)
+# A linear shared model below hidden units of the device's own has the candidates of both kinds.
+FOR_WIDENED_CLASSES: Final = attrs.evolve(
+    FOR_LINEAR_CLASSES, mixes=(*FOR_CLASSES.mixes, *FOR_LINEAR_CLASSES.mixes)
+)
 
 
-def candidates_for(spec: Sequential, settings: TrainingSettings) -> Candidates:
-    is_linear = len(spec.layers) == 1
+def candidates_for(spec: Sequential, recipe: Recipe) -> Candidates:
+    is_linear = recipe.is_linear(spec)
     if spec.loss in VALUE_LOSSES:
         return FOR_LINEAR_VALUES if is_linear else FOR_VALUES
-    if settings.is_implicit:
+    if recipe.settings.is_implicit:
         return FOR_RIDGE_CLASSES
+    if recipe.units and len(spec.layers) == 1:
+        return FOR_WIDENED_CLASSES
     return FOR_LINEAR_CLASSES if is_linear else FOR_CLASSES
+
+
+def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:
+    """i64[..., n]: their number in each row, for the outputs [..., n, outputs]."""
+    if rows.spec.loss == "binary":
+        return np.asarray(((outputs > 0) != (rows.targets > 0)).sum(-1))
+    return np.asarray(outputs.argmax(-1) != rows.targets[:, 0], np.int64)
 
 
 def independence_of(values: Floats) -> float:

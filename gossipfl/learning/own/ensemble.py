@@ -25,15 +25,15 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Floats, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES
-from gossipfl.learning.own.choice import independence_of
+from gossipfl.learning.own.choice import independence_of, wrong_classes
 from gossipfl.learning.own.disturbance import find_disturbances
-from gossipfl.learning.own.fitting import RELIANCE_MIN, WRONG_ANSWERS_MIN, fit_own, wrong_classes
+from gossipfl.learning.own.fitting import RELIANCE_MIN, WRONG_ANSWERS_MIN, fit_own
 from gossipfl.learning.own.history import OLD_ROWS, History
 from gossipfl.learning.own.lone import translate_inputs
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.sensor import Offset, find_offset
-from gossipfl.learning.own.unmet import keep_unmet
+from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, keep_unmet
 from gossipfl.learning.own.weights import Kind, Weights
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -112,7 +112,7 @@ def fit_ensemble(
     *,
     operations: float = math.inf,
     former: Ensemble | None = None,
-    drawn: ModelRows | None = None,
+    elsewhere: Elsewhere = NOWHERE,
     twin: Term | None = None,
 ) -> Ensemble:
     """Fit all candidates, and give those for a new change their first weights. See `fit_own`.
@@ -124,7 +124,9 @@ def fit_ensemble(
     lone = {kind: model.lone for kind, model in former.models.items()} if former else {}
 
     def fit(rows: History, lone_of: Kind) -> OwnModel:
-        model = fit_own(rows, shared, recipe, operations, lone.get(lone_of, ()), drawn=drawn)
+        model = fit_own(
+            rows, shared, recipe, operations, lone.get(lone_of, ()), elsewhere=elsewhere
+        )
         lone[lone_of] = model.lone
         return model
 
@@ -132,7 +134,7 @@ def fit_ensemble(
     common = Term.of(spec, shared.copy()) if can_join(spec) else None
     models = {Kind.OWN: own, Kind.SHARED: OwnModel(spec, shared.copy(), term=common)}
     if twin is not None and common is not None:
-        kept = keep_unmet(twin, common, history, drawn)
+        kept = keep_unmet(twin, common, history, recipe, elsewhere)
         models[Kind.TWIN] = OwnModel(spec, kept.parameters(spec), uses_shared=False, term=kept)
     recent = int(RECENT_SHARE * len(history))
     if evidence.has_rows and spec.loss in VALUE_LOSSES and common and recent >= OLD_ROWS:

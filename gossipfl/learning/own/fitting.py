@@ -20,19 +20,19 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Floats, Indices, Vector
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
-from gossipfl.learning.own.choice import candidates_for, independence_of
+from gossipfl.learning.own.choice import candidates_for, independence_of, wrong_classes
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
 from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join
-from gossipfl.learning.own.rare import (
+from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.own.regression import Regression, regress, robust_weights
+from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, keep_unmet
+from gossipfl.learning.own.unmet.rare import (
     find_rare,
     raise_small_classes,
 )
-from gossipfl.learning.own.recipe import Recipe
-from gossipfl.learning.own.regression import Regression, regress, robust_weights
-from gossipfl.learning.own.unmet import keep_unmet
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # The logit with which a correction votes for a class of which it is sure.
@@ -56,14 +56,13 @@ def fit_own(
     operations: float = math.inf,
     lone: Sequence[Term] = (),
     *,
-    drawn: ModelRows | None = None,
+    elsewhere: Elsewhere = NOWHERE,
 ) -> OwnModel:
     """The own model on the shared one f32[d]. The result depends only on the arguments.
 
     history: at least ROWS_MIN rows.
     operations: about the most multiply-adds for a model that cannot be joined with a correction.
     lone: that of an earlier result for the same rows, which saves most of the time.
-    drawn: the rows that the device rehearses.
     """
     spec = history.spec
     if not can_join(spec):
@@ -82,7 +81,7 @@ def fit_own(
         if fresh.new_errors.sum() + WRONG_ANSWERS_MIN < fit.new_errors.sum() / 2:
             fit = fresh
             own = of_fresh
-    own = keep_unmet(own, common, history, drawn).merged()
+    own = keep_unmet(own, common, history, recipe, elsewhere).merged()
     return OwnModel(
         spec,
         own.parameters(spec),
@@ -163,10 +162,9 @@ class _Fit:
         self._wanted = _wanted(self.sample)
         self._shared = shared
         self._of_shared = shared.outputs(self.sample.features)
-        self._candidates = candidates_for(spec, recipe.settings)
-        is_linear = len(spec.layers) == 1
+        self._candidates = candidates_for(spec, recipe)
         self.lone = lone
-        if is_linear:
+        if recipe.is_linear(spec):
             self.lone = [shared.times(0.0)] * PARTS
         elif not lone:
             self.lone, self.operations = train_lone_networks(history, self.sample, recipe)
@@ -254,13 +252,6 @@ class _Fit:
             return self._candidates.weigh(losses, 1e-12, rows, self._is_held)
         losses = wrong_classes(self.sample, outputs) * self._weights
         return self._candidates.weigh(losses, WRONG_ANSWERS_MIN, 1, self._is_held)
-
-
-def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:
-    """i64[..., n]: their number in each row, for the outputs [..., n, outputs]."""
-    if rows.spec.loss == "binary":
-        return np.asarray(((outputs > 0) != (rows.targets > 0)).sum(-1))
-    return np.asarray(outputs.argmax(-1) != rows.targets[:, 0], np.int64)
 
 
 def _wanted(rows: ModelRows) -> Exact:

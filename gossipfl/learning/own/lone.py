@@ -107,7 +107,7 @@ class Frame:
         spec = rows.spec
         spread = rows.features.std(0)
         factors = 1 / np.maximum(spread, CONSTANT if recipe.pieces else DEVIATION_MIN)
-        factors[recipe.readings(spec.inputs) :] = PIECES_FACTOR
+        factors[recipe.readings(spec.inputs) :] = PIECES_FACTOR / recipe.size
         factors[spread < CONSTANT] = 0  # no row would correct their random weights
         levels = np.zeros(spec.outputs)
         deviations = np.ones(spec.outputs)

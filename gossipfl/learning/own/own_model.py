@@ -40,8 +40,9 @@ def layers_for(spec: Sequential, parameters: int) -> tuple[Layer, ...]:
         return spec.layers[:-1]
     units, rest = divmod(parameters - spec.outputs, spec.inputs + 1 + spec.outputs)
     match spec.layers:
-        case (Dense(each=False), ReLU(), Dense(each=False)) if units > 0 and not rest:
-            return perceptron((units,))
+        case (Dense(each=False),) | (Dense(each=False), ReLU(), Dense(each=False)):
+            if units > 0 and not rest:
+                return perceptron((units,))
     raise ValueError("the parameters do not suit the layers")
 
 
@@ -56,7 +57,7 @@ def with_layers(spec: Sequential, layers: Sequence[Layer]) -> Sequential:
 class OwnModel:
     """A whole model, which contains the shared one as it was at the fit.
 
-    spec: that of the shared model. The vector can have a wider hidden layer.
+    spec: that of the shared model. The vector can have a hidden layer, or a wider one.
     temperature: see learning/calibration.py.
     operations: the multiply-adds that the fit took.
     uses_shared: False if it mostly consists of terms that owe nothing to the shared model.
@@ -178,9 +179,9 @@ class Term:
         return attrs.evolve(self, offsets=self.offsets + offsets)
 
     def parameters(self, spec: Sequential) -> Vector:
-        """The term as a model like `spec`; see `layers_for`. A linear one has no units."""
+        """The term as a model like `spec`; see `layers_for`."""
         parts = [self.slopes, self.offsets]
-        if len(spec.layers) > 1:
+        if len(spec.layers) > 1 or len(self.biases):
             # A slope takes two units, since x = relu(x) - relu(-x).
             ones = np.eye(spec.outputs)
             weights = np.concatenate([self.weights, self.slopes, -self.slopes])

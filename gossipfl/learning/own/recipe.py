@@ -6,6 +6,7 @@ import numpy as np
 from gossipfl.common.arrays import Indices, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
+from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.settings import TrainingSettings
 
 
@@ -18,6 +19,8 @@ class Recipe:
     groups: number of scales that the inputs owe to the cluster, see `groups_of`. 0 without any.
     has_prior: whether the shared model has the weight decay of `prior_decay`.
     first_scale: see `Sequential.initial`.
+    units: of the hidden layer that the device would have alone, if the shared model has none to
+        spare it noise. Otherwise 0.
     newest: number of rows at the end to prefer, as the `Trainer` does.
     start: f32[d], the trained model with which the cluster began, if any. A device alone would have
         it too, so it takes the place of the random weights.
@@ -29,8 +32,18 @@ class Recipe:
     groups: int = 0
     has_prior: bool = False
     first_scale: float = 1.0
+    units: int = 0
     newest: int = 0
     start: Vector | None = attrs.field(default=None, eq=False)
+
+    @property
+    def size(self) -> float:
+        """The deviation of a reading in the whole cluster, and the rise of a piece."""
+        return 1.0 if self.table is None else self.table.size
+
+    def is_linear(self, spec: Sequential) -> bool:
+        """Whether the own model on this shared one has to stay without hidden units."""
+        return len(spec.layers) == 1 and not self.units
 
     def readings(self, inputs: int) -> int:
         """Number of the first inputs that are no pieces."""

@@ -6,7 +6,7 @@ more steps. After each fit, the next one waits until the rounds have paid for it
 Meanwhile the own model follows the shared one, as long as the rows stay the same.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 import attrs
@@ -23,6 +23,7 @@ from gossipfl.learning.own.noise import noise_of
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.twin import Twin, fit_twin, twin_steps
+from gossipfl.learning.own.unmet.keeping import Elsewhere, Teacher
 from gossipfl.learning.own.weights import Kind, Weights
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -82,6 +83,7 @@ class Moment:
     has_new_rows, change: see `Evidence`.  order: returns that of `History`.
     judges_held: whether `OwnTraining.held_outputs` are needed.
     has_company: whether the node has learnt from others. A lone node needs no twin.
+    has_gaps: see `Elsewhere`.
     """
 
     rounds: int
@@ -94,6 +96,7 @@ class Moment:
     order: Callable[[], Indices | None] = lambda: None
     judges_held: bool = True
     has_company: bool = True
+    has_gaps: bool = False
 
     @property
     def usual_rounds(self) -> float:
@@ -119,10 +122,16 @@ class OwnTraining:
         rows: Callable[[], tuple[ModelRows, ModelRows | None]],
         terms: Terms,
         drawn: Callable[[], ModelRows | None] = lambda: None,
+        teachers: Callable[[], Sequence[Teacher]] = tuple,
     ) -> None:
-        """rows: returns the present training rows and held-out rows.  drawn: the rehearsed ones."""
+        """rows: returns the present training rows and held-out rows.
+
+        drawn, teachers: return the rows and the former models of `Elsewhere`.
+        """
         self.rows = rows
         self._drawn = drawn
+        self._teachers = teachers
+        self._has_gaps = False
         self.model: OwnModel | None = None
         self.ensemble: Ensemble | None = None
         self.twin: Twin | None = None
@@ -191,7 +200,7 @@ class OwnTraining:
         self, rows: ModelRows, held: ModelRows | None, shared: Vector, now: Moment
     ) -> "OwnTraining":
         """The candidates that the device had with these rows. They share the present weights."""
-        past = OwnTraining(lambda: (rows, held), self._terms, self._drawn)
+        past = OwnTraining(lambda: (rows, held), self._terms, self._drawn, self._teachers)
         past.weights = self.weights
         past.twin_weights = self.twin_weights
         past.finish(shared, now)
@@ -207,6 +216,7 @@ class OwnTraining:
         # A release replaces what the cluster has learnt, so no own model may keep that alive.
         is_replaced = self._release not in (None, now.release)
         self._release = now.release
+        self._has_gaps = now.has_gaps
         rows, _ = self.rows()
         has_rows = len(rows) >= ROWS_MIN and self._terms.holds_out
         can_build = has_rows and bool(np.isfinite(shared).all())
@@ -335,7 +345,7 @@ class OwnTraining:
             evidence,
             operations=limit,
             former=self._former.get(key),
-            drawn=self._drawn(),
+            elsewhere=Elsewhere(self._drawn(), self._has_gaps, self._teachers()),
             twin=None if twin is None else twin.as_candidate(history, recipe),
         )
         self._former[key] = ensemble

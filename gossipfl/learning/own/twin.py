@@ -15,7 +15,7 @@ from gossipfl.common.arrays import Floats, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces, measure_knots, usual_pieces
 from gossipfl.data.transforms.statistics import Scale, apply
-from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
+from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.ensemble import Ensemble, Evidence, fit_ensemble
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import translate_inputs
@@ -67,7 +67,10 @@ class Encoding:
                 levels, deviations = _moments(sample.targets)
             if recipe.pieces:
                 pieces = Pieces(measure_knots(features, usual_pieces(readings)))
-                spec = Sequential(*spec.layers, shape=pieces.shape((readings,)), loss=spec.loss)
+                hidden = perceptron((recipe.units,)) if recipe.units else ()
+                spec = Sequential(
+                    *hidden, *spec.layers, shape=pieces.shape((readings,)), loss=spec.loss
+                )
         return cls(
             spec=spec,
             readings=spec.inputs if pieces is None else readings,

@@ -1,11 +1,10 @@
 """The defaults and the rival of a classifier."""
 
-from types import MappingProxyType
-
 import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.data.dataset import Dataset
+from gossipfl.learning.training_fields import TUNED_FOR_CLASSES
 from gossipfl.tasks.fitter import Fitter
 from gossipfl.tasks.naive import Guess
 
@@ -13,8 +12,7 @@ from gossipfl.tasks.naive import Guess
 class ClassFitter(Fitter):
     """See `Fitter`."""
 
-    # Tuned on tables (scripts/bench/tables).
-    tuned_training = MappingProxyType({"learning_rate": 0.2, "batch_size": 32, "local_steps": 10})
+    tuned_training = TUNED_FOR_CLASSES
 
     def naive_guess(
         self, train: Dataset, held: Dataset, reference: NDArray[np.float64] | None

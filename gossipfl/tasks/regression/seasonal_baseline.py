@@ -1,7 +1,5 @@
 """The seasonal baseline of a forecast: a mean of the same time on the last seven days."""
 
-from types import MappingProxyType
-
 import numpy as np
 
 from gossipfl.common.arrays import Exact
@@ -11,6 +9,7 @@ from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.examples import Examples, read_values
 from gossipfl.data.schema import Schema
+from gossipfl.learning.training_fields import TUNED_FOR_VALUES
 from gossipfl.tasks.fitter import Fitter
 from gossipfl.tasks.forecasting.components import DAYS, FADING
 
@@ -47,10 +46,7 @@ def seasonal_baseline(examples: Examples, schema: Schema, given: FileFormat) -> 
 class ValueFitter(Fitter):
     """Compares models that forecast one later row with the seasonal baseline."""
 
-    # Tuned on tables (scripts/bench/tables).
-    tuned_training = MappingProxyType(
-        {"learning_rate": 0.2, "batch_size": 32, "weight_decay": 0.002, "clip_norm": 1.0}
-    )
+    tuned_training = TUNED_FOR_VALUES
 
     def reference(self, examples: Examples, given: FileFormat) -> Exact | None:
         return seasonal_baseline(examples, self.schema, given)

@@ -13,6 +13,7 @@ from gossipfl.learning.own.own_model import OwnModel, Term
 from gossipfl.learning.own.regression import robust_weights
 from gossipfl.learning.own.sensor import find_offset
 from gossipfl.learning.own.twin import fit_twin
+from gossipfl.learning.own.unmet.keeping import Elsewhere
 from gossipfl.learning.own.weights import EXPERTS, PRIOR, Kind, Weights
 from tests.learning.own.devices import (
     INPUTS,
@@ -143,7 +144,9 @@ def test_a_twin_that_has_won_still_has_the_values_of_others(shared):
     drawn = unmet.take(slice(200))
     twin = fit_twin(history, RECIPE)
     term = twin.as_candidate(history, RECIPE)
-    ensemble = fit_ensemble(history, shared, RECIPE, Evidence(), twin=term, drawn=drawn)
+    ensemble = fit_ensemble(
+        history, shared, RECIPE, Evidence(), twin=term, elsewhere=Elsewhere(drawn)
+    )
     test = unmet.take(slice(200, None))
     assert judged(twin, test).error > 1
     assert judged(ensemble.mix(only(Kind.TWIN)), test).error < 0.3

@@ -15,8 +15,13 @@ from gossipfl.learning.own.lone import Frame, train_lone_networks
 from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network, training_operations
 from gossipfl.learning.own.noise import noise_of
 from gossipfl.learning.own.own_model import Term
-from gossipfl.learning.own.rare import find_handicaps, find_rare, keep_rare, raise_small_classes
 from gossipfl.learning.own.regression import regress
+from gossipfl.learning.own.unmet.rare import (
+    find_handicaps,
+    find_rare,
+    keep_rare,
+    raise_small_classes,
+)
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.prior import prior_decay, with_decay
@@ -234,7 +239,7 @@ def test_the_weight_decay_falls_with_the_rows_and_has_limits():
 @pytest.mark.parametrize("hidden", [(), (16,)])
 @pytest.mark.parametrize("loss", ["squared-error", "cross-entropy"])
 def test_candidates_prefer_the_shared_model_can_do_without_it_and_amplify_nothing(loss, hidden):
-    candidates = candidates_for(model(2, loss, hidden), SETTINGS)
+    candidates = candidates_for(model(2, loss, hidden), RECIPE)
     usual, *others = candidates.mixes
     assert usual.shared > 0
     assert usual.prior == max(candidates.penalties.values()) == 1
@@ -261,7 +266,7 @@ def test_rows_that_alternate_or_never_change_count_fully():
 
 
 def test_candidates_without_any_error_keep_their_priors():
-    candidates = candidates_for(VALUES, SETTINGS)
+    candidates = candidates_for(VALUES, RECIPE)
     losses = np.zeros((len(candidates.penalties), len(candidates.mixes), 1000))
     priors = np.array([*candidates.penalties.values()])
     probabilities = candidates.weigh(losses, 1e-12, 1, np.ones(1000, bool))
@@ -287,7 +292,7 @@ def test_a_term_answers_as_its_basis_with_any_coefficients():
 @pytest.mark.parametrize("hidden", [(), (16,)])
 @pytest.mark.parametrize(("loss", "power"), [("squared-error", 15), ("cross-entropy", 6)])
 def test_no_number_of_rows_makes_a_small_advantage_certain(loss, power, hidden):
-    candidates = candidates_for(model(2, loss, hidden), SETTINGS)
+    candidates = candidates_for(model(2, loss, hidden), RECIPE)
     losses = np.ones((len(candidates.penalties), len(candidates.mixes), 1))
     losses[:, 0] = 50 ** (1 / power)
     usual, other, *_ = candidates.weigh(losses, 1e-12, 1e9, np.zeros(1, bool)).sum(0)

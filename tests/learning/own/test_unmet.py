@@ -7,9 +7,10 @@ from gossipfl.learning.own.fitting import fit_own
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term
-from gossipfl.learning.own.rare import lean_on_shared
-from gossipfl.learning.own.unmet_classes import keep_classes
-from gossipfl.learning.own.unmet_values import keep_values
+from gossipfl.learning.own.unmet.classes import keep_classes
+from gossipfl.learning.own.unmet.keeping import Elsewhere
+from gossipfl.learning.own.unmet.rare import lean_on_shared
+from gossipfl.learning.own.unmet.values import keep_values
 from gossipfl.learning.trainer.model_rows import ModelRows
 from tests.learning.own.devices import (
     CENTRES,
@@ -37,7 +38,7 @@ def fit_in_cluster(own_law, drawn_law=lambda values: values):
     history = History(values(400, 2, own_law))
     drawn = storm(300, 3)
     drawn.targets[:] = drawn_law(drawn.targets)
-    return [fit_own(history, shared, RECIPE, drawn=rows) for rows in (None, drawn)]
+    return [fit_own(history, shared, RECIPE, elsewhere=Elsewhere(rows)) for rows in (None, drawn)]
 
 
 def error(own, rows: ModelRows, level: float = 0.0) -> float:
@@ -66,7 +67,14 @@ def test_an_idle_device_takes_the_range_of_a_cluster_that_knows_its_idling(rippl
     shared = Term(**ramp, slopes=ripple * units[1:], offsets=np.zeros(1))
     drawn = storm(256, 3)
     drawn.targets[:] = drawn.features[:, :1] - 4
-    own = keep_values(shared.times(0.0), shared, values(400, 2, lambda x: 0, 0.01), drawn)
+    own = keep_values(
+        shared.times(0.0),
+        shared,
+        values(400, 2, lambda x: 0, 0.01),
+        drawn,
+        drawn.features[:0],
+        can_bend=True,
+    )
     assert own.outputs(drawn.features).mean() / drawn.targets.mean() == pytest.approx(kept, abs=0.1)
 
 
@@ -81,7 +89,7 @@ def test_a_known_class_is_recognised_in_a_form_that_only_others_have_met():
     shared = train_network(cluster, CLASSES.initial(0), SETTINGS).parameters
     scores = []
     for drawn in (None, other_form(3)):
-        own = fit_own(History(classes(400, 2)), shared, RECIPE, drawn=drawn)
+        own = fit_own(History(classes(400, 2)), shared, RECIPE, elsewhere=Elsewhere(drawn))
         tests = classes(300, 4), other_form(5)
         scores.append([rows.judge_outputs(own.outputs(rows)).accuracy for rows in tests])
     (usual_before, form_before), (usual, form) = scores

@@ -21,11 +21,12 @@ import gossipfl
 from gossipfl.common.arrays import Exact
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.training import simulate_cluster
-from gossipfl.learning.own import basis, choice, fitting, unmet
+from gossipfl.learning.own import basis, choice, fitting
 from gossipfl.learning.own.choice import Candidates
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import train_lone_networks
 from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.own.unmet import keeping
 from gossipfl.learning.trainer import prior
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.training import Trainer
@@ -67,7 +68,7 @@ PARTS: Final[Mapping[str, Callable[[], Any]]] = {
     "lone networks": lambda: _candidates(_without_lone),
     "preference": lambda: _candidates(_with_equal_priors),
     "rare classes": lambda: patch.object(
-        unmet, "find_rare", lambda spec, _: np.zeros(spec.outputs, np.bool_)
+        keeping, "find_rare", lambda spec, _: np.zeros(spec.outputs, np.bool_)
     ),
     "rehearsed rows": lambda: patch.object(Trainer, "drawn_rows", lambda _: None),
 }

@@ -1,4 +1,4 @@
-"""Gives an own model the cluster's curve at the rehearsed rows, at the device's own level.
+"""Gives an own model the cluster's curve at rehearsed rows and probes, at the device's level.
 
 A ridge regression on the inputs, the hidden units and some hinges adds what is missing there, and
 hardly changes the answers to the own rows.
@@ -17,55 +17,72 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 # If the shared model varies less on the own rows than by this share of its way to the drawn ones,
 # these rows cannot judge it. A heating that has been off must still learn the winter.
 TELLING_SHARE: Final = 0.1
+# The share grows by up to this much if the shared model follows the own rows. Its imprecision in
+# calm conditions would otherwise look like a smaller machine.
+TRUSTED_SHARE: Final = 0.3
 PENALTY: Final = 1e-4
 # A hinge begins two deviations beyond this number of extreme readings, so it discloses no row.
 BORDER_ROWS: Final = 10
 HINGES_MAX: Final = 8
 
 
-def keep_values(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
-    """The own model, moved at each drawn row as far as its value and the shared model both ask.
+def keep_values(
+    own: Term, shared: Term, sample: ModelRows, drawn: ModelRows, probes: Floats, *, can_bend: bool
+) -> Term:
+    """The own model, moved at each row as far as two estimates both ask.
 
-    A summary is only a line, and the shared model can have learnt the level of another device.
+    One is the shared model at the device's level and size. The other is the value of a drawn row,
+    or for probes f32[m, inputs] the shared model at the device's level alone. No summary confirms
+    a probe, so it also has the tolerance by which that model misses the own answers.
+    can_bend: whether the result may have hidden units.
     """
+    features = np.concatenate([drawn.features, probes])
+    if not len(features):
+        return own
     answers = own.outputs(sample.features)
     noise = np.square(answers - sample.targets).mean(0)
-    expected = _calibrate(
-        shared.outputs(drawn.features), shared.outputs(sample.features), answers, noise
-    )
-    present = own.outputs(drawn.features)
-    lowest = np.minimum(expected, drawn.targets)
-    highest = np.maximum(expected, drawn.targets)
+    at_own = shared.outputs(sample.features)
+    changes = shared.outputs(features) - at_own.mean(0)
+    level = answers.mean(0)
+    expected = level + changes * _find_size(changes, at_own, answers, noise)
+    second = np.concatenate([drawn.targets, level + changes[len(drawn) :]])
+    misses = answers - at_own * _find_size(at_own - at_own.mean(0), at_own, answers, noise)
+    tolerance = np.zeros_like(expected)
+    tolerance[len(drawn) :] = misses.std(0)
+    lowest = np.minimum(expected, second) - tolerance
+    highest = np.maximum(expected, second) + tolerance
+    present = own.outputs(features)
     gaps = np.clip(present, lowest, highest) - present
     gap = np.square(gaps).mean()
     if not gap > noise.mean() > 0:
         return own
-    return _close(gaps, gap / noise.mean(), own, shared, sample, drawn.features)
+    further = Term.sum([shared, _hinges(sample, features)]) if can_bend else shared
+    return _close(gaps, gap / noise.mean(), own, further, sample, features)
 
 
-def _calibrate(at_drawn: Exact, at_own: Exact, answers: Exact, noise: Exact) -> Exact:
-    """The shared model's values f64[m, k] for the drawn rows, with the device's level and size.
+def _find_size(changes: Exact, at_own: Exact, answers: Exact, noise: Exact) -> Exact:
+    """The device's factor f64[k] for the changes f64[m, k] that the shared model expects.
 
     at_own, answers: f64[n, k], its values and the own model's for the own rows.
     noise: f64[k], a variance. The size is 1 unless the shared model varies by more than that.
     """
-    middle = at_own.mean(0)
-    changes = at_drawn - middle
-    prior = noise + np.square(TELLING_SHARE * changes).mean(0) + np.finfo(np.float32).tiny
-    covariance = ((at_own - middle) * answers).mean(0)
-    size = (covariance + prior) / (at_own.var(0) + prior)
-    return np.asarray(answers.mean(0) + np.maximum(size, 0) * changes)
+    tiny = np.finfo(np.float32).tiny
+    covariance = ((at_own - at_own.mean(0)) * (answers - answers.mean(0))).mean(0)
+    variances = at_own.var(0) * (answers.var(0) + noise) + tiny
+    explained = np.square(np.maximum(covariance, 0)) / variances
+    share = TELLING_SHARE + TRUSTED_SHARE * explained
+    prior = noise + np.square(share * changes).mean(0) + tiny
+    return np.asarray(np.maximum((covariance + prior) / (at_own.var(0) + prior), 0))
 
 
 def _close(
-    gaps: Exact, weight: float, own: Term, shared: Term, sample: ModelRows, drawn: Floats
+    gaps: Exact, weight: float, own: Term, further: Term, sample: ModelRows, drawn: Floats
 ) -> Term:
     """Add the gaps f64[n, outputs] at the drawn rows f32[n, inputs].
 
-    weight: of all own rows, where all drawn ones have 1.
+    weight: of all own rows, where all drawn ones have 1.  further: has more units to use.
     """
-    hinges = [_hinges(sample, drawn)] if len(sample.spec.layers) > 1 else []
-    units = Term.sum([own, shared, *hinges])
+    units = Term.sum([own, further])
     values = _functions(units, [sample.features, drawn])
     wanted = np.concatenate([np.zeros((len(sample), gaps.shape[1])), gaps])
     counts = [len(sample), len(drawn)]

@@ -1,6 +1,6 @@
-"""Gives an own model the classes of the rehearsed rows that the shared model knows.
+"""Gives an own model the classes that a teacher is sure of, at rehearsed rows and probes.
 
-A further head on the shared model's hidden units minimises a squared hinge loss: drawn rows gain a
+A further head on the teacher's hidden units minimises a squared hinge loss: drawn rows gain a
 lead for their class, and the own rows keep the lead of their answer.
 """
 
@@ -10,17 +10,16 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices, squared_distances
+from gossipfl.common.arrays import Exact, Indices
 from gossipfl.learning.own.own_model import Term
-from gossipfl.learning.own.rare import LOST_SHARE
+from gossipfl.learning.own.unmet.probes import are_apart
+from gossipfl.learning.own.unmet.rare import LOST_SHARE
 from gossipfl.learning.report import probabilities
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # Where classes overlap, their frequencies on the device decide. So a drawn row counts only if
-# the shared model is this sure of it, and if it lies this many usual distances from the own rows.
+# the shared model is this sure of it, and if it lies apart from the own rows.
 SURE: Final = 0.9
-APART: Final = 2.0
-COMPARED_ROWS: Final = 256
 # In logits.
 LEAD: Final = 1.0
 # Of all own rows, where all drawn ones have 1.
@@ -31,7 +30,7 @@ PASSES: Final = 30
 
 def keep_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
     """The own model with a further head, if it needs one.  shared: must have a hidden layer."""
-    drawn = drawn.take(np.flatnonzero(_are_apart(drawn.features, sample.features)))
+    drawn = drawn.take(np.flatnonzero(are_apart(drawn.features, sample.features)))
     if not drawn:
         return own
     classes = drawn.targets[:, 0].astype(np.int64)
@@ -53,15 +52,6 @@ def keep_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -
     units = np.concatenate([*map(shared.hidden, parts)], dtype=np.float64)
     heads, offsets = _fit_head(units, outputs, answers, wanted, weights)
     return Term.sum([own, attrs.evolve(shared, heads=heads, offsets=offsets)])
-
-
-def _are_apart(drawn: Floats, own: Floats) -> Flags:
-    """bool[n]: the drawn rows that are much further from the own rows than these lie apart."""
-    compared = own[:: math.ceil(len(own) / COMPARED_ROWS)].astype(np.float64)
-    to_nearest = np.sort(squared_distances(compared, compared))[:, 1]
-    usual = np.sort(to_nearest)[len(compared) // 2]
-    distances = squared_distances(drawn.astype(np.float64), compared).min(1)
-    return np.asarray(distances > APART**2 * usual)
 
 
 def _fit_head(

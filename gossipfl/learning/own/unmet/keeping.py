@@ -1,0 +1,129 @@
+"""Chooses the teachers of an own model, and the rows at which they are asked."""
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.records import frozen
+from gossipfl.learning.models.sequential import VALUE_LOSSES
+from gossipfl.learning.own.choice import wrong_classes
+from gossipfl.learning.own.history import History
+from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.own.unmet.classes import keep_classes
+from gossipfl.learning.own.unmet.probes import draw_probes, quantiles_of
+from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
+from gossipfl.learning.own.unmet.values import keep_values
+from gossipfl.learning.trainer.model_rows import ModelRows
+from gossipfl.learning.trainer.rehearsed import joined
+
+DRAWN_ROWS_MAX: Final = 256
+# A former model teaches while it has at most this share of the own rows more wrong than the shared
+# one. A model that lacks the classes of others has it easier there.
+WRONG_SHARE: Final = 0.15
+
+
+@frozen(eq=False)
+class Teacher:
+    """A former shared model, for the present inputs.
+
+    quantiles: of the readings that it has learnt, see `quantiles_of`.
+    is_known: bool[outputs], the classes or labels that it ever answers. All for values.
+    """
+
+    term: Term
+    quantiles: Floats
+    is_known: Flags
+
+
+@frozen(eq=False)
+class Elsewhere:
+    """What a device has about the conditions of others.
+
+    drawn: the rows that it rehearses.
+    has_gaps: whether the shared model can know something that no exact summary describes.
+    former: the shared models from before a protection made the cluster begin anew.
+    """
+
+    drawn: ModelRows | None = None
+    has_gaps: bool = False
+    former: Sequence[Teacher] = ()
+
+
+NOWHERE: Final = Elsewhere()
+
+
+def keep_unmet(
+    own: Term, shared: Term, history: History, recipe: Recipe, elsewhere: Elsewhere
+) -> Term:
+    """The own model with the teachers' answers where the device has no rows."""
+    is_rare = find_rare(history.spec, history.targets)
+    if not (elsewhere.drawn or elsewhere.has_gaps or elsewhere.former or is_rare.any()):
+        return own
+    places, _ = history.sample()
+    sample = history.take(places)
+    table = recipe.table if recipe.pieces else None
+    probes = sample.features[:0]
+    if table is not None and elsewhere.has_gaps:
+        probes = draw_probes(sample.features, table, quantiles_of(table))
+    pupil = _Pupil(sample, is_rare, can_bend=not recipe.is_linear(sample.spec))
+    own = pupil.learn(own, shared, probes, np.ones_like(is_rare), elsewhere.drawn)
+    for teacher in elsewhere.former:
+        if table is not None and _is_as_good(teacher.term, shared, sample):
+            probes = draw_probes(sample.features, table, teacher.quantiles)
+            own = pupil.learn(own, teacher.term, probes, teacher.is_known)
+    return own.plus(-find_handicaps(own, sample, is_rare)) if is_rare.any() else own
+
+
+@frozen(eq=False)
+class _Pupil:
+    """A device.  is_rare: see `find_rare`.  can_bend: whether its model may have hidden units."""
+
+    sample: ModelRows
+    is_rare: Flags
+    can_bend: bool
+
+    def learn(
+        self,
+        own: Term,
+        teacher: Term,
+        probes: Floats,
+        is_known: Flags,
+        drawn: ModelRows | None = None,
+    ) -> Term:
+        """probes: f32[m, inputs].  is_known: see `Teacher`."""
+        sample = self.sample
+        asked = _some(drawn) if drawn else sample.take(slice(0))
+        if sample.spec.loss in VALUE_LOSSES:
+            return keep_values(own, teacher, sample, asked, probes, can_bend=self.can_bend)
+        if self.is_rare.any():
+            of_own, of_teacher = keep_rare(own, teacher, sample, self.is_rare)
+            of_own[~is_known] = np.eye(len(is_known))[~is_known]
+            of_teacher[~is_known] = 0
+            own = Term.sum([own.times(of_own), teacher.times(of_teacher)])
+        if sample.spec.loss == "binary":
+            return own
+        if len(teacher.biases):
+            probes = probes[is_known[own.outputs(probes).argmax(1)]]
+            targets = np.ones((len(probes), asked.targets.shape[1]), np.float32)
+            targets[:, 0] = teacher.outputs(probes).argmax(1)
+            asked = joined(asked, ModelRows(asked.spec, probes, targets, asked.weighted))
+            own = keep_classes(own, teacher, sample, asked) if asked else own
+        return lean_on_shared(own, teacher, drawn, self.is_rare) if drawn else own
+
+
+def _is_as_good(former: Term, shared: Term, sample: ModelRows) -> bool:
+    """Whether the own rows support a former model. A changed law ends that."""
+    outputs = np.stack([term.outputs(sample.features) for term in (former, shared)])
+    if sample.spec.loss in VALUE_LOSSES:
+        of_former, of_shared = (outputs - sample.targets).var(1).sum(1)
+        return bool(of_former <= of_shared)
+    of_former, of_shared = wrong_classes(sample, outputs).mean(1)
+    return bool(of_former <= of_shared + WRONG_SHARE)
+
+
+def _some(rows: ModelRows) -> ModelRows:
+    return rows.take(slice(None, None, math.ceil(len(rows) / DRAWN_ROWS_MAX)))
