@@ -11,7 +11,11 @@ from weakref import WeakKeyDictionary
 import numpy as np
 
 from gossipfl.cluster.assessing.columns import Columns
-from gossipfl.cluster.assessing.doubt import added_variance, lowered_confidence
+from gossipfl.cluster.assessing.doubt import (
+    added_variance,
+    extrapolation_variance,
+    lowered_confidence,
+)
 from gossipfl.cluster.assessing.shapley import shapley_values
 from gossipfl.cluster.measured.intervals import LEVELS, NORMAL_WIDTHS
 from gossipfl.cluster.trained import UsableModel
@@ -87,7 +91,9 @@ def assess(
     columns = _columns_of(model)
     rows, is_missing = _filled(model, columns, rows, gaps or {})
     outputs = model.outputs(rows)
-    excess = columns.check.excess(rows)
+    beyond = columns.check.beyond_known(rows)
+    is_beyond = np.count_nonzero(beyond) > 0
+    excess = columns.check.excess(rows) if is_beyond else beyond
     stretch = np.ones((len(rows), 1))
     variance = np.zeros(outputs.shape)
     missing: list[tuple[str, ...]] = [()] * len(rows)
@@ -103,6 +109,8 @@ def assess(
         furthest = [names[0] if names else "" for names in far]
         pairs = zip(far, columns.named(is_unknown), strict=True)
         outside = [numbers + unknown for numbers, unknown in pairs]
+    if is_beyond and model.experience and model.experience.intervals:
+        variance += extrapolation_variance(model, beyond)
     low, high = _interval(model, outputs, level, variance, stretch)
     confidence = None
     if model.manifest.schema.classes and (model.experience or is_live):

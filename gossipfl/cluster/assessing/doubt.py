@@ -8,6 +8,7 @@ from gossipfl.cluster.assessing.columns import Columns
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Exact, Flags, Floats
 from gossipfl.data.dataset import pieces
+from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.report import probabilities
 
 
@@ -31,6 +32,17 @@ def added_variance(
             changes -= np.take_along_axis(changes, outputs[places].argmax(1)[:, None, None], 2)
         variance[places] = np.square(changes).mean(1)
     return variance
+
+
+def extrapolation_variance(model: UsableModel, beyond: Exact) -> Exact:
+    """f64[n, values] for inputs that lie f64[n, columns] deviations beyond the known readings.
+
+    No error is known there. This assumes that the model's slope is off by about one deviation of
+    the target for each deviation of an input.
+    """
+    schema = model.manifest.schema
+    deviations = deviations_of(schema.target_scale, schema.values).astype(np.float64)
+    return np.outer(np.square(beyond).sum(1), np.square(deviations))
 
 
 def _draw(model: UsableModel, background: Floats, rows: Floats, gaps: Flags) -> Floats:

@@ -53,6 +53,9 @@ class RangeCheck:
         self._names = [named[place] for place in limits]
         self._places = np.array([*limits], np.int64) - width  # in the last row of an example
         self._low, self._high, self._deviation = np.reshape([*limits.values()], (-1, 3)).T
+        self._known = self._low, self._high
+        if extent is not None and not schema.extractor:
+            self._known = tuple(extent[:, [*limits]].astype(np.float64))
 
     def find(self, features: Floats) -> list[str]:
         """The column that is furthest out, or "", for the last row of each example f32[n, inputs].
@@ -63,8 +66,15 @@ class RangeCheck:
 
     def excess(self, features: Floats) -> Exact:
         """f64[n, compared columns]: about how many deviations they are out, below REACH."""
+        return self._distance(features, self._low, self._high)
+
+    def beyond_known(self, features: Floats) -> Exact:
+        """The same from the ends of the known readings, without a margin."""
+        return self._distance(features, *self._known)
+
+    def _distance(self, features: Floats, low: Exact, high: Exact) -> Exact:
         readings = features.take(self._places, axis=1)
-        beyond = np.maximum(self._low - readings, readings - self._high)
+        beyond = np.maximum(low - readings, readings - high)
         deviations = np.fmax(beyond, 0) / self._deviation
         return np.asarray(deviations / (1 + deviations / REACH))
 

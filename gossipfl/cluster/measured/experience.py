@@ -102,11 +102,13 @@ def _imputer(parts: Any, width: int) -> Imputer:
 
 def _intervals(parts: Any, values: int) -> Intervals:
     shapes = {"centres": (values, -1), "errors": (values, -1), "factors": (values, len(LEVELS))}
-    intervals = Intervals(**_arrays(parts, {**shapes}))
+    of_ranges = {"edges": (values, BINS_MAX - 1), "range_factors": (values, BINS_MAX, len(LEVELS))}
+    intervals = Intervals(**_arrays(parts, {**shapes, **of_ranges}))
     bins = intervals.centres.shape[1]
     if bins != intervals.errors.shape[1] or bins > BINS_MAX:
         raise ValueError("each bin has one error")
-    if min(intervals.errors.min(), intervals.factors.min()) < 0:
+    widths = intervals.errors, intervals.factors, intervals.range_factors
+    if any(part is not None and part.min() < 0 for part in widths):
         raise ValueError("widths are not negative")
     return intervals
 

@@ -2,16 +2,19 @@
 
 An interval holds a quantile of the newest errors. Each miss raises that quantile, and each hit
 lowers it a little. The record of answers is replayed for this, so corrected labels leave no trace.
-Errors count relative to the usual error at their predicted value.
+Errors count relative to the usual error at their predicted value. Each range of answers has its
+own quantile (Mondrian conformal prediction), so the rows of an idle machine do not decide it for a
+running one.
 """
 
 import math
+from functools import lru_cache
 from typing import Final
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 
@@ -26,26 +29,44 @@ RATE: Final = 0.01
 BINS_MAX: Final = 5
 BIN_ROWS: Final = 25
 SHRINKAGE: Final = 0.2
+# A range that touches no other keeps its own quantile with this number of errors.
+APART_ERRORS_MIN: Final = 3
+# A rare range looks further back than WINDOW answers, and adapts faster with each of its own.
+RANGE_SHARE_MIN: Final = 0.25
 
 
 @frozen(eq=False)
 class Intervals:
     """centres, errors: f32[values, bins], ascending predictions and the usual error at each.
 
-    factors: f32[values, LEVELS], the half width in usual errors.
+    factors: f32[values, LEVELS], the half width in usual errors. Release 0.8 knows only these.
+    edges: f32[values, BINS_MAX - 1], the answers between the ranges.
+    range_factors: f32[values, BINS_MAX, LEVELS], the factors of each range.
     """
 
     centres: Floats
     errors: Floats
     factors: Floats
+    edges: Floats | None = None
+    range_factors: Floats | None = None
 
     def half_widths(self, values: Floats, level: float) -> Exact:
         """f64[n, values] for predictions f32[n, values].  level: in percent."""
+        weights = _level_weights(level)
         widths = np.empty(values.shape)
         for place, column in enumerate(values.T):
+            factors = self.factors[place]
+            if self.edges is not None and self.range_factors is not None:
+                factors = self.range_factors[place][self.edges[place].searchsorted(column)]
             usual = np.interp(column, self.centres[place], self.errors[place])
-            widths[:, place] = usual * np.interp(level, LEVELS, self.factors[place])
+            widths[:, place] = usual * (factors @ weights)
         return widths
+
+
+@lru_cache(16)
+def _level_weights(level: float) -> Exact:
+    """They interpolate between the LEVELS."""
+    return np.array([np.interp(level, LEVELS, unit) for unit in np.eye(len(LEVELS))])
 
 
 def calibrate(answers: Floats, targets: Floats) -> Intervals | None:
@@ -60,7 +81,7 @@ def calibrate(answers: Floats, targets: Floats) -> Intervals | None:
     return Intervals(*(np.minimum(part, UNLIMITED).astype(np.float32) for part in parts))
 
 
-def _calibrate_value(answers: Exact, errors: Exact) -> tuple[Exact, Exact, Exact]:
+def _calibrate_value(answers: Exact, errors: Exact) -> tuple[Exact, ...]:
     count = min(max(len(answers) // BIN_ROWS, 1), BINS_MAX)
     bins = np.array_split(np.argsort(answers, kind="stable"), count)
     centres = np.array([answers[rows].mean() for rows in bins])
@@ -69,25 +90,74 @@ def _calibrate_value(answers: Exact, errors: Exact) -> tuple[Exact, Exact, Exact
     usual = np.array([capped[rows].mean() for rows in bins])
     usual += SHRINKAGE * ((capped.mean() or 1.0) - usual)
     scores = errors / np.interp(answers, centres, usual)
-    ranks = _ranks(scores)
-    newest = np.sort(scores[-WINDOW:])
-    factors = [_quantile(newest, _adapted(level / 100, ranks)) for level in LEVELS]
-    return centres, usual, np.maximum.accumulate(factors)
+    edges = np.linspace(*_span(answers), BINS_MAX + 1)[1:-1].astype(np.float32)
+    ranges = edges.searchsorted(answers)
+    groups = _merge_ranges(np.bincount(ranges, minlength=BINS_MAX))
+    shared = _factors(scores, 1.0)
+    factors = np.empty((BINS_MAX, len(LEVELS)))
+    for group in np.unique(groups):
+        is_own = groups[ranges] == group
+        share = float(is_own[-WINDOW:].mean())
+        own = _factors(scores[is_own], max(share, RANGE_SHARE_MIN))
+        # Old errors do not show that all errors have grown since.
+        has_old = share < RANGE_SHARE_MIN and is_own[:-WINDOW].any()
+        factors[groups == group] = np.maximum(own, shared) if has_old else own
+    return centres, usual, shared, edges.astype(np.float64), factors
 
 
-def _ranks(scores: Exact) -> list[float]:
+def _span(answers: Exact) -> tuple[float, float]:
+    """Without the two lowest and highest, which can be the answers to a broken sensor."""
+    ordered = np.sort(answers)
+    return ordered[APART_ERRORS_MIN - 1], ordered[-APART_ERRORS_MIN]
+
+
+def _merge_ranges(counts: Indices) -> Indices:
+    """The group of each range. One with too few errors joins its smaller neighbour."""
+    groups = [[place] for place in np.flatnonzero(counts).tolist()]
+
+    def size(group: list[int]) -> int:
+        return int(counts[group].sum())
+
+    def distance(group: list[int], other: list[int]) -> int:
+        return min(abs(own - theirs) for own in group for theirs in other)
+
+    def needs_more(group: list[int]) -> bool:
+        is_apart = all(distance(group, other) > 1 for other in groups if other is not group)
+        return size(group) < (APART_ERRORS_MIN if is_apart else ERRORS_MIN)
+
+    while len(groups) > 1 and (small := min(filter(needs_more, groups), key=size, default=None)):
+        groups.remove(small)
+        _, _, nearest = min((distance(small, other), size(other), other) for other in groups)
+        nearest += small
+    # An empty range between two groups takes the higher one, whose errors are mostly larger.
+    groups.sort(key=max)
+    lasts = [max(group) for group in groups[:-1]]
+    return np.searchsorted(lasts, np.arange(len(counts))).astype(np.int64)
+
+
+def _factors(scores: Exact, share: float) -> Exact:
+    """f64[LEVELS] for the scores of a range, which has this share of the answers."""
+    window = round(WINDOW * share)
+    ranks = _ranks(scores, window)
+    newest = np.sort(scores[-window:])
+    rate = RATE / math.sqrt(share)
+    factors = [_quantile(newest, _adapted(level / 100, ranks, rate)) for level in LEVELS]
+    return np.maximum.accumulate(factors)
+
+
+def _ranks(scores: Exact, window: int) -> list[float]:
     """For each score, the quantile of its predecessors that would just have held it."""
-    padded = np.concatenate([np.full(WINDOW, np.inf), scores[:-1]])
-    smaller = (sliding_window_view(padded, WINDOW) < scores[:, None]).sum(1)
-    counts = np.minimum(np.arange(len(scores)), WINDOW)
+    padded = np.concatenate([np.full(window, np.inf), scores[:-1]])
+    smaller = (sliding_window_view(padded, window) < scores[:, None]).sum(1)
+    counts = np.minimum(np.arange(len(scores)), window)
     ranks: list[float] = ((smaller + 0.5) / (counts + 1))[ERRORS_MIN:].tolist()
     return ranks
 
 
-def _adapted(wanted: float, ranks: list[float]) -> float:
+def _adapted(wanted: float, ranks: list[float], rate: float) -> float:
     share = wanted
     for rank in ranks:
-        share += RATE * ((rank > share) - (1 - wanted))
+        share += rate * ((rank > share) - (1 - wanted))
     return share
 
 

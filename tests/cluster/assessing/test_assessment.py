@@ -102,6 +102,27 @@ def test_intervals_follow_errors_that_grow_with_time_and_with_the_value():
     assert calibrate(answers[:8], errors[:8]) is None
 
 
+@pytest.mark.parametrize("running", [0.02, 0.1, 0.3])
+@pytest.mark.parametrize("level", [70, 90])
+def test_an_interval_holds_while_a_mostly_idle_machine_runs(running, level):
+    rng = np.random.default_rng(0)
+    holds = []
+    for _ in range(30):
+        answers = rng.uniform(700, 1500, (2300, 1)) * (rng.random((2300, 1)) < running)
+        errors = answers * rng.normal(0, 0.1, answers.shape)
+        widths = calibrate(answers[:300], (answers + errors)[:300]).half_widths(answers, level)
+        holds.extend((abs(errors) <= widths)[300:][answers[300:] > 0])
+        assert widths[answers == 0].max() < 1
+    assert np.mean(holds) == pytest.approx(level / 100, abs=0.09)
+
+
+def test_an_interval_widens_from_the_end_of_the_known_readings(model):
+    assessment = assess(model, rows(*([10, 12, wind, 0] for wind in (7.9, 9, 12))))
+    inside, near, far = (assessment.high - assessment.low).ravel()
+    assert assessment.outside == [(), (), ("wind",)]
+    assert far > 2 * near > 4 * inside
+
+
 @pytest.mark.parametrize(("gaps", "error"), [([0], 0.6), ([2], 0.6), ([0, 1], 1.6)])
 def test_missing_inputs_are_named_and_estimated_and_widen_the_interval(model, gaps, error):
     features, power = readings(500, 1)

@@ -6,6 +6,9 @@ after 30 labels.
 
 covered   devices with over 130 later rows whose 90 % interval holds 85 to 95 % of the values
 thirds    those of which that is true in each third of their predicted values
+highest   the values that the interval holds, for the highest tenth of each device's answers
+beyond    the same for rows beyond the known readings, with a model of `train` that has not met one
+          side of the most telling input, and gets no further labels
 width     the mean width in deviations of the target; "best" is a constant one, chosen in hindsight
 missing   the error without the most telling input, divided by that with a typical reading in its
           place, as in release 0.7; "never" is `train` without that input
@@ -30,6 +33,7 @@ from gossipfl.lab.gains.training import train_alone, train_together
 from gossipfl.learning.answers.table import ROWS_MAX
 from gossipfl.tasks.holdout import Holdout
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, small
+from scripts.bench.subjects.fleets.cases import with_gap
 from scripts.bench.subjects.fleets.gains import QUICK_DEVICES, QUICK_ROUNDS, ROUNDS, read_source
 from scripts.bench.subjects.fleets.sources import FLEETS, MADE_UP
 
@@ -45,6 +49,7 @@ class Coverage:
 
     share: float
     thirds: list[float]
+    highest: float
     width: float
     best: float
     held: float
@@ -55,6 +60,7 @@ class Device:
     missing: float
     never: float | None
     limits: float
+    beyond: float | None
     coverage: Coverage | None
 
 
@@ -90,6 +96,11 @@ def main() -> None:
     figures = Figures()
     if covered := [_is_right(device.coverage.share) for device in devices if device.coverage]:
         figures.add("devices_covered", 100 * fmean(covered), "%", ">=", 85)
+        highest = [fmean(shares) for shares in map(_highest, fleets.values()) if shares]
+        figures.add("highest_tenth_covered", fmean(highest), "%", ">=", 80)
+        figures.add("highest_tenth_covered_worst_fleet", min(highest), "%", ">=", 80)
+    if beyond := [fmean(shares) for shares in map(_beyond, fleets.values()) if shares]:
+        figures.add("beyond_covered", fmean(beyond), "%", ">=", 70)
     ratios = [geometric_mean(device.missing for device in fleet) for fleet in fleets.values()]
     figures.add("missing_ratio", geometric_mean(ratios), "x", "<=", 0.8)
     figures.finish()
@@ -116,6 +127,7 @@ def _measure(fleet: Fleet, holdout: Holdout, model: TrainedModel, has_control: b
         missing=error(model, blind) / error(plain, blind),
         never=never,
         limits=error(model, later) / error(plain, later),
+        beyond=_cover_beyond(train_alone(fleet, with_gap(holdout, 0)), later),
         coverage=_cover(model, later, blind.features) if len(later) > LATER_MIN else None,
     )
 
@@ -141,14 +153,34 @@ def _cover(model: TrainedModel, later: Dataset, blind: Floats) -> Coverage:
     low, high = np.concatenate(bounds, axis=1)
     targets = later.targets[first:]
     holds, holds_blind = ((low <= targets) & (targets <= high)).T
-    thirds = np.array_split(holds[np.argsort(answers[first:, 0])], 3)
+    by_answer = holds[np.argsort(answers[first:, 0])]
+    thirds = np.array_split(by_answer, 3)
     return Coverage(
         share=holds.mean(),
         thirds=[third.mean() for third in thirds],
+        highest=by_answer[-len(holds) // 10 :].mean(),
         width=(high - low)[:, 0].mean() / targets.std(),
         best=2 * np.quantile(np.abs(answers[first:] - targets), 0.9) / targets.std(),
         held=holds_blind.mean(),
     )
+
+
+def _cover_beyond(model: TrainedModel, later: Dataset) -> float | None:
+    assessment = assess(model, later.features)
+    extent = model.experience.extent if model.experience else None
+    if extent is None or assessment.low is None or assessment.high is None:
+        return None
+    is_beyond = (later.features != np.clip(later.features, *extent)).any(1)
+    holds = (assessment.low <= later.targets) & (later.targets <= assessment.high)
+    return float(holds[is_beyond].mean()) if is_beyond.sum() >= FIRST_LABELS else None
+
+
+def _highest(devices: list[Device]) -> list[float]:
+    return [100 * device.coverage.highest for device in devices if device.coverage]
+
+
+def _beyond(devices: list[Device]) -> list[float]:
+    return [100 * device.beyond for device in devices if device.beyond is not None]
 
 
 def _is_right(share: float) -> bool:
@@ -167,8 +199,11 @@ def _line(name: str, devices: list[Device]) -> str:
             f"covered {sum(map(_is_right, shares))} of {len(long)}",
             f"({min(shares):.0%} to {max(shares):.0%})",
             f"thirds {sum(all(map(_is_right, coverage.thirds)) for coverage in long)}",
+            f"highest {fmean(_highest(devices)):.0f}%",
             f"width {fmean(coverage.width for coverage in long):.2f}",
             f"best {fmean(coverage.best for coverage in long):.2f}",
             f"held {fmean(coverage.held for coverage in long):.0%}",
         ]
+    if beyond := _beyond(devices):
+        cells.append(f"beyond {fmean(beyond):.0f}%")
     return "  ".join(cells)
