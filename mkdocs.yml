@@ -119,7 +119,9 @@ nav:
           - reference/settings.md
           - reference/conflicts.md
           - reference/python.md
+          - reference/python-options.md
           - reference/calls.md
+          - reference/results.md
           - reference/apps.md
           - reference/plugins.md
           - reference/events.md

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING, Any
 
+from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError
 from gossipfl.moved import install
 
 if TYPE_CHECKING:
@@ -43,14 +44,17 @@ __all__ = [
     "AveragePool1D",
     "AveragePool2D",
     "Comparison",
+    "ConfigError",
     "Conv1D",
     "Conv2D",
+    "DataError",
     "Dense",
     "Dropout",
     "FastGRNN",
     "Gains",
     "GlobalAverage",
     "GossipClassifier",
+    "GossipFLError",
     "GossipRegressor",
     "GroupNorm",
     "LayerNorm",
@@ -64,6 +68,7 @@ __all__ = [
     "Sequential",
     "Sigmoid",
     "Simulation",
+    "StateError",
     "Table",
     "Tanh",
     "TransformerBlock",
@@ -112,11 +117,10 @@ def __getattr__(name: str) -> Any:
     """Import what a program uses when it is first used: commands start without it."""
     from importlib import import_module
 
-    if name == "errors":
-        return import_module("gossipfl.errors")
     if name not in __all__:
         raise AttributeError(f"module 'gossipfl' has no attribute {name!r}")
     found = getattr(import_module(_PLACES.get(name, "gossipfl.learning.models.layers")), name)
+    import_module("gossipfl.api.signatures").show_options(name, found)
     globals()[name] = found
     return found
 

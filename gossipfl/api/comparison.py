@@ -8,7 +8,7 @@ from functools import cached_property, partial
 from os import PathLike
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 import numpy as np
 
@@ -26,6 +26,9 @@ from gossipfl.lab.studies.processes import local_engine
 from gossipfl.lab.studies.study import Case, Study
 from gossipfl.lab.studies.tables import compare as as_text
 
+if TYPE_CHECKING:
+    from gossipfl.api.keywords import CompareOptions
+
 NOTHING: Final = MappingProxyType[str, Any]({})
 # Their threads can crash or block a forked process.
 UNFORKABLE: Final = {"jax", "ray"}
@@ -38,6 +41,10 @@ SUFFIXES: Final = {".json": "json", ".parquet": "parquet", ".tex": "latex"} | di
 
 class Comparison:
     """Finished simulations.
+
+    >>> sweep = {"learning_rate": [0.01, 0.1]}
+    >>> runs = gossipfl.compare("rooms.csv", 4, target="window", rounds=5, sweep=sweep, workers=1)
+    >>> runs.save("rates.json")
 
     study: all settings and measurements.
     """
@@ -77,7 +84,7 @@ def compare(
     seed: int = 0,
     workers: int | None = None,
     resume: str | PathLike[str] | None = None,
-    **options: Any,
+    **options: "Unpack[CompareOptions]",
 ) -> Comparison:
     """Simulate with all combinations of some settings, as `gossipfl simulate --sweep` does.
 

@@ -4,7 +4,7 @@ https://scikit-learn.org/stable/developers/develop.html
 """
 
 import sys
-from typing import Any, ClassVar, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -16,6 +16,9 @@ from gossipfl.common.arrays import Floats
 from gossipfl.data.preprocessing.arrays import takes_windows, wrong_shape
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ArrayError, StateError
+
+if TYPE_CHECKING:
+    from gossipfl.api.keywords import EstimatorOptions
 
 
 class GossipEstimator:
@@ -31,7 +34,9 @@ class GossipEstimator:
     simulation_: Simulation
     n_features_in_: int
 
-    def __init__(self, nodes: int = 8, rounds: int = 100, **options: Any) -> None:
+    def __init__(
+        self, nodes: int = 8, rounds: int = 100, **options: "Unpack[EstimatorOptions]"
+    ) -> None:
         self.set_params(nodes=nodes, rounds=rounds, **options)
 
     def get_params(self, deep: bool = True) -> dict[str, Any]:
@@ -93,8 +98,10 @@ class GossipEstimator:
 class GossipClassifier(GossipEstimator):
     """Learns classes from rows [n, features] and labels [n].
 
-        model = gossipfl.GossipClassifier(nodes=4, rounds=50, learning_rate=0.05).fit(X, y)
-        model.predict(X)
+    >>> table = gossipfl.read("rooms.csv", target="window")
+    >>> model = gossipfl.GossipClassifier(nodes=4, rounds=30).fit(table.features, table.targets)
+    >>> bool(model.score(table.features, table.targets) > 0.9)
+    True
 
     nodes: number of simulated nodes among which `fit` divides the rows.
     rounds: number of rounds of a node: local training, then one exchange.
@@ -130,8 +137,10 @@ class GossipClassifier(GossipEstimator):
 class GossipRegressor(GossipEstimator):
     """Learns values from rows [n, features] and targets [n] or [n, values].
 
-        model = gossipfl.GossipRegressor(nodes=4, rounds=50, learning_rate=0.05).fit(X, y)
-        model.predict(X)
+    >>> table = gossipfl.read("rooms.csv", target="celsius")
+    >>> model = gossipfl.GossipRegressor(nodes=4, rounds=30).fit(table.features, table.targets)
+    >>> bool(model.score(table.features, table.targets) > 0.9)
+    True
 
     nodes: number of simulated nodes among which `fit` divides the rows.
     rounds: number of rounds of a node: local training, then one exchange.

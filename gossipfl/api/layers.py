@@ -13,6 +13,10 @@ from gossipfl.learning.models.layers import Dense, Layer
 class Sequential:
     """The layers of a model, for `train` and `simulate`.
 
+    >>> layers = gossipfl.Sequential([gossipfl.Dense(8), gossipfl.ReLU()])
+    >>> gossipfl.train("rooms.csv", target="window", model=layers, epochs=2).classes
+    ('closed', 'open')
+
     The data define the shape of the input, the loss and the last layer: Dense, with an output for
     each class or value. You can include the last layer or leave it out.
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -40,6 +40,9 @@ from gossipfl.tasks.forecasting.forecasts import Forecast
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.task import Task
 
+if TYPE_CHECKING:
+    from gossipfl.api.keywords import LoadOptions, TrainOptions
+
 STATE: Final = "~/.gossipfl/node"
 
 
@@ -71,6 +74,10 @@ class NumberedNames(np.ndarray[Any, np.dtype[Any]]):
 
 class Model:
     """A trained model. `train` and `load` return one.
+
+    >>> model = gossipfl.train("rooms.csv", target="window", epochs=20)
+    >>> model.ask({"outdoor": 5, "heating": 50, "celsius": 14.5})["class"]
+    'open'
 
     classes: names of the classes, or empty if the model predicts values.
     inputs: names of the columns that the model reads.
@@ -302,7 +309,7 @@ def load(
     machine: str | None = None,
     int8: bool = False,
     shared: bool = False,
-    **options: Any,
+    **options: "Unpack[LoadOptions]",
 ) -> Model:
     """Load a model from a file that `Model.save` or `gossipfl train` wrote.
 
@@ -347,7 +354,7 @@ def train(
     *,
     model: "Sequential | str | PathLike[str] | None" = None,
     group: "ArrayLike | None" = None,
-    **options: Any,
+    **options: "Unpack[TrainOptions]",
 ) -> Model:
     """Train one model on this machine, as `gossipfl train` does.
 

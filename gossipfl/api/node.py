@@ -6,7 +6,7 @@ from datetime import datetime
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
 import attrs
 import trio
@@ -38,6 +38,8 @@ from gossipfl.tasks.teaching.labels import Label
 
 if TYPE_CHECKING:
     from uuid import UUID
+
+    from gossipfl.api.keywords import NodeOptions
 
 LOOK_S: Final = 0.05
 
@@ -84,7 +86,7 @@ class Node:
         join: str | PathLike[str] | None = None,
         config: str | PathLike[str] | None = None,
         on_event: Callable[[dict[str, Any]], object] | None = None,
-        **settings: Any,
+        **settings: "Unpack[NodeOptions]",
     ) -> None:
         path = None if config is None else Path(config)
         given = {"state": None if state is None else Path(state), **settings}

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 import numpy as np
 
@@ -35,6 +35,9 @@ from gossipfl.lab.studies.live import FinalModels, run_here
 from gossipfl.lab.studies.study import Case
 from gossipfl.tasks.conflicts import refuse
 
+if TYPE_CHECKING:
+    from gossipfl.api.keywords import SimulateOptions
+
 NODES: Final = 16
 # Programs have loops, and the result has methods.
 OF_COMPARE: Final = {"seeds", "sweep", "workers", "resume"}
@@ -53,7 +56,7 @@ def simulate(
     scheme: "str | OwnScheme" = "anchored",
     attack: "str | OwnAttack | None" = None,
     callback: "Callable[[float, float, list[Model]], object] | None" = None,
-    **options: Any,
+    **options: "Unpack[SimulateOptions]",
 ) -> Simulation:
     """Simulate a mesh in this process, as `gossipfl simulate` does.
 
@@ -80,8 +83,8 @@ def simulate(
         seed=1                 of all random choices
     Raises ConfigError and DataError, which name the remedy.
     """
-    options |= {"topology": topology, "rule": rule, "scheme": scheme, "attack": attack}
-    experiment, rows, chosen = prepare(data, nodes, model=model, **options)
+    parts: dict[str, Any] = {"topology": topology, "rule": rule, "scheme": scheme, "attack": attack}
+    experiment, rows, chosen = prepare(data, nodes, model=model, **parts, **options)
     case = Case(experiment, rows)
 
     def watch(point: Point, candidates: Sequence[Candidate]) -> None:

@@ -22,6 +22,10 @@ Numbers = NDArray[np.float64]
 class Simulation:
     """A finished simulation.
 
+    >>> run = gossipfl.simulate("rooms.csv", 4, target="window", rounds=10)
+    >>> len(run.models), bool(run.scores[-1] > run.scores[0])
+    (4, True)
+
     The curves have a value for each evaluation, the first before any training. Scores are
     accuracies, or R squared if the target is a value, on rows that no node trains on.
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from itertools import islice
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,6 +26,9 @@ from gossipfl.tasks.reading import read as read_dataset
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import ModelSpec
 
+if TYPE_CHECKING:
+    from gossipfl.api.keywords import ReadOptions
+
 MS: Final = 1000
 SHOWN_MAX: Final = 12
 TEXT_MAX: Final = 256
@@ -33,6 +36,10 @@ TEXT_MAX: Final = 256
 
 class Table:
     """A file as gossipfl reads it.
+
+    >>> table = gossipfl.read("rooms.csv", target="window")
+    >>> table.kinds["celsius"], table.features.shape
+    ('number', (300, 3))
 
     columns: an array for each column of the file, by name. Missing readings are NaN, NaT or "".
     kinds: "number", "flag" or "category" for inputs. For other columns, the reason why not.
@@ -91,7 +98,9 @@ class Table:
 
 
 @keywords_in_errors()
-def read(data: "Data", target: str | Iterable[str] | None = None, **options: Any) -> Table:
+def read(
+    data: "Data", target: str | Iterable[str] | None = None, **options: "Unpack[ReadOptions]"
+) -> Table:
     """Read a file as `train` and all nodes do.
 
     data: as for `train`.

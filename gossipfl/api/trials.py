@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from gossipfl.api.data import Data, find_data
 from gossipfl.common.options import keywords_in_errors, read_options
@@ -20,11 +20,18 @@ from gossipfl.runtime.outfile import write_whole
 from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.spec import ClusterSpec
 
+if TYPE_CHECKING:
+    from gossipfl.api.keywords import CompareDevicesOptions, ReplayOptions
+
 Place = str | PathLike[str]
 
 
 class Gains:
     """The result of `compare_devices`. Printing it gives the table of `gossipfl compare`.
+
+    >>> gains = gossipfl.compare_devices("rooms", target="window", rounds=5)
+    >>> len(gains.devices), gains.left_out
+    (2, {})
 
     devices: a dict for each, with "name", the errors "train", "alone", "together" and "pooled",
         and "verdict". They are those of `gossipfl compare --json`, and suit `pandas.DataFrame`.
@@ -51,6 +58,8 @@ class Gains:
 
 class Replay:
     """The result of `replay`. Printing it gives the lines of `gossipfl replay`.
+
+    >>> gossipfl.replay("pump.csv").save("events.html")
 
     machines: a dict for each, as in `gossipfl replay --json`.
     events: those of all machines, each with its "machine". They suit `pandas.DataFrame`.
@@ -83,7 +92,7 @@ def compare_devices(
     rounds: int = ROUNDS,
     secure_aggregation: bool = False,
     privacy: str | None = None,
-    **options: Any,
+    **options: "Unpack[CompareDevicesOptions]",
 ) -> Gains:
     """Find out whether devices would learn better together than alone, as `gossipfl compare` does.
 
@@ -122,7 +131,7 @@ def replay(
     alone: bool = False,
     history_days: float | Mapping[str, float] = HISTORY_DAYS,
     state: Place | None = None,
-    **options: Any,
+    **options: "Unpack[ReplayOptions]",
 ) -> Replay:
     """Find out which anomalies a node would have reported, as `gossipfl replay` does.
 

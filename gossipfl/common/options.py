@@ -113,14 +113,18 @@ def keyword_of(flag: str) -> str:
     return names.get(flag) or flag.removeprefix("--").replace("-", "_")
 
 
+def with_keywords(text: str) -> str:
+    """The text with the keywords of Python in place of flags."""
+    return re.sub(r"(?<![\w/-])--[a-z-]+", lambda flag: keyword_of(flag[0]), text)
+
+
 @contextmanager
 def keywords_in_errors() -> Iterator[None]:
     """Lets errors about options name the keywords of Python instead of flags. Also a decorator."""
     try:
         yield
     except OptionError as error:
-        text = re.sub(r"(?<![\w/-])--[a-z-]+", lambda flag: keyword_of(flag[0]), str(error))
-        raise OptionError(text) from None
+        raise OptionError(with_keywords(str(error))) from None
 
 
 def options_of(*kinds: Any) -> dict[str, Field]:

@@ -1,16 +1,21 @@
 """The examples in `help()` run, and give what they show."""
 
 import doctest
+import inspect
 import re
+from pathlib import Path
 
 import pytest
 
 import gossipfl
+from gossipfl.api import keywords
+from gossipfl.api.signatures import further_options
 from gossipfl.common.options import options_of
 from gossipfl.config import KEYS
 from gossipfl.lab.spec import SimulationSpec
 from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.sensitivity import Sensitivity
+from scripts.python_options import print_page
 from tests.lab.gains.device_files import home, write_table
 
 OPTIONS = {
@@ -21,6 +26,11 @@ OPTIONS = {
     "compare_devices": options_of(TrainSpec),
     "replay": {**options_of(TrainSpec), **options_of(Sensitivity)},
 }
+CLASSES = [
+    name
+    for name in gossipfl.__all__
+    if name[0].isupper() and getattr(gossipfl, name).__module__.startswith("gossipfl.api.")
+]
 
 
 @pytest.mark.parametrize("name", OPTIONS)
@@ -31,6 +41,31 @@ def test_the_usual_options_exist(name):
 
 
 @pytest.mark.parametrize("name", OPTIONS)
+def test_signature_help_and_types_have_all_options(name):
+    public = getattr(gossipfl, name)
+    *named, rest = inspect.signature(public).parameters.values()
+    options = further_options(name, public)
+    assert {"separator", *options} <= {parameter.name for parameter in named}
+    assert all(f" {key}: " in public.__doc__ for key in options)
+    typed = getattr(keywords, rest.annotation.removeprefix("Unpack[").removesuffix("]"))
+    assert typed.__optional_keys__ == options.keys(), "run scripts/reference"
+
+
+def test_the_reference_has_the_options_of_the_specs(capsys):
+    print_page()
+    page = Path(__file__).parents[2] / "docs/reference/python-options.md"
+    assert capsys.readouterr().out == page.read_text("utf-8"), "run scripts/reference"
+
+
+def test_errors_have_public_names(tmp_path):
+    with pytest.raises(gossipfl.ConfigError, match="did you mean epochs"):
+        gossipfl.train("rooms.csv", epoch=1)
+    with pytest.raises(gossipfl.StateError):
+        gossipfl.load(state=tmp_path)
+    assert issubclass(gossipfl.DataError, gossipfl.GossipFLError)
+
+
+@pytest.mark.parametrize("name", sorted({*OPTIONS, *CLASSES}))
 def test_the_example_runs(name, rooms, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))

@@ -46,7 +46,9 @@ def _offered(module: ModuleType) -> dict[str, str | None]:
     members: dict[str, str | None] = {}
     for name in module.__all__:
         value = getattr(module, name)
-        members[name] = arguments(value) if callable(value) else None
+        is_error = inspect.isclass(value) and issubclass(value, Exception)
+        has_signature = callable(value) and not (is_error and "__init__" not in vars(value))
+        members[name] = arguments(value) if has_signature else None
         if inspect.isclass(value):
             members |= {f"{name}.{member}": text for member, text in _members(value)}
     return dict(sorted(members.items()))
