@@ -7,6 +7,7 @@ import attrs
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.summed import summed_summaries
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.groups.session import Terms
 from gossipfl.protocol.security.certificates import NAME
@@ -118,6 +119,7 @@ def terms_of(manifest: Manifest) -> Terms:
         manifest.groups if manifest.pools_statistics else 0,
         corrects="noised" not in manifest.protection.rules("updates"),
         allows_idle=allows_idle(manifest),
+        layout=summed_summaries(manifest),
     )
 
 

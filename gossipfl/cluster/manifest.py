@@ -171,7 +171,8 @@ class Manifest(Agreement):
 
     @property
     def shares_summaries(self) -> bool:
-        return self.can_rehearse and self.trust != "open" and self.protection.is_plain("summaries")
+        may_leave = "never" not in self.protection.rules("summaries")
+        return self.can_rehearse and self.trust != "open" and may_leave
 
     @property
     def is_least_squares(self) -> bool:
@@ -284,7 +285,9 @@ class Manifest(Agreement):
         """
         schema = self.schema
         is_row = len(schema.shape) == 1 and not schema.pictures and not schema.is_signal
-        is_common = self.is_shared_whole and not self.is_personal and not self.privacy
+        is_common = self.is_shared_whole and not self.is_personal
+        if self.privacy and not (self.continual and len(schema.input_scale) == schema.inputs):
+            return False  # noised sums need a public scale
         return (is_row or schema.has_features) and is_common
 
     @property

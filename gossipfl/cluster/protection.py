@@ -42,7 +42,7 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "updates": ("noised", "each step clips the gradient of every row, and adds noise"),
         "row count": ("plain", "the promise covers what rows say, and not their number"),
         "statistics": ("never", "one row would change the scale of all others"),
-        "summaries": ("never", "the privacy budget does not cover summaries of rows"),
+        "summaries": ("noised", "each batch of rows pays for the noise of its counts and sums"),
         "sensors": ("plain", "the operator needs their names and units, and gets no kinds"),
         "outlines": ("never", "the privacy budget does not cover the ranges of columns"),
         "texts": ("never", "a single row can add a text"),
@@ -57,7 +57,10 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "updates": ("summed", "the masks cancel only in the sum of a whole group"),
         "row count": ("summed", "a group claims only the rows of all its devices"),
         "statistics": ("summed", "a group adds its statistics under masks"),
-        "summaries": ("never", "a summary describes the rows of one device"),
+        "summaries": (
+            "summed",
+            "a group adds the counts, sums and products of its rows under masks",
+        ),
         "sensors": ("plain", "the operator chooses the columns from them"),
         "outlines": ("summed", "a group adds the ranges of its columns under masks"),
         "texts": ("never", "secure aggregation cannot sum texts"),
@@ -70,6 +73,7 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
     },
 }
 _UNLISTED: Final[Rule] = "never", "no rule allows it"
+_UNAGREED: Final = "the protection is older than its summaries, and was not repeated since"
 
 # An item, and the key of one thing of its kind. The key is "" if there is only one.
 Release = tuple[Item, str]
@@ -130,6 +134,10 @@ class Protection:
             found.setdefault(*RULES[measure].get(item, _UNLISTED))
         if "never" in found:
             return {"never": found["never"]}
+        if item == "summaries" and found and not self.is_continual:
+            return {"never": _UNAGREED}
+        if item == "summaries" and len(found) > 1:
+            return {"never": "noised sums would still describe the rows of one device"}
         if len(found) > 1:
             found.pop("plain", None)
         return found or {"plain": "the cluster has neither " + " nor ".join(MEASURES.values())}

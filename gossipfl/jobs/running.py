@@ -30,6 +30,7 @@ from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.live.predictor import KEPT
 
 if TYPE_CHECKING:
+    from gossipfl.jobs.private.batches import Batches
     from gossipfl.gossip.loop.seed_service import SeedService
     from gossipfl.jobs.ranges import SummedOffers
     from gossipfl.jobs.training.late_results import LateResults
@@ -60,6 +61,7 @@ class RunningJob:
         self.releases = Releases(context, self.mesh, self.model)
         self.answering = AnsweringModel(context, self.model, self.releases)
         self.rehearsing = self._open_rehearsing(peers, first or self)
+        self.batches = self._open_batches(peers)
         quality = Quality(context, self.model, self.answering, self.rehearsing)
         self.machines = {
             name: Predictions(context, self.model, self.answering, self.mesh, name)
@@ -79,9 +81,10 @@ class RunningJob:
         if not context.job.has_model:
             self.rounds = NoRounds(context, self.model.checkpoints)
         elif context.job.coordinator is None and groups is not None:
-            from gossipfl.gossip.groups.rounds import GroupRounds  # few clusters need it
+            from gossipfl.gossip.groups.rounds import GroupRounds, GroupSummaries  # few need them
 
-            self.rounds = in_group = GroupRounds(*services, quality, self.sharing, groups)
+            summed = self.rehearsing if isinstance(self.rehearsing, GroupSummaries) else None
+            self.rounds = in_group = GroupRounds(*services, quality, self.sharing, groups, summed)
             group = in_group.group
         elif isinstance(self.model.training.learner, CountsRounds):
             from gossipfl.gossip.loop.epochs import EpochRounds  # only apps load it
@@ -99,13 +102,31 @@ class RunningJob:
         manifest = self.context.job.manifest
         if manifest is None or self.answering.own is None or not manifest.can_rehearse:
             return None
-        return Rehearsing(
+        kind = Rehearsing
+        if "summed" in manifest.protection.rules("summaries"):
+            from gossipfl.jobs.training.group_rehearsing import GroupRehearsing
+
+            kind = GroupRehearsing
+        elif manifest.privacy:
+            from gossipfl.jobs.private.summaries import NoisedSummaries
+
+            kind = NoisedSummaries
+        return kind(
             self.context,
             peers,
             device=first.context,
             training=self.training,
             summaries=self.summaries,
         )
+
+    def _open_batches(self, peers: Peers) -> "Batches | None":
+        if self.training.private is None or not self.context.agreement.has_batches:
+            return None
+        from gossipfl.jobs.private.batches import Batches
+        from gossipfl.jobs.private.summaries import NoisedSummaries
+
+        summaries = self.rehearsing if isinstance(self.rehearsing, NoisedSummaries) else None
+        return Batches(self.context, peers, model=self.model, summaries=summaries)
 
     def late_results_of(self, machine: str) -> "LateResults | None":
         """None if the job has no machine with this name, or its model takes no results."""

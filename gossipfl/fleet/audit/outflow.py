@@ -67,7 +67,8 @@ FLOWS: Final = (
     Flow("Mean and variance of each input", "all members", _MOMENTS, "statistics", Need.STATISTICS),
     Flow("Summaries of groups of at least ten labelled rows: their class or level and slopes, "
          "rounded means and deviations, a few correlations, and a rough count",
-         "all members but viewers", "JobFrame", "summaries", Need.SUMMARIES),
+         "all members but viewers", "JobFrame GroupJoin GroupBegin GroupShare", "summaries",
+         Need.SUMMARIES),
     Flow("Names and units of the columns that are not left out, and the interval of the rows",
          _DEFINERS, "OfferWanted Offer DefinitionUpdate", "sensors"),
     Flow("Coarse ranges and gaps of these columns", _DEFINERS,
@@ -211,7 +212,7 @@ def _released_to(flow: Flow) -> str:
 def write_table() -> str:
     """The table of SECURITY.md, in Markdown."""
     private = Protection(Privacy(epsilon=1))
-    columns = Protection(), private, Protection(secure_aggregation=True)
+    columns = Protection(), private, Protection(secure_aggregation=True, is_continual=True)
     lines = [
         "| what | to whom | ordinary | `--privacy` | `--secure-aggregation` | carried by |",
         "| --- | --- | --- | --- | --- | --- |",
@@ -229,6 +230,8 @@ def _cell(flow: Flow, protection: Protection) -> str:
         return "never"
     if flow.item is None:
         return "plain"
+    if flow.need is Need.BOARD and not protection.is_plain(flow.item):
+        return "never"  # a gateway requests only what may leave as it is
     if flow.item in RELEASABLE and not protection.is_plain(flow.item):
         return f"only if released, to {_released_to(flow)}"
     return " and ".join(protection.rules(flow.item))

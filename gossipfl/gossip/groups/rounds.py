@@ -11,9 +11,12 @@ no sums exchanges with a weight of almost 0, and so follows the others.
   then let theirs fade, as for absent nodes.
 """
 
+from typing import Protocol, runtime_checkable
+
 import numpy as np
 import trio
 
+from gossipfl.cluster.groups import Group
 from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.listing import first_names
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
@@ -29,11 +32,25 @@ from gossipfl.gossip.loop.rounds import Rounds
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.gossip.mixing.training import Gathering
 from gossipfl.protocol.coordinator.fallback import Mode
-from gossipfl.protocol.groups.census import Summary, moments_in, oversized
+from gossipfl.protocol.groups.census import Summary, Totals, moments_in, oversized
 from gossipfl.protocol.groups.promise import has_enough
 from gossipfl.protocol.groups.seat import Seat, pledge_of
 from gossipfl.protocol.wire.groups import Answer, GroupSum
 from gossipfl.runtime.context import Context
+
+
+@runtime_checkable
+class GroupSummaries(Protocol):
+    """The service that rehearses."""
+
+    async def add_up(self) -> Exact | None:
+        """The device's contribution to the summaries of its group; None if it withholds that."""
+
+    async def choose(self) -> tuple[bytes, ...]:
+        """On a host: `Totals.rehearsed`."""
+
+    def follow(self, group: Group, totals: Totals) -> None:
+        """Use the summaries of this session from the next refresh of the inputs on."""
 
 
 class GroupRounds(Rounds):
@@ -48,6 +65,7 @@ class GroupRounds(Rounds):
         judge: Judge,
         sharing: Sharing,
         track: ReleasedGroups,
+        summaries: GroupSummaries | None,
     ) -> None:
         assert context.job.manifest is not None
         super().__init__(context, peers, model, releases, judge)
@@ -55,6 +73,7 @@ class GroupRounds(Rounds):
         self.group = GroupService(context, peers, track, model.mixer.replica, self._substitute)
         self._manifest = context.job.manifest
         self._sharing = sharing
+        self._summaries = summaries
         self._round = self.group.round
         self._fallback.partners = self._partners
         self._fallback.may_join = False
@@ -179,6 +198,8 @@ class GroupRounds(Rounds):
 
     async def _collect(self) -> bool:
         """Call the seats, and wait a little for their answers. Returns whether there was a sum."""
+        if self._summaries is not None and (host := self._round.host):
+            host.rehearsed = await self._summaries.choose()
         self._round.begin()
         while True:
             await self._catch_up()
@@ -226,7 +247,7 @@ class GroupRounds(Rounds):
             answer = self._receive()
             if seat.due == "statistics" and not delay:
                 await self._inputs.refresh()  # the weight has to include the new rows too
-                answer = self._share_statistics(seat)
+                answer = await self._share_statistics(seat)
             if not await group.store(seat.census):
                 answer = None
                 delay = Delay.DISK
@@ -340,13 +361,14 @@ class GroupRounds(Rounds):
         warning = f"{problem}: {names}; {advice}, or a cluster with --standardise example"
         self._observer.emit("data.warning", warning=warning)
 
-    def _share_statistics(self, seat: Seat) -> Answer:
+    async def _share_statistics(self, seat: Seat) -> Answer:
+        sums = None if self._summaries is None else await self._summaries.add_up()
         summary = self._summary()
         places = [] if summary.moments is None else oversized(summary.moments)
         if places:
             problem = "too large for the statistics of secure aggregation, and scaled wrongly"
             self._warn(problem, places, "use a larger unit")
-        return seat.share_statistics(summary)
+        return seat.share_statistics(summary, sums)
 
     async def _share_update(self, seat: Seat) -> Answer | None:
         """Train, and mask the update. Returns None if training fails or too few rows are left."""
@@ -355,6 +377,8 @@ class GroupRounds(Rounds):
         assert seat.totals is not None
         if moments := moments_in(seat.totals, group.terms.inputs):
             sharing.add(moments)
+        if self._summaries is not None and self._round.seat is seat:
+            self._summaries.follow(group.roles.group, seat.totals)
         statistics = sharing.moments.digest() if group.terms.inputs else b""
         await self._inputs.refresh()
         if seat.census.is_idle:

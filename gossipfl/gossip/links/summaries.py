@@ -44,6 +44,8 @@ from gossipfl.runtime.state.summary_slots import SummarySlots
 
 # Seconds after which an entry that the daily limit did not allow may be announced again.
 POSTPONED_S: Final = 600.0
+# What follows the name of a task in its job.
+FORMS: Final = {"plain": "", "summed": "\0summed", "noised": "\0noised"}
 
 
 @define(eq=False)
@@ -65,7 +67,8 @@ class SummarySharing:
 
     travels: whether they are sent and accepted.
     edition: changes with the result of `others`.
-    job: of its frames. It is the same in all definitions.
+    job: of its frames. It is the same in all definitions whose summaries have the same form.
+        Entries of another form stay in use, and do not travel.
     """
 
     def __init__(self, context: Context, device: Context) -> None:
@@ -74,7 +77,15 @@ class SummarySharing:
         self._is_used = agreement.trust != "open"
         self.travels = agreement.shares_summaries
         self.edition = 0
-        self.job = job_of_summaries(agreement.task_name)
+        form = next(iter(agreement.protection.rules("summaries")))
+        jobs = {each: job_of_summaries(agreement.task_name + end) for each, end in FORMS.items()}
+        self.job = jobs.pop("plain" if form == "never" else form)
+        stores = (SummarySlots(job, device.saved, device.journal) for job in jobs.values())
+        self._former = [
+            (slots, SummarySet(self.job, context.credentials, slots.stored.values()))
+            for slots in stores
+            if slots.stored
+        ]
         self._context = context
         self._slots = SummarySlots(self.job, device.saved, device.journal)
         self._set = SummarySet(self.job, context.credentials, self._slots.stored.values())
@@ -87,8 +98,24 @@ class SummarySharing:
         self._news = trio.Event()
 
     def others(self) -> Mapping[bytes, bytes]:
-        """The content of other devices by their public keys; empty if withdrawn or forgotten."""
+        """The content of other devices; empty if withdrawn or forgotten.
+
+        The keys are their public keys. For another form, one byte follows.
+        """
         return {owner: entry.content for owner, entry in self._others.items()}
+
+    def travelling(self) -> Mapping[bytes, bytes]:
+        """The part of `others` that members may get."""
+        offered = {entry.owner for entry in self._set.entries()}
+        return {owner: content for owner, content in self.others().items() if owner in offered}
+
+    def former(self) -> Mapping[bytes, bytes]:
+        """The part of `others` from another form or cluster, which no member can change."""
+        return {
+            owner: entry.content
+            for owner, entry in self._others.items()
+            if owner != entry.owner or self._set.is_foreign(entry)
+        }
 
     def publish(self, content: bytes, topics: frozenset[int]) -> None:
         """Spread this device's summaries, if they have changed. Empty content withdraws them.
@@ -107,6 +134,9 @@ class SummarySharing:
             while True:
                 signed = self._context.credentials.changed
                 self._set.drop_forgotten()
+                for slots, former in self._former:
+                    former.drop_forgotten()
+                    slots.write(former.held)
                 self._note_change()
                 self._news = trio.Event()
                 for neighbour, messages in self._plan().items():
@@ -167,8 +197,12 @@ class SummarySharing:
         return self._set.add(self._set.decode(signed))
 
     def _find_others(self) -> dict[bytes, Entry]:
-        held = self._set.held if self._is_used else {}
-        return {owner: held[owner] for owner in sorted(held) if owner != self._context.own_key}
+        if not self._is_used:
+            return {}
+        held = dict(self._set.held)
+        for place, (_, former) in enumerate(self._former):
+            held |= {owner + bytes([place]): entry for owner, entry in former.held.items()}
+        return {key: held[key] for key in sorted(held) if held[key].owner != self._context.own_key}
 
     def _note_change(self) -> None:
         self._slots.write(self._set.held)

@@ -6,6 +6,7 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.assessing.measuring import Met, met_in_summaries
 from gossipfl.cluster.rehearsal import prepare_rehearsal
 from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
@@ -58,7 +59,7 @@ class Rehearsing:
         """device: see `Remembering`."""
         assert context.job.manifest is not None
         assert isinstance(training.inputs, TrainingData)
-        assert isinstance(training.learner, Trainer)
+        assert isinstance(training.learner, Trainer | PrivateLearner)
         self.claims: Sequence[Claim] = ()
         self.met: tuple[Met, ...] = ()
         self.described: set[bytes] = set()
@@ -114,6 +115,8 @@ class Rehearsing:
 
     def _is_ready(self) -> bool:
         """Whether summaries may leave. A device that sleeps often makes few rounds in each run."""
+        if not isinstance(self._trainer, Trainer):
+            return False
         is_young = self._rounds_since_start <= SCREENING_ROUNDS
         if is_young and self._inputs.screening.wants_model(0):
             return False

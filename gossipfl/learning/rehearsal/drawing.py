@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.levels import at_own_level
@@ -104,14 +104,43 @@ def draw_rows(
     )
 
 
+def draw_like(schema: Schema, summary: Summary, count: int, rng: np.random.Generator) -> Dataset:
+    """Rows with the summary's own distribution. Inputs that are newer than it are NaN."""
+    features: Floats = summary.mean + summary.deviation * _draw_scores(summary, count, rng)
+    _draw_states(schema, summary.mean, features, rng)
+    labels = np.full(count, summary.label, np.int64)
+    targets = labels if schema.classes else summary.values_at(features)
+    return Dataset(features=features, targets=targets, columns=schema.names, source="summaries")
+
+
+def mix_rehearsals(
+    first: Rehearsal | None, second: Rehearsal | None, rng: np.random.Generator
+) -> Rehearsal | None:
+    """One with the rows of both, each by its share."""
+    if first is None or second is None:
+        return first or second
+    share = first.share + second.share
+    count = max(len(first.rows), len(second.rows))
+    one, other = (
+        part.rows.take(rng.integers(len(part.rows), size=math.ceil(count * part.share / share)))
+        for part in (first, second)
+    )
+    return Rehearsal(joined_rows(one, other), min(share, SHARE_MAX))
+
+
+def _draw_scores(summary: Summary, count: int, rng: np.random.Generator) -> Floats:
+    loadings = summary.loadings
+    rest = np.sqrt(np.maximum(1 - np.square(loadings).sum(0), 0))
+    scores: Floats = rest * rng.standard_normal((count, len(rest)), np.float32)
+    scores += rng.standard_normal((count, len(loadings)), np.float32) @ loadings
+    return scores
+
+
 def _draw_inputs(
     summary: Summary, coverage: Coverage, count: int, rng: np.random.Generator
 ) -> Floats:
     """f32[count, inputs]. Inputs that are newer than the summary come from the node's own rows."""
-    loadings = summary.loadings
-    rest = np.sqrt(np.maximum(1 - np.square(loadings).sum(0), 0))
-    scores = rest * rng.standard_normal((count, len(rest)), np.float32)
-    scores += rng.standard_normal((count, len(loadings)), np.float32) @ loadings
+    scores = _draw_scores(summary, count, rng)
     # Clipping has narrowed small groups, and their means are uncertain.
     scores *= math.sqrt(1 + ROWS_MIN / summary.count)
     if coverage.lacks_class(summary):

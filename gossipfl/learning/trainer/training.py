@@ -107,6 +107,7 @@ class Trainer:
         self._place = 0  # position in the sequence of rows
         self._newest = newest
         self.rehearsed: RehearsedRows | None = None
+        self._unmet: ModelRows | None = None
         self._has_prior = class_prior and has_output_biases(spec)
         self._make_prior = partial(ClassPrior, gentle=gentle_prior)
         self._take(train, validation)
@@ -132,12 +133,18 @@ class Trainer:
     def rehearse(self, rehearsal: Rehearsal | None) -> None:
         """Fill a share of each batch with these rows. Not during another call."""
         self.rehearsed = None
+        self.note_unmet(rehearsal)
+        if rehearsal is not None and self._unmet is not None:
+            self.rehearsed = RehearsedRows(self._unmet, rehearsal.share, self._seed)
+        self._prior = self._class_prior()
+
+    def note_unmet(self, rehearsal: Rehearsal | None) -> None:
+        """Give the own model other rows than those of `rehearse`. They never leave the device."""
+        self._unmet = None
         if rehearsal is not None:
-            rows, _ = model_rows(
+            self._unmet, _ = model_rows(
                 self.spec, rehearsal.rows, None, self._weights, independent=True, reach=REACH
             )
-            self.rehearsed = RehearsedRows(rows, rehearsal.share, self._seed)
-        self._prior = self._class_prior()
 
     def _arrange(self) -> None:
         """Compute everything that depends on the settings and the rows."""
@@ -373,8 +380,8 @@ class Trainer:
         return self._rows, self._held
 
     def drawn_rows(self) -> ModelRows | None:
-        """Those of `rehearse`."""
-        return None if self.rehearsed is None else self.rehearsed.rows
+        """Those of `rehearse` or `note_unmet`."""
+        return self._unmet
 
     def own_offsets(self, parameters: Vector) -> Vector:
         """What adapts `parameters` f32[d] to the training rows, or the newest; see offsets.py."""

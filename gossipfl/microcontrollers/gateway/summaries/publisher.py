@@ -37,7 +37,8 @@ class ChipSummaries:
         self._memory = ChipMemory(self._codec, stored, context.config.forget_before_s)
         self._survey: Survey | None = None
         self._uploaded = 0
-        is_allowed = job.summaries.travels and context.config.share_summaries
+        is_plain = context.agreement.protection.is_plain("summaries")
+        is_allowed = is_plain and job.summaries.travels and context.config.share_summaries
         self._is_on = is_allowed and not self._manifest.schema.chip_forecast
         if len(self._memory.times_s) < len(stored):
             self._store()
