@@ -59,6 +59,8 @@ WAN_INTERVAL_S: Final = 30.0
 FALLBACK_INTERVALS: Final = 3
 # Sources of training data: files, or apps with data of their own.
 MODEL_KEYS: Final = ("hidden", "privacy", "secure_aggregation")
+# In the state directory. It stands for the data of a node that has only calls.
+CALLS_FOLDER: Final = "rows-of-calls"
 SOURCES: Final = ("data", "flower", "numpy_client", "sklearn", "torch", "environment")
 # Settings that seeds and gateways have as well.
 SHARED_KEYS: Final = (
@@ -509,6 +511,16 @@ class NodeConfig(Sensitivity, FormatFields):
     def model_options(self) -> dict[str, Any]:
         """The further options of `cluster create` for a cluster that this device makes."""
         return {key: getattr(self, key) for key in MODEL_KEYS if getattr(self, key)}
+
+    @property
+    def expects_calls(self) -> bool:
+        """Whether a command without --data is meant for calls, and has not just forgotten it."""
+        return bool(self.target or self.page or self.mqtt)
+
+    @property
+    def has_only_calls(self) -> bool:
+        """See `with_calls`."""
+        return self.data == self.state / CALLS_FOLDER
 
     @property
     def may_be_alone(self) -> bool:

@@ -2,13 +2,14 @@
 
 import json
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.trained import UsableModel
+from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import Inputs, of_examples
@@ -19,6 +20,7 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
 from gossipfl.jobs.calls.answerer import Answerer, check_task
 from gossipfl.jobs.calls.client import encode, unless_refused
+from gossipfl.jobs.calls.limits import BATCH_MAX
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import read_question, split_batch
 
@@ -41,6 +43,41 @@ def make_requests(key: str, content: Any, **fields: Any) -> Any:
         for request, own in zip(requests, values, strict=True):
             request[name] = own
     return requests
+
+
+def make_lessons(value: Any, readings: Any, **fields: Any) -> Any:
+    """The requests of `learn`. Without other arguments, rows have the target among their keys."""
+    if getattr(value, "ndim", 0) == 1 and hasattr(value, "tolist"):  # also a column of pandas
+        value = value.tolist() if _is_table(readings) or _is_list(fields.get("id")) else value
+    is_placed = any(fields.get(key) is not None for key in ("id", "time", "since", "until"))
+    if readings is None and not is_placed and (_is_table(value) or hasattr(value, "keys")):
+        return make_requests("readings", value, **fields)
+    if readings is None:
+        return make_requests("value", value, **fields)
+    if _is_table(readings) and not _is_list(value):
+        raise DataError("value: several rows need a list, with one for each")
+    return make_requests("readings", readings, value=value, **fields)
+
+
+def split_requests(requests: list[Any]) -> Iterator[list[Any]]:
+    """Batches within the limits of a call. Raises DataError."""
+    batch: list[Any] = []
+    size = 1
+    for request in requests:
+        own = len(encode(request)) + 1
+        if len(batch) == BATCH_MAX or size + own > CALL_BYTES_MAX:
+            yield batch
+            batch = []
+            size = 1
+        batch.append(request)
+        size += own
+    yield batch
+
+
+def _is_table(rows: Any) -> bool:
+    if _is_list(rows):
+        return all(hasattr(row, "keys") or _is_list(row) for row in rows)
+    return getattr(rows, "ndim", 0) == 2
 
 
 def _is_list(value: object) -> bool:

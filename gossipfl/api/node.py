@@ -34,6 +34,7 @@ from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
 from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.status_socket import answer_with, ask
+from gossipfl.sources.calls.places import with_calls
 from gossipfl.tasks.teaching.labels import Label
 
 if TYPE_CHECKING:
@@ -69,7 +70,8 @@ class Node:
     config: TOML file with settings.
     on_event: called with each event in the node's thread.  docs/reference/events.md lists them.
     settings: options of `gossipfl node`, with underscores. The usual ones:
-        data="readings.csv"   a file, a folder, or addresses such as "mqtt://pi" and "python://"
+        data="readings.csv"   a file, a folder, or addresses such as "mqtt://pi" and "python://".
+                              Without it, the node has the rows that `learn` brings.
         target="state"        on the first device, the column to predict
         without=["door"]      columns that stay on this device
         alarm=["air > 8"]     conditions to be told about
@@ -147,13 +149,14 @@ class Node:
         keep_kernels_in(self._config.state)
         if self._join is not None:
             join_cluster(self._config, self._join, lambda _: None)
-        if self._config.may_be_alone or self._config.model_options:
+        config = with_calls(self._config)
+        if config.may_be_alone or config.model_options:
             from gossipfl.operator.first_node.founding import (
                 open_alone,  # other members do not need it
             )
 
-            open_alone(self._config, warn=lambda sentence: warn_caller([sentence]))
-        return Device(self._config, report, open_custody=Custody)
+            open_alone(config, warn=lambda sentence: warn_caller([sentence]))
+        return Device(config, report, open_custody=Custody)
 
     def start(self) -> Self:
         """Run in a thread. Returns when peers can connect, and raises the same errors as `run`.
@@ -211,8 +214,14 @@ class Node:
         Readings wait until the node runs. Raises ConfigError and DataError.
         """
         if self._inbox is None:
-            raise ConfigError('this node takes no readings: create it with data="python://"')
+            raise ConfigError(
+                'this node takes no readings: create it with data="python://", or use learn'
+            )
         self._inbox.put(readings, units or {})
+        device = self._device
+        recorder = None if device is None else next(iter(device.recorders.values()), None)
+        row_s = self._config.row_s if recorder is None else recorder.row_s
+        warn_caller(self._inbox.note_pace(readings, row_s))
 
     def status(self) -> dict[str, Any]:
         """The values of `gossipfl status --json`. Raises StateError unless the node runs."""
@@ -269,6 +278,8 @@ class Node:
     ) -> Any:
         """The answer of the present model, as a dict; see `Model.ask`.
 
+        Until a node without data has a model, "value" and "class" are None, and
+        "lessons_missing" and "note" say why.
         id: lets `learn` find these readings later. A batch takes a list of them.
         time: of the readings, for a model that knows the time of day. Default: now.
         Raises DataError for a wrong request, and StateError if the node cannot answer now.
@@ -280,6 +291,7 @@ class Node:
         self,
         value: Any,
         *,
+        readings: Mapping[str, Any] | Sequence[Any] | None = None,
         id: "str | int | UUID | Sequence[str | int | UUID] | None" = None,
         time: Time | Sequence[Time] = None,
         since: Time = None,
@@ -287,15 +299,40 @@ class Node:
         task: str | None = None,
         machine: str | None = None,
     ) -> Any:
-        """Give the true value or class for an id of `ask`, for a time, or for a stretch.
+        """Give the true value or class for readings, for an id of `ask`, a time or a stretch.
 
         Returns when it is on the disk. The dict has "rows", the number of rows that got it.
-        value: a list is a batch, with a list of ids or times. A refused one has "error".
+        value: a list is a batch, with a list of readings, ids or times. A refused one has "error".
+            Alone, it is a dict, a list of dicts or a data frame, with the target and its readings.
+        readings: by name. A batch takes a list or a data frame.
         time, since, until: datetime, Unix time, or ISO 8601.
         Raises DataError if no readings match, and StateError unless the node runs.
         """
+        from gossipfl.api.asking import make_lessons, split_requests
+        from gossipfl.jobs.calls.client import call_node, unless_refused
+
+        _check_blocking()
         when = {"id": id, "time": time, "since": since, "until": until}
-        return self._call("learn", "value", value, **when, task=task, machine=machine)
+        document = make_lessons(value, readings, **when, task=task, machine=machine)
+        send = partial(call_node, self._config.state, "learn")
+        if not isinstance(document, list):
+            return unless_refused(send(document))
+        batches = [*split_requests(document)]
+        replies = [reply for batch in batches for reply in unless_refused(send(batch))]
+        errors = [reply["error"] for reply in replies if "error" in reply]
+        if errors and "readings" in document[0]:
+            warn_caller([f"{len(errors)} of {len(replies)} lessons are refused: {errors[0]}"])
+        return replies
+
+    def invite(self, devices: int = 1) -> str:
+        """A secret text, with which this many devices can join within an hour: `Node(join=...)`.
+
+        Raises StateError unless the node runs, on the device that has the cluster's key.
+        """
+        from gossipfl.api.inviting import invite
+
+        _check_blocking()
+        return invite(self._config.state, devices)
 
     def _call(self, name: str, key: str, content: object, **fields: object) -> Any:
         from gossipfl.api.asking import make_requests

@@ -227,7 +227,7 @@ def _check_addresses(settings: NodeConfig, run_as: str | None) -> list[str]:
 
 
 def _check_data(settings: NodeConfig) -> None:
-    if all(getattr(settings, key) is None for key in SOURCES):
+    if all(getattr(settings, key) is None for key in SOURCES) and not settings.expects_calls:
         raise ConfigError("say what to learn from: --data FILE, such as a .csv or .xlsx, or FOLDER")
     check_data_exists(settings)
 

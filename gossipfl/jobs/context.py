@@ -42,6 +42,9 @@ class Columns(Protocol):
     def read_table(self, machine: str) -> "Table | None":
         """The rows that are outlined, or None if they cannot be read. It blocks."""
 
+    def read_lessons(self, machine: str) -> "tuple[Table, Outline] | None":
+        """Those beside its rows. It blocks."""
+
     def marks(self) -> Mapping[str, tuple[str, float]]:
         """See `RangeSeat.state`. They are as old as the last outline."""
 

@@ -14,6 +14,7 @@ from gossipfl.errors import GossipFLError, StateError, Untrusted
 from gossipfl.fleet.states import RECORDING, UNFIT, UNFIT_ADVICE, State
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.definition import first_agreement, further_manifests
+from gossipfl.tasks.registry import task_of
 
 # A device cannot know whether a definition exists until it has reached a member.
 AWAITS: Final = (
@@ -69,6 +70,8 @@ class Definitions:
         self.is_alone = False
         self.requests: dict[bytes, bytes] = {}
         self.requested = trio.Event()
+        # On the device that defines a model from its lessons: the number at which it does.
+        self.lessons_due: int | None = None
         self.releases: dict[int, tuple[bytes, bool]] = {}
         self.released = trio.Event()
         self._authority = authority
@@ -166,6 +169,22 @@ class Definitions:
         self.requests[author] = sealed
         self.requested.set()
         self.requested = trio.Event()
+
+    def targets(self) -> list[tuple[str, ...]]:
+        """Those of each task that lessons can teach, also before it has a model."""
+        if self.newest is None and self.draft is not None:
+            options = self.draft.options
+            is_taught = options.get("target") and not options.keys() & {"ahead", "horizon"}
+            return [tuple(options["target"])] if is_taught else []
+        schemas = (each.schema for each in self.manifests())
+        supervised = (each for each in schemas if task_of(each).is_supervised)
+        return [x.target for x in supervised if not (x.has_measured_target or x.windowing.horizon)]
+
+    def note_lessons(self, count: int) -> None:
+        """A machine has this many now."""
+        if self.lessons_due is not None and count >= self.lessons_due:
+            self.requested.set()
+            self.requested = trio.Event()
 
     def note_release(self, subject: int, signed: bytes, *, is_adopted: bool) -> None:
         self.releases[subject] = signed, is_adopted

@@ -145,9 +145,11 @@ class VitalsReport:
 
     def _newest_reading_s(self, context: JobContext) -> float | None:
         """The time of the newest row. Without dates, the time at which it was written or read."""
+        called_s = context.job.source.taught.called_s if context.job.source else None
         if context.progress.newest_row_s is not None:  # the clock of a logger can be ahead
-            return min(context.progress.newest_row_s, self._context.environment.wall_clock())
-        times = (self._device.written_s, context.progress.arrived_s)
+            newest_s = max(context.progress.newest_row_s, called_s or 0.0)
+            return min(newest_s, self._context.environment.wall_clock())
+        times = (self._device.written_s, context.progress.arrived_s, called_s)
         return max((each for each in times if each is not None), default=None)
 
     def _read_device(self) -> DeviceState:

@@ -49,6 +49,7 @@ from gossipfl.data.schema_inference.outline import (
 from gossipfl.data.sources import load_files
 from gossipfl.data.table import Column, Table, joined
 from gossipfl.errors import DataError
+from gossipfl.node.lesson_columns import LessonColumns, with_lessons
 from gossipfl.protocol.groups.ranges import Series, state_bytes
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.state.format_file import FormatFile
@@ -79,16 +80,21 @@ class Offering:
         *,
         targets: Callable[[], Collection[str]] = tuple,
         schemas: Callable[[], Collection[Schema]] = tuple,
+        taught: Callable[[], Collection[Sequence[str]]] = tuple,
         warn: Callable[[str], None] = lambda _: None,
     ) -> None:
         """targets: the columns that the cluster predicts. Their labels leave, even if names.
 
         schemas: of the cluster's models. With one, a folder has the columns of its newest files.
+        taught: see `Definitions.targets`.
         warn: gets each note for the owner once.
         """
         machines = config.machines.items()
         self._machines = {
-            name: _Machine(name, own, recorders.get(name), schemas) for name, own in machines
+            name: _Machine(
+                name, own, recorders.get(name), schemas, LessonColumns(own, name, taught)
+            )
+            for name, own in machines
         }
         self._without = config.without
         self._targets = targets
@@ -99,7 +105,7 @@ class Offering:
         self, run_blocking: RunBlocking, protection: Protection = UNPROTECTED
     ) -> bytes:
         """What may leave a device with this protection."""
-        found = await self.outline(run_blocking)
+        found = await self.with_lessons(run_blocking)
         if protection.privacy:
             found = _without_kinds(found)
         return encode_offer(found if protection.is_plain("outlines") else bare(found))
@@ -122,6 +128,22 @@ class Offering:
                 self._warn(note)
         fullest = max(found.values(), key=lambda each: each.rows)
         return fullest if ONLY in found else evolve(fullest, columns=(), machines=found)
+
+    async def with_lessons(self, run_blocking: RunBlocking) -> Outline:
+        """The `outline`, with what programs have taught beside the rows."""
+        outline = await self.outline(run_blocking)
+        machines = (outline.machines or {ONLY: outline}).items()
+        found = {name: with_lessons(own, self._machines[name].taught) for name, own in machines}
+        return found[ONLY] if ONLY in found else evolve(outline, machines=found)
+
+    def has_lessons(self) -> bool:
+        return any(each.lessons.size() for each in self._machines.values())
+
+    def read_lessons(self, machine: str) -> tuple[Table, Outline] | None:
+        """Those beside the rows, as of the last `outline`. It blocks."""
+        own = self._machines[machine]
+        table = own.lessons.read() if own.taught.rows else None
+        return None if table is None else (table, own.taught)
 
     def _notes(self) -> Iterator[str]:
         machines = [each for each in self._machines.values() if each.has_rows]
@@ -186,7 +208,11 @@ class _Machine:
         config: NodeConfig,
         recorder: "Recorder | None",
         schemas: Callable[[], Collection[Schema]],
+        lessons: LessonColumns,
     ) -> None:
+        self.lessons = lessons
+        self.taught = Outline()  # of the lessons, unless these are all rows
+        self._lesson_bytes = 0
         self._config = config
         self._format_path = config.state / own_name(FORMAT_FILE, name)
         self._schemas = schemas
@@ -201,7 +227,8 @@ class _Machine:
         self._targets: tuple[str, ...] = ()
         self.marks: dict[str, tuple[str, float]] = {}
         self.withheld: list[str] = []  # columns whose texts look like names
-        self.unmatched = [*config.without]  # names that no column has had so far
+        # Names that no column has had so far. Lessons are stored without them.
+        self.unmatched = [] if config.has_only_calls else [*config.without]
 
     @property
     def has_rows(self) -> bool:
@@ -219,6 +246,10 @@ class _Machine:
             is_old |= anew and recorder is None  # a recorder reports its changes
             is_old |= targets != self._targets
             self._targets = targets
+            size = self.lessons.size()
+            if not self._lesson_bytes <= size <= (1 if anew else GROWTH) * self._lesson_bytes:
+                self._lesson_bytes = size
+                is_old = True
             if is_old or rows > GROWTH * self._rows or columns != self._columns:
                 self._renamed = recorder.renamed if recorder else self._renamed
                 found = await run_blocking(self._read_outline, self._reported(), keeps_table)
@@ -240,6 +271,8 @@ class _Machine:
 
     def read(self, *, has_labels_as_words: bool = False) -> Timeline | None:
         """The rows that are outlined, or None. It blocks."""
+        if self._config.has_only_calls:
+            return self._read_lessons()
         data = self._config.data
         given = evolve(self._config.format, columns=self._renamed)
         words = _label_columns(self._schemas(), given) if has_labels_as_words else ()
@@ -272,12 +305,18 @@ class _Machine:
         ]
         return order(_with_disclosed(with_own_settings(table, given), self._targets))
 
+    def _read_lessons(self) -> Timeline | None:
+        table = self.lessons.read()
+        return None if table is None else Timeline(table, None, False, np.zeros(1, np.int64))
+
     def _find_column(self, name: str, names: Sequence[str]) -> str | None:
         if self._recorder is None:
             return find_name(name, names)
         return self._recorder.find_sensor(name)
 
     def _read_outline(self, kinds: dict[str, ColumnKind], keeps_table: bool) -> Outline:
+        if not self._config.has_only_calls and (lessons := self._read_lessons()) is not None:
+            self.taught = outline_of(lessons, {})
         timeline = self.read()
         if timeline is None:
             return Outline()

@@ -207,7 +207,12 @@ class OpenedDevice:
             self.observer.emit("data.warning", warning=warning)
 
         return Offering(
-            self.config, self.recorders, targets=self._targets, schemas=self._schemas, warn=warn
+            self.config,
+            self.recorders,
+            targets=self._targets,
+            schemas=self._schemas,
+            taught=self.definitions.targets,
+            warn=warn,
         )
 
     def _schemas(self) -> list[Schema]:

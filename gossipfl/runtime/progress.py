@@ -63,6 +63,7 @@ class Progress:
     is_data_lost: the file or folder cannot be read at all.
     oldest_row_s, newest_row_s: Unix time of the first and the newest row, or None if rows have no
         dates.
+    is_asked: whether a program has called for this model.
     arrived_s: Unix time at which the newest rows were read while the node ran.
     news: set when new rows were read. The next round replaces it.
     announced: news that the rounds have not taken yet, as a clause.
@@ -122,6 +123,7 @@ class Progress:
     oldest_row_s: float | None = None
     newest_row_s: float | None = None
     arrived_s: float | None = None
+    is_asked: bool = False
     news: trio.Event = Factory(trio.Event)
     announced: str = ""
     stirred: trio.Event = Factory(trio.Event)

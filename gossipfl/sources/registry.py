@@ -18,6 +18,7 @@ from gossipfl.sources.windows.choice import STEP_MAX_S, has_recordings, stream_o
 if TYPE_CHECKING:
     from gossipfl.sources.live.recorder import Recorder
 
+NO_DATA: Final = "say what to learn from: --data FILE, such as a .csv or .xlsx, or FOLDER"
 NO_RECORDERS: Final[Mapping[str, "Recorder"]] = MappingProxyType({})
 
 
@@ -57,7 +58,14 @@ def open_source(
     recorder: of the addresses. Without one, the source has the rows that were recorded before.
     """
     if config.data is None:
-        raise ConfigError("say what to learn from: --data FILE, such as a .csv or .xlsx, or FOLDER")
+        raise ConfigError(NO_DATA)
+    if config.has_only_calls:
+        from gossipfl.sources.calls.source import CallSource
+
+        source = CallSource(config, schema, machine)
+        if not source.takes_results:
+            raise ConfigError(NO_DATA)
+        return source
     assert not isinstance(config.data, Files)
     takes_pictures = medium_of(schema).is_pictures
     if not isinstance(config.data, Addresses):

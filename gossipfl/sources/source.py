@@ -1,6 +1,7 @@
 """The interface through which a node gets all rows of a machine."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
@@ -22,9 +23,11 @@ from gossipfl.data.table import Table
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.fleet.view import Silence
+from gossipfl.sources.calls.taught import Taught
 from gossipfl.sources.folder import Folder
 
 if TYPE_CHECKING:
+    from gossipfl.data.results.matching import Result
     from gossipfl.data.results.reader import ResultFile
     from gossipfl.data.store.ends import Ends
     from gossipfl.data.store.readings import Tailing
@@ -43,6 +46,8 @@ class Source(Folder):
 
     # Whether the node itself records. Then it starts without rows, and waits for them.
     is_live: ClassVar[bool] = False
+    # Whether it has other rows than the lessons of programs.
+    has_log: ClassVar[bool] = True
 
     def __init__(
         self, recording: Path, schema: Schema, given: FileFormat = PLAIN, machine: str = ""
@@ -58,6 +63,7 @@ class Source(Folder):
         folder = self.recording if self.single is None else self.recording.parent
         super().__init__(folder, schema, given, only=self.single)
         self._has_read = False
+        self.taught = Taught()
         # Each file that has targets and no readings, by its name.
         self.result_files: dict[str, ResultFile] = {}
 
@@ -98,6 +104,18 @@ class Source(Folder):
         has_table = self.has_rows_in_files and self.can_grow and bool(schema.row_columns)
         can_be_late = self._is_supervised and not schema.has_measured_target
         return has_table and can_be_late and not schema.is_signal
+
+    @property
+    def unknown(self) -> Counter[str]:
+        """With the labels of lessons."""
+        return super().unknown + self.taught.unknown
+
+    def follow_format(self, given: FileFormat) -> None:
+        """Read the files with these settings, and with what earlier runs have found."""
+        self.format = evolve(given, is_of_folder=self.single is None and not self.is_live)
+
+    def note_lessons(self, changed: Sequence["Result"], stored: Iterable["Result"]) -> None:
+        """Results were read from the disk, or these have just been stored. It can block."""
 
     def _take_results(self, name: str) -> bool:
         if self.single is not None or not self.takes_results:

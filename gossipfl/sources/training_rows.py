@@ -37,6 +37,7 @@ from gossipfl.runtime.state.format_file import FormatFile
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.split import SplitFile
+from gossipfl.sources.calls.places import lessons_path
 from gossipfl.sources.folder import Folder, overlapping
 from gossipfl.sources.machine_files import find_machine_column
 from gossipfl.sources.source import Source
@@ -64,6 +65,7 @@ NEEDS_ROWS: Final = (
     "this cluster needs rows of the device at the start, and it has recorded too few. Put an "
     "earlier log into {folder}, or make one there with `gossipfl data record ADDRESS --output FILE`"
 )
+NEEDS_LESSONS: Final = "this cluster needs rows of the device at the start: teach it with `learn`"
 NEEDS_RECORDINGS: Final = (
     "this cluster needs rows of the device at the start, and a stream brings them later. Give a "
     "folder of recordings"
@@ -87,7 +89,7 @@ class TrainingRows:
     doubts: guesses about files that were reported.
     maintenance: has the times whose rows teach nothing.
     failures: why one of several machines had no rows at the start.
-    results_path: where late results are stored. None if the model takes none.
+    results_path, lessons_path: where late results are stored. None if the model takes none.
     """
 
     readings: Readings
@@ -100,6 +102,7 @@ class TrainingRows:
     failures: list[DataError] = Factory(list)
     maintenance: MaintenanceFile | None = None
     results_path: Path | None = None
+    lessons_path: Path | None = None
     _results: list["Results"] = Factory(list)  # at most one
 
     @property
@@ -116,8 +119,9 @@ class TrainingRows:
 
         assert isinstance(self.folder, Source)
         assert self.results_path is not None
+        assert self.lessons_path is not None
         if not self._results:
-            self._results.append(Results(self.folder, self.results_path))
+            self._results.append(Results(self.folder, self.results_path, self.lessons_path))
         return self._results[0]
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
@@ -270,7 +274,8 @@ def read_rows(
     split = SplitFile(folder / own_name(home.split.name, machine), config.validation)
     format_ = FormatFile(folder / own_name(home.format.name, machine), source.address)
     given = _given(config, schema, format_.load(), observer)
-    source.format = evolve(given, is_of_folder=source.single is None and not source.is_live)
+    source.follow_format(given)
+    lessons = lessons_path(home.path, machine, schema.target, schema.windowing.horizon)
     failures: list[DataError] = []
 
     @contextmanager
@@ -309,8 +314,9 @@ def read_rows(
     found = evolve(found, maintenance=MaintenanceFile(home.path, machine))
     if source.is_live:
         _read_all(found, source, observer)
-        if not (readings.seen or may_wait or may_fail):
+        if not (readings.seen or may_wait or may_fail or lessons.exists()):
             lack = NEEDS_ROWS if source.has_rows_in_files else NEEDS_RECORDINGS
+            lack = lack if source.has_log else NEEDS_LESSONS
             failures.append(TooFewRows(source.obstacle() or lack.format(folder=source.address)))
             if not machine:
                 raise failures[0]
@@ -327,8 +333,8 @@ def read_rows(
             found.note_doubts(arrival.dataset, observer)
     if source.takes_results:
         path = home.path / own_name(_results_name(schema), machine)
-        found = evolve(found, results_path=path)
-        if found.has_results or path.exists():
+        found = evolve(found, results_path=path, lessons_path=lessons)
+        if found.has_results or path.exists() or lessons.exists() or not source.has_log:
             found.relabel(found.open_results().update(), is_start=True)
             found.report_results(observer)
     try:

@@ -104,11 +104,14 @@ def run_device(
             from gossipfl.runtime.service import running
             from gossipfl.runtime.state.home import Home
             from gossipfl.runtime.state.moving import FORMER, settle_move
+            from gossipfl.sources.calls.places import with_calls
 
         forget_sources()
         home = Home(settings.state)
         # Other members do without the operator's code, which takes 2 MB.
         settle_move(home)
+        if is_node and settings.expects_calls:
+            settings = with_calls(settings)
         may_found = settings.may_be_alone or (home.path / FORMER).exists()
         makes_cluster = may_found and not home.admission.exists()
         if is_node and (settings.task_options or settings.model_options or makes_cluster):

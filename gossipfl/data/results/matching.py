@@ -26,6 +26,7 @@ class Result(NamedTuple):
     given_s: of two results for one row, the later one counts.
     units: of the values, if they are stated.
     id, readings: of the request. Its time is then `since_s`.
+    spellings: the names and units of its readings, and of its values; see `write_spelling`.
     """
 
     since_s: float
@@ -35,6 +36,7 @@ class Result(NamedTuple):
     units: tuple[str, ...] = ()
     id: str = ""
     readings: Sequence[Mapping[str, Cell]] = ()
+    spellings: tuple[str, ...] = ()
 
     @property
     def key(self) -> Key:

@@ -112,6 +112,13 @@ class SilenceWatch:
             if name in self._sensors:
                 self._sensors[name].add(signal, holds=signals.holds)
 
+    def note_call(self, called_s: float | None) -> None:
+        """A program has last brought a row at this Unix time."""
+        if called_s is not None and self._arrived_s is not None and called_s > self._arrived_s:
+            self._arrivals.add(np.array([self._arrived_s]), np.array([called_s]))
+            self._arrived_s = called_s
+            self.present = tuple(each for each in self.present if each.column)
+
     def _add_rows(self, times: Times, limit_s: float, *, is_appended: bool) -> None:
         last_s = float(times[-1])
         self._has_news |= last_s > self._newest_s or (is_appended and last_s < self._newest_s)

@@ -27,6 +27,7 @@ class Following:
         self._learner = model.training.learner
         self._inputs = model.training.inputs
         self._mixer = model.mixer
+        self._model = model
         self._mesh = mesh
         self._progress = context.progress
         self._is_private = context.agreement.promises_privacy
@@ -41,7 +42,8 @@ class Following:
     @property
     def activity(self) -> Literal["training", "following", "waiting"]:
         """What the node does in its rounds."""
-        if self._inputs.seen == 0:
+        # A program's questions stand for rows: the model that answers them changes in rounds.
+        if self._inputs.seen == 0 and not (self._progress.is_asked and self._model.has_fetched):
             return "waiting"
         return "training" if self._inputs.teaches and not self.only_acts else "following"
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
+from typing import Final
 
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.arrays import Vector
@@ -19,6 +20,9 @@ from gossipfl.protocol.gossip.scheme import Scheme
 from gossipfl.protocol.wire.definitions import JOB_OVERHEAD
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.progress import Progress
+
+# Each exchange carries only the largest differences.
+FETCHING_EXCHANGES: Final = 40
 
 
 @frozen(eq=False)
@@ -43,6 +47,11 @@ class NodeModel:
         """
         group = self.progress.group
         return self.mixer.applied > 0 or (group is not None and group.sums > 0)
+
+    @property
+    def has_fetched(self) -> bool:
+        """Whether a node without rows has got the cluster's model since its start."""
+        return self.mixer.applied >= FETCHING_EXCHANGES
 
     def to_predict_with(self, released: Vector | None) -> tuple[Vector, Scale | None]:
         """The whole model f32[d] with offsets or private layers, and its input statistics.

@@ -8,18 +8,30 @@ from typing import Any, Final
 
 import trio
 
-from gossipfl.data.cells.words import find_name
-from gossipfl.data.preprocessing.named_rows import MOMENT
-from gossipfl.data.results.matching import Cell, Result
+from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.preprocessing.labels import label_text
+from gossipfl.data.preprocessing.named_rows import MOMENT, Row
+from gossipfl.data.results.matching import Cell, Key, Result
 from gossipfl.errors import DataError, StateError
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.answerer import Answerer, check_task
-from gossipfl.jobs.calls.limits import TEXT_MAX, Document, Refusal
-from gossipfl.jobs.calls.reading import NUMBER_MAX, UNFIT, Reader
-from gossipfl.jobs.calls.requests import read_truth
+from gossipfl.jobs.calls.lessons import (
+    all_readings,
+    has_readings,
+    name_values,
+    read_cell,
+    read_lesson,
+    write_no_answer,
+    write_receipt,
+)
+from gossipfl.jobs.calls.limits import Document, Refusal
+from gossipfl.jobs.calls.reading import UNFIT, Reader
+from gossipfl.jobs.calls.requests import read_question, read_truth
 from gossipfl.jobs.calls.waiting import WaitingIds
 from gossipfl.jobs.running import RunningJob
+from gossipfl.sources.calls.examples import readings_needed
+from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.sources.result_values import check_value
 from gossipfl.sources.results.store import ResultStore
 
@@ -27,6 +39,7 @@ from gossipfl.sources.results.store import ResultStore
 FRESH_S: Final = 1.0
 # Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0
+UNTRAINED: Final = "the model has learnt nothing yet: ask again soon"
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 
 
@@ -35,15 +48,15 @@ class Endpoint:
 
     def __init__(self, job: RunningJob, machine: str) -> None:
         context = job.context.of_machine(machine)
-        if not context.job.has_model:
-            reason = "this device has no model yet: `gossipfl status` says why"
-            raise Refusal("", reason, UNAVAILABLE)
         if context.job.manifest is not None:
             check_task(context.job.manifest.schema)
         if context.job.manifest is None or context.job.source is None:
             reason = "only a node with --data and a model of classes or values takes calls"
             raise Refusal("task", reason, HTTPStatus.CONFLICT)
+        job.context.progress.is_asked = True
         self._answering = job.answering
+        self._model = job.model
+        self._reader = Reader(context.job.manifest.schema, context.job.source.own_format)
         self._context = context
         self._manifest = context.job.manifest
         self._source = context.job.source
@@ -60,14 +73,18 @@ class Endpoint:
         """See `LateResults.time_zone`."""
         return None if self._late is None else self._late.time_zone
 
+    @property
+    def _has_learnt(self) -> bool:
+        return bool(self._answering.rounds) or self._model.has_fetched
+
     def answerer(self) -> Answerer:
         """That of the present model."""
         version = self._answering.rounds, self._answering.fixed
         now_s = trio.current_time()
         if self._answerer is not None and version == self._version and now_s < self._until_s:
             return self._answerer
-        if not self._answering.rounds:
-            raise Refusal("", "the model has learnt nothing yet: ask again soon", UNAVAILABLE)
+        if not self._has_learnt:
+            raise Refusal("", UNTRAINED, UNAVAILABLE)
         try:
             model = self._answering.snapshot().answering(self._manifest)
         except StateError as error:
@@ -85,6 +102,8 @@ class Endpoint:
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
         warnings = self._check_concerns()
+        if self._late is not None and not self._has_learnt:
+            return await self._keep_ids(requests)
         answerer = self.answerer()
         now_s = self._context.environment.wall_clock()
         if is_quick:
@@ -92,15 +111,57 @@ class Endpoint:
         else:
             answers = await self._context.run_blocking(answerer.answer, requests, now_s)
         is_reused = False
-        for reply, example in answers:
+        if not self._source.has_log:
+            self._source.taught.called_s = now_s
+        for request, (reply, example) in zip(requests, answers, strict=True):
             if example is not None and warnings:
                 reply["warnings"] = warnings
             if example is not None and "id" in reply and self._late is not None:
                 waiting = self._waiting or await self._open_waiting()
-                is_reused |= waiting.add(str(reply["id"]), example.rows, now_s)
+                rows = self._rows_to_keep(request, example.rows)
+                is_reused |= waiting.add(
+                    str(reply["id"]), rows, now_s, write_spelling(answerer.reader.given)
+                )
         if is_reused:  # after a power cut, its result would go to the former readings
             await self.save()
         return [reply for reply, _ in answers]
+
+    async def _keep_ids(self, requests: Sequence[Any]) -> list[Document]:
+        """In place of answers, before the model's first round."""
+        waiting = self._waiting or await self._open_waiting()
+        now_s = self._context.environment.wall_clock()
+        reader = self._present_reader()
+        replies = []
+        for request in requests:
+            try:
+                question = read_question(request, reader.zone)
+                rows = self._rows_to_keep(request, reader.check(question, now_s))
+                spelling = write_spelling(reader.given)
+                if question.id is not None and waiting.add(str(question.id), rows, now_s, spelling):
+                    await self.save()
+                if self._source.has_log:
+                    raise Refusal("", UNTRAINED, UNAVAILABLE)
+                replies.append(write_no_answer(question, self._source.own_targets[0], 0, UNTRAINED))
+            except Refusal as refusal:
+                replies.append(refusal.reply(request))
+        return replies
+
+    def _present_reader(self) -> Reader:
+        if (given := self._source.own_format) != self._reader.given:
+            self._reader = Reader(self._manifest.schema, given)
+        return self._reader
+
+    def _rows_to_keep(self, request: Document, inputs: list[Row]) -> list[Row]:
+        """With the readings that the model lacks, unless a file says which columns there are."""
+        if not self._source.is_live or len(inputs) > 1:
+            return inputs
+        given = self._reader.given
+        with suppress(Refusal):  # the model's own inputs are valid
+            question = read_question(
+                {key: request[key] for key in request if key != "value"}, given.zone
+            )
+            return [all_readings(question, self._source.own_targets, given)]
+        return inputs
 
     def _check_concerns(self) -> list[str]:
         concerns = self._context.concerns.of(self._context.machine)
@@ -132,63 +193,88 @@ class Endpoint:
             request = requests[place]
             if rows := joined.rows[result.key]:
                 waiting.settle(result)
-                echoed = {key: request[key] for key in request if key != "value"}
-                replies[place] = echoed | {"rows": rows}
+                replies[place] = write_receipt(request, rows)
+                if lack := joined.waiting.get(result.key):
+                    replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
+                if result.id:
+                    self._note_lesson(result, is_waiting=lack is not None)
             else:
                 reason = joined.unfit.get(result.key, joined.reason)
                 replies[place] = _unmatched(result, reason).reply(request)
         return [replies[place] for place in range(len(requests))]
 
-    def _read_result(self, request: object, waiting: WaitingIds) -> Result:
-        truth = read_truth(request, self._source.format.zone)
-        values = self._read_values(truth.value)
+    def _note_lesson(self, lesson: Result, *, is_waiting: bool) -> None:
+        taught = self._source.taught
+        taught.called_s = lesson.given_s
+        has_more = len(lesson.readings[-1].keys() - {MOMENT}) > len(self._reader.inputs)
+        taught.novel += is_waiting or has_more
+        assert self._late is not None
+        if self._context.definitions is not None:
+            self._context.definitions.note_lessons(self._late.count)
+
+    def _read_result(self, request: Any, waiting: WaitingIds) -> Result:
         now_s = self._context.environment.wall_clock()
+        if has_readings(request):
+            reader = self._present_reader()
+            question, value = read_lesson(request, self._source.own_targets, reader.zone)
+            rows = self._rows_to_keep(request, reader.check(question, now_s))
+            asked = waiting.take(question.id, rows, now_s, write_spelling(reader.given))
+            return self._as_lesson(asked, value, "readings")
+        truth = read_truth(request, self._source.format.zone)
         if truth.id is not None:
-            asked = waiting.find(str(truth.id))
-            self._check_complete(asked)
-            return asked._replace(values=values, given_s=now_s)
+            return self._as_lesson(waiting.find(str(truth.id)), truth.value, "id")
+        if not self._source.has_log:
+            raise Refusal("time", "this node has no log: give the readings, or an id", UNFIT)
+        values = self._read_values(truth.value)
         is_stretch = truth.since_s < truth.until_s
         if is_stretch and truth.until_s > max(now_s, self._source.newest_s or 0) + AHEAD_S:
             raise Refusal("until", "is in the future: check the date and the time zone", UNFIT)
         return Result(truth.since_s, truth.until_s, values, now_s)
 
-    def _check_complete(self, asked: Result) -> None:
-        """As in a file, a row needs half of its inputs. Only a recipe says what replaces others."""
-        schema = self._manifest.schema
+    def _as_lesson(self, asked: Result, value: object, field: str) -> Result:
+        """field: the part of the request that has brought the readings."""
+        source = self._source
+        values = self._read_values(value, may_be_new=True)
         present = sum(cell is not None for key, cell in asked.readings[-1].items() if key != MOMENT)
-        if present < len(schema.required_columns) / (2 if schema.recipe else 1):
-            raise Refusal("id", "its request lacked readings that training needs", UNFIT)
+        if source.has_log and present < readings_needed(source.schema):
+            raise Refusal(field, "its request lacked readings that training needs", UNFIT)
+        names = [*source.written_targets]
+        if isinstance(value, dict):  # its keys can state other units
+            keys = zip(name_values(value, source.own_targets), names, strict=True)
+            names = [key if unit_of_name(key) else name for key, name in keys]
+        spelling = write_spelling(source.own_format, names)
+        return asked._replace(
+            values=values,
+            given_s=self._context.environment.wall_clock(),
+            spellings=(next(iter(asked.spellings), spelling), spelling),
+        )
 
-    def _read_values(self, value: object) -> tuple[Cell, ...]:
-        targets = self._source.own_targets
-        named = value if isinstance(value, dict) else {targets[0]: value}
-        keys = [find_name(target, named) for target in targets]
-        if None in keys or len(named) > len(keys):
-            raise Refusal("value", f"give an object with {' and '.join(targets)}", UNFIT)
-        takes_flags = bool(self._manifest.schema.classes) or self._manifest.loss == "binary"
-        cells = []
-        for place, cell in enumerate(named[key] for key in keys):
-            if isinstance(cell, bool) and not takes_flags:
-                raise Refusal("value", "must be a number, not true or false", UNFIT)
-            given: float | str
-            if isinstance(cell, int | float) and abs(cell) <= NUMBER_MAX:
+    def _read_values(self, value: object, *, may_be_new: bool = False) -> tuple[Cell, ...]:
+        """may_be_new: whether to take a class that the model lacks."""
+        classes = self._manifest.schema.classes
+        cells: list[Cell] = []
+        for place, cell in enumerate(name_values(value, self._source.own_targets).values()):
+            given = read_cell(cell)
+            if isinstance(cell, bool) and given not in classes:
+                if not (classes or self._manifest.loss == "binary"):
+                    raise Refusal("value", "must be a number, not true or false", UNFIT)
                 given = float(cell)
-            elif isinstance(cell, str) and len(cell) <= TEXT_MAX:
-                given = cell
-            else:
-                raise Refusal("value", "must be a number or a class", UNFIT)
             try:
                 cells.append(check_value(given, self._source, place))
             except DataError as error:
-                raise Refusal("value", str(error), UNFIT) from None
+                if not (classes and may_be_new):
+                    raise Refusal("value", str(error), UNFIT) from None
+                cells.append(given if isinstance(given, str) else label_text(given))
         return tuple(cells)
 
     async def _open_waiting(self) -> WaitingIds:
         assert self._late is not None
-        self._store = ResultStore(self._late.path.with_name(f"{self._late.path.name}.ids"))
-        stored = {}
-        with suppress(StateError):  # the results of these ids are then refused
-            stored, _ = await self._context.run_blocking(self._store.read)
+        stored: dict[Key, Result] = {}
+        for path in (self._late.path, self._late.lessons_path):  # the first is of release 0.8
+            store = ResultStore(path.with_name(f"{path.name}.ids"))
+            with suppress(StateError):  # the results of these ids are then refused
+                stored |= (await self._context.run_blocking(store.read))[0]
+        self._store = store
         learnt = await self._late.find_requests()
         self._waiting = self._waiting or WaitingIds(stored.values(), learnt.values())
         return self._waiting

@@ -86,6 +86,16 @@ class Reader:
 
     def read(self, question: Question, scale: Scale | None, now_s: float) -> Example:
         """scale: `UsableModel.row_scale`. Raises Refusal."""
+        rows, plan = self._check(question, now_s)
+        if self._is_plain and (inputs := self._convert(rows[0], plan)) is not None:
+            return Example(rows, inputs, [], plan.ignored)
+        return self._read_as_file(rows, plan, scale)
+
+    def check(self, question: Question, now_s: float) -> list[Row]:
+        """The readings that the model takes. Raises Refusal."""
+        return self._check(question, now_s)[0]
+
+    def _check(self, question: Question, now_s: float) -> tuple[list[Row], _Plan]:
         if len(question.rows) != self.rows_needed:
             wanted = f"a list of {self.rows_needed} successive rows, the newest last"
             if self.rows_needed == 1:
@@ -95,14 +105,12 @@ class Reader:
         rows = [{lane.key: _cell(row, lane) for lane in plan.lanes} for row in question.rows]
         if all(cell is None for cell in rows[-1].values()):
             raise self._without_readings()
-        if self._is_plain and (inputs := self._convert(rows[0], plan)) is not None:
-            return Example([*rows], inputs, [], plan.ignored)
         if self._needs_times:
             step_s = self.schema.step_s or (self.schema.grid.step_s if self.schema.grid else 1.0)
             time_s = question.time_s or self._stated_time(question.rows[-1]) or now_s
             for age, row in enumerate(reversed(rows)):
                 row[MOMENT] = time_s - age * step_s
-        return self._read_as_file([*rows], plan, scale)
+        return [*rows], plan
 
     def _stated_time(self, row: Document) -> float | None:
         """A whole row of a log has its time among its readings."""

@@ -14,7 +14,7 @@ from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Document, Refusal, is_id
 
 QUESTION_KEYS: Final = ("readings", "id", "explain", "range", "time", "machine", "task")
-TRUTH_KEYS: Final = ("value", "id", "time", "since", "until", "machine", "task")
+TRUTH_KEYS: Final = ("value", "readings", "id", "time", "since", "until", "machine", "task")
 # Larger numbers are no Unix times in seconds. JavaScript counts milliseconds.
 _SECONDS_MAX: Final = 2.0**33
 _DATE_LENGTH: Final = len("2027-01-12")
@@ -105,7 +105,9 @@ def read_truth(request: object, zone: tzinfo | None) -> Truth:
     if given == ["id"]:
         return Truth(value, _read_id(fields))
     if given not in (["time"], ["since", "until"]):
-        raise Refusal(given[-1] if given else "id", "give either id, or time, or since and until")
+        raise Refusal(
+            given[-1] if given else "id", "give either readings, or id, or time, or since and until"
+        )
     since_s = read_time(fields, given[0], zone)
     until_s = read_time(fields, given[-1], zone)
     if until_s < since_s:

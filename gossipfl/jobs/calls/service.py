@@ -11,6 +11,7 @@ import trio
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import ConfigError
+from gossipfl.jobs.calls.early import EarlyEndpoint
 from gossipfl.jobs.calls.endpoint import Endpoint
 from gossipfl.jobs.calls.limits import QUEUED_MAX, RATE_MAX, Document, Refusal
 from gossipfl.jobs.calls.requests import decode, read_address, split_batch, wants_reasons
@@ -21,6 +22,7 @@ from gossipfl.tasks.registry import task_of
 # Seconds between two writes of the ids that wait.
 SAVE_S: Final = 60.0
 Reply = Document | list[Document]
+Served = Endpoint | EarlyEndpoint
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
 
 
@@ -64,7 +66,7 @@ class Calls:
         self._jobs = jobs
         self._usual = next((job for job in jobs if job.answering.own is not None), jobs[0])
         self._find_machine = find_machine
-        self._endpoints: dict[tuple[RunningJob, str], Endpoint] = {}
+        self._endpoints: dict[tuple[RunningJob, str], Served] = {}
         self._load = Load()
         self._was_asked = trio.Event()
         self._calls = {"predict": self._predict, "learn": self._learn, "describe": self._describe}
@@ -106,17 +108,17 @@ class Calls:
 
     async def _predict(self, requests: list[Any]) -> list[Document]:
         if len(requests) != 1 or wants_reasons(requests[0]):
-            return await self._in_turn(Endpoint.predict, requests)
+            return await self._in_turn(lambda endpoint, own: endpoint.predict(own), requests)
         try:
             return await self._find(requests[0]).predict(requests, is_quick=True)
         except Refusal as refusal:
             return [refusal.reply(requests[0])]
 
     async def _learn(self, requests: list[Any]) -> list[Document]:
-        return await self._in_turn(Endpoint.learn, requests)
+        return await self._in_turn(lambda endpoint, own: endpoint.learn(own), requests)
 
     async def _describe(self, requests: list[Any]) -> list[Document]:
-        async def describe(endpoint: Endpoint, own: Sequence[Any]) -> list[Document]:
+        async def describe(endpoint: Served, own: Sequence[Any]) -> list[Document]:
             answerer = endpoint.answerer()
             description = await self._jobs[0].context.run_blocking(lambda: answerer.description)
             return [description | {"time_zone": endpoint.time_zone}] * len(own)
@@ -125,12 +127,12 @@ class Calls:
 
     async def _in_turn(
         self,
-        serve: Callable[[Endpoint, Sequence[Any]], Awaitable[list[Document]]],
+        serve: Callable[[Served, Sequence[Any]], Awaitable[list[Document]]],
         requests: list[Any],
     ) -> list[Document]:
         """Gives each endpoint its requests together."""
         replies: dict[int, Document] = {}
-        places: dict[Endpoint, list[int]] = {}
+        places: dict[Served, list[int]] = {}
         async with self._load.turn():
             for place, request in enumerate(requests):
                 try:
@@ -146,7 +148,7 @@ class Calls:
                 replies.update(zip(own, served, strict=True))
         return [replies[place] for place in range(len(requests))]
 
-    def _find(self, request: object) -> Endpoint:
+    def _find(self, request: object) -> Served:
         task, given = read_address(request)
         job = self._find_job(task) if task else self._usual
         try:
@@ -155,7 +157,8 @@ class Calls:
             reason = str(error).replace("--machine ", "")
             raise Refusal("machine", reason, HTTPStatus.NOT_FOUND) from None
         if (job, machine) not in self._endpoints:
-            self._endpoints[job, machine] = Endpoint(job, machine)
+            kind = Endpoint if job.context.job.has_model else EarlyEndpoint
+            self._endpoints[job, machine] = kind(job, machine)
         return self._endpoints[job, machine]
 
     def _find_job(self, task: str) -> RunningJob:
@@ -165,6 +168,9 @@ class Calls:
             source = job.context.job.source
             if source is not None and task_of(source.schema).is_supervised:
                 jobs = dict.fromkeys((*source.own_targets, *source.schema.target), job) | jobs
+        first = self._jobs[0].context
+        if first.definitions is not None and not first.job.has_model:
+            jobs = dict.fromkeys(next(iter(first.definitions.targets()), ()), self._jobs[0]) | jobs
         if (name := find_name(task, jobs)) is None:
             known = first_names([*jobs], 8) or "none with a target"
             raise Refusal("task", f"this device runs {known}", HTTPStatus.NOT_FOUND)

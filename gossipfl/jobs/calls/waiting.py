@@ -30,11 +30,12 @@ class WaitingIds:
         self._last_s = max((result.since_s for result in self.learnt.values()), default=0.0)
         for request in stored:
             self._put(request)
+            self._last_s = max(self._last_s, request.since_s)
         for result in self.learnt.values():
             self.settle(result)
         self._unsaved.clear()
 
-    def add(self, name: str, rows: Sequence[Row], now_s: float) -> bool:
+    def add(self, name: str, rows: Sequence[Row], now_s: float, spelling: str = "") -> bool:
         """Returns whether the id has lost its former meaning. Once learnt, it can get a new one."""
         known = self._meaning(name)
         if known is not None and _without_times(known.readings) == _without_times(rows):
@@ -42,9 +43,28 @@ class WaitingIds:
         if known is not None and name in self._waiting:
             self._put(known._replace(readings=_AMBIGUOUS))
             return known.readings != _AMBIGUOUS
-        self._last_s = max(now_s, self._last_s) + APART_S
-        self._put(Result(self._last_s, self._last_s, (), id=name, readings=tuple(rows)))
+        self._put(self.make_request(rows, now_s, spelling)._replace(id=name))
         return known is not None
+
+    def make_request(self, rows: Sequence[Row], now_s: float, spelling: str) -> Result:
+        """One with a time of its own. It does not wait, and no caller has its id."""
+        time_s = self._last_s = max(now_s, self._last_s) + APART_S
+        spellings = (spelling,) if spelling else ()
+        return Result(
+            time_s, time_s, (), id=f"\t{time_s}", readings=tuple(rows), spellings=spellings
+        )
+
+    def take(
+        self, name: str | int | None, rows: Sequence[Row], now_s: float, spelling: str
+    ) -> Result:
+        """The request of a lesson with its own readings. With an id, a repeated one counts once."""
+        request = self.make_request(rows, now_s, spelling)
+        if name is None:
+            return request
+        known = self._meaning(str(name))
+        if known is not None and _without_times(known.readings) == _without_times(rows):
+            return known
+        return request._replace(id=str(name))
 
     def _meaning(self, name: str) -> Result | None:
         request = self._waiting.get(name) or self.learnt.get(name)

@@ -32,6 +32,8 @@ class LateResults:
         self._rows = inputs.machines[machine]
         assert self._rows.results_path is not None
         self.path = self._rows.results_path
+        assert self._rows.lessons_path is not None
+        self.lessons_path = self._rows.lessons_path
         self._lock = trio.Lock()
         self._following = trio.Lock()
         self._labels: Sequence[Result] = ()
@@ -44,6 +46,11 @@ class LateResults:
         """The name of the data's zone, which the times of results have unless they state one."""
         zone = self.source.format.zone
         return local_zone() if zone is None else zone.key
+
+    @property
+    def count(self) -> int:
+        """The number of stored results. Only after `learn`, which has read them."""
+        return len(self._rows.open_results().stored)
 
     async def learn(self, results: Sequence["Result"]) -> "Joined":
         """Returns when those with rows are on the disk, with their rows. Raises StateError."""
@@ -116,6 +123,9 @@ class LateResults:
                 )
                 if joined.parts:
                     await self._apply(joined)
+        if joined.waiting:
+            self._rows.note_unknown(self.source.unknown, self._context.observer)
+            self._job_progress.stir()
         return joined
 
     async def _apply(self, joined: "Joined") -> None:

@@ -124,6 +124,9 @@ class Readings:
                     self._switches[rule] = float(known[-1])
         self._is_history = False
         before = self._watch.present
+        # Rules see no lessons beside a log, so its end has to stay an alarm.
+        if not (self._source.has_log and self._context.config.alarm):
+            self._watch.note_call(self._source.taught.called_s)
         self._watch.look(now_s, wall_s, self._tail.written)
         since_s = wall_s - self._after_s
         self._watch.present = self._source.silences(self._watch.present, before, since_s)

@@ -107,7 +107,7 @@ class RowWatch:
         """A value that stays equal while the rows certainly do."""
         sources = self._context.job.sources.values()
         if sources and all(each.single for each in sources):
-            return [each.written_s() for each in sources]
+            return [(each.written_s(), each.taught.novel) for each in sources]
         return trio.current_time()
 
     def _signs(self) -> object:
@@ -120,6 +120,10 @@ class RowWatch:
             [(x.unknown_texts // CLASS_ROWS_MIN).bit_length() for x in self._screenings],
             [(each.state, [*each.ranges]) for each in self._screenings],
             [each.refused for each in self._context.job.sources.values()],
+            [
+                (x.taught.novel // CLASS_ROWS_MIN).bit_length()
+                for x in self._context.job.sources.values()
+            ],
             is_overdue,
         )
 
@@ -209,6 +213,8 @@ class RowWatch:
             return questions, {}
         for target, counts in unknown.items():
             finder.add_labels(target, counts, given)
+        if lessons := self._columns.read_lessons(name):
+            finder.add_machine(*lessons, given)
         if outline is None or table is None:
             return [], {}
         return [], finder.add_machine(table, outline, given)

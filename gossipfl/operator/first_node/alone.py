@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 from attrs import evolve
@@ -36,6 +36,9 @@ from gossipfl.runtime.service import wait_for_any
 from gossipfl.runtime.state.decisions import record_decision, recorded_terms
 from gossipfl.runtime.state.home import Home
 
+if TYPE_CHECKING:
+    from gossipfl.operator.first_node.from_lessons import LessonModels
+
 # More columns that no option has selected are probably those of several machines.
 MANY_COLUMNS: Final = 50
 # Seconds between two looks at the recording: that of a row, within these limits.
@@ -53,6 +56,7 @@ PAUSE_ROWS: Final = 30
 # model would learn that fault.
 WIDENS_S: Final = 2 * DAY_S
 RECORDS: Final = "It records, and begins to learn when it has enough rows."
+AWAITS_LESSONS: Final = "It waits for the first lessons from the call `learn`."
 TASK: Final = "task"  # among the decisions
 
 # See `DirectorySync.next_look`. With None, the directory is polled.
@@ -119,6 +123,7 @@ class Definer:
         self._told = ""
         self._is_empty = False  # the last look found no rows
         self._has_advised = False
+        self._lessons: LessonModels | None = None
 
     async def run(self, device: Device, next_look: NextLook = lambda: None) -> None:
         """Run until cancelled."""
@@ -170,6 +175,8 @@ class Definer:
         devices = [each.name for each in operator.members if VIEWER not in each.roles]
         definitions.is_alone = len(devices) == 1
         self._is_empty = False
+        if await self._define_from_lessons(device, offering, tasks, growth):
+            return newest is not None and not definitions.requests
         # Clusters of releases up to 0.5 leave all changes to their operator once others join.
         has_definer = definitions.definer is not None
         if not (definitions.is_alone or (has_definer and newest is None)):
@@ -204,6 +211,34 @@ class Definer:
         self._asked = {}
         return list(former)
 
+    async def _define_from_lessons(
+        self, device: Device, offering: Offering, tasks: Sequence[Task], growth: Growth
+    ) -> bool:
+        """Returns False if other rows give the cluster its models."""
+        definitions = device.definitions
+        if len(tasks) > 1 or has_example(self._config) or not offering.has_lessons():
+            if self._config.has_only_calls and definitions.newest is None:
+                definitions.waiting = AWAITS_LESSONS
+            definitions.lessons_due = 1 if definitions.newest is None else None
+            return self._config.has_only_calls and definitions.newest is None
+        from gossipfl.operator.first_node.from_lessons import LessonModels
+
+        self._lessons = self._lessons or LessonModels(device)
+        (task,) = tasks
+        if task.is_corrected or not await self._lessons.are_wanted(task, offering):
+            definitions.lessons_due = None
+            return False
+        try:
+            proposed = await run_in_thread(self._lessons.propose, task, growth.classes())
+        except TooFewRows as error:
+            definitions.waiting = f"It waits: {error}."
+            return True
+        if proposed == task or tasks_of(self._operator) != tasks:
+            await growth.extend()
+        else:
+            await self._sign(device, [proposed])
+        return True
+
     async def _define_from_outline(
         self, device: Device, offering: Offering, tasks: Sequence[Task], classes: Sequence[str]
     ) -> None:
@@ -214,7 +249,7 @@ class Definer:
         former = tasks_of(operator)
         if tasks == former and (trio.current_time() < self._next_s or _awaits_owner(device, tasks)):
             return
-        outline = await offering.outline(run)
+        outline = await offering.with_lessons(run)
         old = operator.manifest
         offers = by_machine({operator.members[0].name: outline})
         if not old.protection.is_plain("texts"):
@@ -269,6 +304,9 @@ class Definer:
         except TooFewRows as error:
             device.definitions.waiting = f"It waits: {error}."
             raise
+        await self._sign(device, tasks)
+
+    async def _sign(self, device: Device, tasks: Sequence[Task]) -> None:
         newest = await define_by_itself(self._operator, device, tasks, run_in_thread)
         device.observer.emit(
             "definition.made", number=newest.ordinal, columns=name_columns(tasks), changes=None

@@ -117,6 +117,11 @@ def open_alone(
             "operator chooses the task: leave it out, or first leave the cluster with "
             f"`gossipfl leave{state_flag(home.path)}`"
         )
+    if asked and config.has_only_calls and not _has_tasks(home, asked):
+        raise OptionError(
+            "--target: this device's cluster predicts something else. Choose another --state, or "
+            f"first leave the cluster with `gossipfl leave{state_flag(home.path)}`"
+        )
     _check_model_options(home, config, warn or say)
 
 
@@ -233,6 +238,8 @@ def _found(
         remember(operator, tasks)
     take_admission(home, operator.admit(name, home.device_key().public, (PEER,)))
     for subject, release in operator.manifest.first_releases.items():
+        if subject == COURSE and operator.manifest.has_batches:
+            continue
         least = _LEARNERS_MIN[subject]
         command = f"gossipfl release {release}{cluster_flag(path)}"
         say(f"training begins when at least {least} devices have joined, and after `{command}`")
@@ -268,7 +275,7 @@ def _of_cluster(task: Task, name: str) -> Task:
 
 def has_example(config: NodeConfig) -> bool:
     """Whether the first machine has a file to itself. --machine can select among its columns."""
-    return not isinstance(config.data, Addresses) and not config.machine
+    return not (isinstance(config.data, Addresses) or config.machine or config.has_only_calls)
 
 
 def _has_tasks(home: Home, asked: Options) -> bool:

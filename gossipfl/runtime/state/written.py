@@ -40,7 +40,7 @@ _BESIDE_DATABASE: Final = ("state.db-wal", "state.db-shm", "state.db-journal")
 # The folders that gossipfl makes. Others are not entered, since they can be the owner's copies.
 _FOLDERS: Final = (
     *("former", "arriving", ".arriving", "leaving", "earlier", "jobs", "kernels"),
-    *("recording", "event-pictures", "devices", "seat", "taken"),
+    *("recording", "event-pictures", "devices", "seat", "taken", "rows-of-calls"),
 )
 
 

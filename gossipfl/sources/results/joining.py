@@ -5,7 +5,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
-from itertools import groupby
 from pathlib import Path
 from typing import Final
 
@@ -20,12 +19,10 @@ from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.cursors.files import Stamp, data_files, rotated_logs
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_rows import mixed
-from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples, as_dataset
-from gossipfl.data.preprocessing.filling import find_unknown_texts
-from gossipfl.data.preprocessing.named_rows import own_inputs, rows_needed, table_of
+from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples
+from gossipfl.data.preprocessing.named_rows import rows_needed
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.recorded import is_recorded
-from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.results.matching import (
     Key,
     Result,
@@ -39,16 +36,13 @@ from gossipfl.data.sources import load
 from gossipfl.data.store.ends import Ends
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
+from gossipfl.sources.calls.examples import join_lessons
+from gossipfl.sources.calls.taught import Lack
 from gossipfl.sources.source import Source
 from gossipfl.tasks.registry import task_of
 
 # Changes the keys of joined rows. Otherwise the reader of the log would take its own for repeated.
 _SALT: Final = np.uint64(0x726573756C7473)
-_NEW_TEXT: Final = (
-    "{} has a text that the model does not know. "
-    f"The cluster can add it when {CLASS_ROWS_MIN} rows of the log have it: "
-    "send the result again then"
-)
 
 
 @define
@@ -57,12 +51,14 @@ class Joined:
 
     rows: the number of usable rows of each result.  reason: why rows could not be used.
     unfit: the same for each result with an id.
+    waiting: the lessons that only a later definition can learn. Each counts as a row.
     """
 
     parts: list[tuple[Exact, Arrival | None]] = Factory(list)
     rows: Counter[Key] = Factory(Counter)
     reason: str = ""
     unfit: dict[Key, str] = Factory(dict)
+    waiting: dict[Key, Lack] = Factory(dict)
 
 
 class Joiner:
@@ -78,6 +74,8 @@ class Joiner:
     def logs(self) -> dict[Path, Stamp]:
         """The files with readings, also rotated ones."""
         source = self._source
+        if not source.has_log:
+            return {}
         logs = {}
         with suppress(DataError, OSError):  # the folder watcher reports it
             for name, paths in rotated_logs(source.path).items():
@@ -93,8 +91,10 @@ class Joiner:
         """
         joined = Joined()
         given = self._source.own_format
-        for _, group in groupby((result for result in changed if result.id), self._group_of):
-            requests = [*group]
+        groups: dict[object, list[Result]] = {}
+        for lesson in (result for result in changed if result.id):
+            groups.setdefault(self._group_of(lesson), []).append(lesson)
+        for requests in groups.values():
             try:
                 self._join_requests(requests, given, joined)
             except DataError as error:
@@ -112,30 +112,16 @@ class Joiner:
 
     def _group_of(self, result: Result) -> object:
         """Single rows with the same names form one table."""
-        return tuple(result.readings[0]) if rows_needed(self._schema) == 1 else result.key
+        if rows_needed(self._schema) > 1:
+            return result.key
+        return tuple(result.readings[0]), result.spellings
 
     def _join_requests(self, results: list[Result], given: FileFormat, joined: Joined) -> None:
-        needed = rows_needed(self._schema)
-        rows = [row for result in results for row in result.readings[-needed:]]
-        table = table_of(rows, own_inputs(self._schema, given))
-        inputs = self._builder.inputs(table, given, None)
-        features = inputs.values[-len(results) :]
-        places = np.arange(len(results))
-        table = Table(source=table.source, columns=(), lines=places)
-        table = self._labelled(table, results, places, given)
-        targets, is_known, _ = self._builder.targets(table, given)
-        # Only the texts of logs are added. Others would teach the inputs that stand for any text.
-        for name, flags in find_unknown_texts(inputs.values, self._schema, inputs.gaps).items():
-            is_unknown = flags[-len(results) :]
-            is_known = is_known & ~is_unknown
-            reason = _NEW_TEXT.format(given.own([name], self._schema)[0])
-            joined.unfit |= {results[place].key: reason for place in places[is_unknown]}
-        dataset = as_dataset(table, self._schema, features, targets, ())
+        arrival, waiting = join_lessons(results, self._source, given)
         times = np.array([result.since_s for result in results])
-        timeline = Timeline(table, times, True, np.zeros(1, np.int64))
-        arrival = _arrival(arrival_of(Examples(dataset, timeline, places), WHOLE_ROWS, is_known))
-        joined.parts.append((times, arrival))
-        joined.rows.update(results[place].key for place in places[is_known])
+        joined.parts.append((times, None if arrival is None else _arrival(arrival)))
+        joined.rows.update(result.key for result in results)
+        joined.waiting |= waiting
 
     def _labelled(
         self, table: Table, results: Sequence[Result], owners: Indices, given: FileFormat

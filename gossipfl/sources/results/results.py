@@ -14,13 +14,18 @@ from gossipfl.data.cursors.files import Stamp
 from gossipfl.data.results.matching import Key, Result
 from gossipfl.errors import StateError
 from gossipfl.fleet.words import moment
+from gossipfl.sources.calls.spelling import has_other_units
+from gossipfl.sources.calls.store import SplitStore
 from gossipfl.sources.results.files import ResultFiles
 from gossipfl.sources.results.joining import Joined, Joiner
-from gossipfl.sources.results.store import ResultStore
 from gossipfl.sources.source import Source
 
 # Seconds for which a logger can hold rows back. Results of that time wait for their rows.
 RECENT_S: Final = 3600.0
+FORMER_UNITS: Final = (
+    "{count:,} lessons are from before --unit has changed, and keep their former units. If these "
+    "were wrong, stop the node and delete {path}, which has all lessons"
+)
 
 
 class Results:
@@ -31,13 +36,13 @@ class Results:
     Warnings go to those of the source.
     """
 
-    def __init__(self, source: Source, path: Path) -> None:
-        """path: of the store. It blocks."""
+    def __init__(self, source: Source, path: Path, lessons: Path) -> None:
+        """path, lessons: of the stores. It blocks."""
         self.stored: dict[Key, Result] = {}
         self.labels: Sequence[Result] = ()
         self.rows = Counter[Key]()
         self._source = source
-        self._store = ResultStore(path)
+        self._store = SplitStore(path, lessons)
         self._joiner = Joiner(source)
         self._applied: dict[Key, Result] = {}
         self._files = ResultFiles(source)
@@ -52,6 +57,10 @@ class Results:
                 self._store.replace(self.stored.values())
         except StateError as error:
             source.warnings.append(str(error))
+        source.note_lessons((), self.stored.values())
+        today = source.own_format
+        if count := sum(has_other_units(each, today) for each in self.stored.values()):
+            source.warnings.append(FORMER_UNITS.format(count=count, path=lessons))
 
     def offer(self, results: Sequence[Result], *, may_wait: bool = False) -> Joined:
         """Store those that have rows. Raises StateError.
@@ -94,6 +103,8 @@ class Results:
         self._applied = present
         joined = self._joiner.join([*changed.values()], _in_order(present.values()))
         self._note(changed.values(), joined)
+        if reasons := [*joined.unfit.values()]:
+            self._source.warnings.append(f"{len(reasons):,} lessons teach nothing: {reasons[0]}")
         for result in gone:
             del self.rows[result.key]
         self._report([result for result in new if result.key in self._of_files], joined)
@@ -148,10 +159,13 @@ class Results:
                 self._applied.pop(key, None)
                 del self.rows[key]
             self.stored = kept
+        self._source.note_lessons(results, self.stored.values())
 
     def _note(self, results: Iterable[Result], joined: Joined) -> None:
         for result in results:
             self.rows[result.key] = joined.rows[result.key]
+            self._source.taught.waiting.pop(result.key, None)
+        self._source.taught.waiting.update(joined.waiting)
 
     def _report(self, results: Iterable[Result], joined: Joined) -> None:
         times = [result.since_s for result in results if not joined.rows[result.key]]

@@ -69,7 +69,8 @@ class ResultStore:
 
 def _encode(result: Result) -> bytes:
     """It begins with the line break, which separates it from a torn line."""
-    body = json.dumps(result, separators=(",", ":")).encode()
+    fields = result if result.spellings else result[:-1]  # as release 0.8 reads them
+    body = json.dumps(fields, separators=(",", ":")).encode()
     return b"\n%08x %s" % (zlib.crc32(body), body)
 
 
@@ -77,6 +78,9 @@ def _decode(line: bytes) -> Result | None:
     checksum, _, body = line.partition(b" ")
     with suppress(ValueError, TypeError):
         if int(checksum, 16) == zlib.crc32(body):
-            since_s, until_s, values, given_s, units, name, rows = json.loads(body)
-            return Result(since_s, until_s, tuple(values), given_s, tuple(units), name, tuple(rows))
+            since_s, until_s, values, given_s, units, name, rows, *later = json.loads(body)
+            spellings = tuple(later[0]) if later else ()
+            return Result(
+                since_s, until_s, tuple(values), given_s, tuple(units), name, tuple(rows), spellings
+            )
     return None

@@ -1,0 +1,95 @@
+"""Reads requests that bring their own readings, with or without a model. All can raise Refusal."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import tzinfo
+from typing import Any, Final
+
+from gossipfl.data.cells.words import Names, find_name
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.named_rows import MOMENT, Row
+from gossipfl.data.records.documents.layouts import time_key
+from gossipfl.data.results.matching import Cell
+from gossipfl.jobs.calls.limits import TEXT_MAX, Document, Refusal
+from gossipfl.jobs.calls.reading import NUMBER_MAX, UNFIT
+from gossipfl.jobs.calls.requests import Question, read_question, read_time
+
+READINGS_MAX: Final = 1024
+
+
+def has_readings(request: object) -> bool:
+    return isinstance(request, dict) and "readings" in request
+
+
+def read_lesson(
+    request: Document, targets: Sequence[str], zone: tzinfo | None
+) -> tuple[Question, object]:
+    """The readings and the value, which can be among them."""
+    question = read_question({key: request[key] for key in request if key != "value"}, zone)
+    value = request.get("value")
+    if value is None:
+        row = question.rows[-1]
+        value = {key: row[key] for key in map(Names(row).find, targets) if key is not None}
+        if not value:
+            raise Refusal("value", "give the true value or class")
+    return question, value
+
+
+def name_values(value: object, targets: Sequence[str]) -> dict[str, Any]:
+    """The value of each target, by the caller's name for it."""
+    named = value if isinstance(value, dict) else {targets[0]: value}
+    keys = [find_name(target, named) for target in targets]
+    if None in keys or len(named) > len(keys):
+        raise Refusal("value", f"give an object with {' and '.join(targets)}", UNFIT)
+    return {key: named[key] for key in filter(None, keys)}
+
+
+def read_cell(value: object) -> float | str:
+    """That of a target. True and false are classes."""
+    if isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
+        return float(value)
+    if isinstance(value, str) and len(value) <= TEXT_MAX and value.strip() and value.isprintable():
+        return value
+    raise Refusal("value", "must be a number or a class", UNFIT)
+
+
+def all_readings(question: Question, targets: Sequence[str], given: FileFormat) -> Row:
+    """The numbers, switches and short texts of its newest row, since a later model can use any."""
+    readings = question.rows[-1]
+    if len(readings) > READINGS_MAX:
+        raise Refusal("readings", f"a row has at most {READINGS_MAX} of them", UNFIT)
+    left_out = {*map(Names(readings).find, (*targets, *given.left_out))}
+    time_s = question.time_s
+    if (clock := time_key(readings)) is not None:
+        with suppress(Refusal):  # it is a reading, such as the seconds in an oven
+            stated_s = read_time(readings, clock, given.zone)
+            time_s = time_s or stated_s
+            left_out.add(clock)
+    names = (key for key in readings if 0 < len(key) <= TEXT_MAX and key.isprintable())
+    row = {key: _reading(readings[key]) for key in names if key not in left_out}
+    if all(cell is None for cell in row.values()):
+        raise Refusal("readings", "none is a number, a switch or a short text", UNFIT)
+    return row if time_s is None else {**row, MOMENT: time_s}
+
+
+def _reading(value: object) -> Cell:
+    if isinstance(value, str):
+        return value if len(value) <= TEXT_MAX and value.isprintable() else None
+    if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
+        return float(value)
+    return None
+
+
+def write_receipt(request: Document, rows: int) -> Document:
+    return {key: request[key] for key in request if key not in ("value", "readings")} | {
+        "rows": rows
+    }
+
+
+def write_no_answer(question: Question, target: str, missing: int | None, note: str) -> Document:
+    """missing: lessons until a model. 0 if that is about to come, None if lessons do not decide."""
+    reply: Document = {} if question.id is None else {"id": question.id}
+    reply |= {"target": target, "value": None, "class": None, "missing": [], "outside": []}
+    return reply | {"lessons_missing": missing, "note": note}

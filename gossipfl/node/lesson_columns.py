@@ -1,0 +1,70 @@
+"""Outlines the lessons of a machine, so that they count for definitions as its other rows do."""
+
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from attrs import evolve
+
+from gossipfl.config import NodeConfig
+from gossipfl.data.cells.words import Names, find_name
+from gossipfl.data.cursors.files import size_of
+from gossipfl.data.recipe import CATEGORIES_MAX
+from gossipfl.data.schema_inference.outline import Outline
+from gossipfl.data.table import Table
+from gossipfl.errors import StateError
+from gossipfl.sources.calls.places import lessons_path
+
+
+class LessonColumns:
+    """targets: returns those of each task of the cluster."""
+
+    def __init__(
+        self, config: NodeConfig, machine: str, targets: Callable[[], Collection[Sequence[str]]]
+    ) -> None:
+        self._config = config
+        self._machine = machine
+        self._targets = targets
+
+    def _paths(self) -> dict[Path, Sequence[str]]:
+        return {lessons_path(self._config.state, self._machine, x): x for x in self._targets()}
+
+    def size(self) -> int:
+        """In bytes."""
+        return sum(size_of(path) or 0 for path in self._paths())
+
+    def read(self) -> Table | None:
+        """With the cluster's names and units, or None without any. It blocks."""
+        if not self.size():
+            return None
+        from gossipfl.sources.calls.rows import ROWS_MAX, Cells, LessonRows, as_table
+        from gossipfl.sources.calls.store import read_lessons
+
+        rows: list[Cells] = []
+        named = [name for name, own in self._config.columns if own]
+        for path, targets in self._paths().items():
+            named += targets
+            with suppress(StateError):  # training reports it
+                lessons = read_lessons(path)[-ROWS_MAX:]
+                rows += LessonRows(self._config.format, targets).convert(lessons)
+        if not rows:
+            return None
+        table = as_table(rows)
+        disclosed = {*map(Names(table.names).find, named)}
+        return table.replaced(evolve(x, is_disclosed=x.name in disclosed) for x in table.columns)
+
+
+def with_lessons(outline: Outline, taught: Outline) -> Outline:
+    """With the columns and the words that only the lessons have."""
+    if taught.rows and not outline.rows:
+        return taught
+    columns = {column.name: column for column in outline.columns}
+    for column in taught.columns:
+        name = find_name(column.name, columns) or column.name
+        known = columns.get(name)
+        if known is None or known.form == "empty":
+            columns[name] = evolve(column, name=name, known_s=outline.span_s)
+        elif known.form == column.form == "words":
+            words = tuple(dict.fromkeys((*known.words, *column.words)))
+            columns[name] = evolve(known, words=words[:CATEGORIES_MAX])
+    return evolve(outline, columns=tuple(columns.values()))

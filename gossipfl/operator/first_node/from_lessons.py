@@ -1,0 +1,189 @@
+"""Defines a model from a handful of lessons, and again as they multiply."""
+
+import json
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from attrs import evolve
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.files import read_present, write_private
+from gossipfl.config import NodeConfig
+from gossipfl.data.cells.words import find_name
+from gossipfl.data.quality.sizes import widened
+from gossipfl.data.results.matching import Result
+from gossipfl.data.transforms.pieces import even_knots, usual_pieces
+from gossipfl.errors import DataError, StateError, TooFewRows
+from gossipfl.jobs.calls.limits import lessons_needed
+from gossipfl.node.device import Device
+from gossipfl.node.offering import Offering
+from gossipfl.operator.definitions.first_file import with_models
+from gossipfl.operator.definitions.task_list import Task
+from gossipfl.sources.calls.places import lessons_path
+from gossipfl.sources.calls.rows import ROWS_MAX, SOURCE, Cells, LessonRows, as_csv, headings_of
+from gossipfl.sources.calls.store import read_lessons
+
+# Scales are measured again when the lessons have grown by this factor, until there are this many.
+GROWTH: Final = 3
+SETTLED_LESSONS: Final = 1000
+# Fewer lessons do not show where the pieces of a column belong.
+KNOTS_LESSONS: Final = 15
+# With other members, only a scale that is too narrow by this factor is worth a definition.
+NARROW: Final = 1.5
+# Files in the state directory.
+MEASURED: Final = "measured-lessons.json"
+SAMPLE: Final = "sample-of-lessons.csv"
+MEASURED_BYTES_MAX: Final = 2**20
+
+
+class LessonModels:
+    """`propose` blocks, and raises ConfigError, DataError or StateError.
+
+    measured: the number of lessons that gave the present scales. 0 if other rows did.
+    """
+
+    def __init__(self, device: Device) -> None:
+        self._device = device
+        self._definitions = device.definitions
+        self._cluster = device.credentials.cluster_id.hex()
+        self._path = device.home.path / MEASURED
+        self.measured = 0
+        self._options = ""
+        with suppress(ValueError, TypeError, StateError):
+            cluster, count, options = json.loads(read_present(self._path, MEASURED_BYTES_MAX))
+            if cluster == self._cluster:
+                self.measured = int(count)
+                self._options = options
+
+    async def are_wanted(self, task: Task, offering: Offering) -> bool:
+        """Not if sensors report the target too."""
+        if self._device.config.has_only_calls or self.measured:
+            return True
+        if task.manifest is not None or not task.options.get("target"):
+            return False
+        outline = await offering.outline(self._device.run_blocking)
+        names = [x.name for own in (outline, *outline.machines.values()) for x in own.columns]
+        return not any(find_name(target, names) for target in task.options["target"])
+
+    def _read(self, task: Task) -> dict[str, list[Result]]:
+        """The lessons of each machine that has some."""
+        config = self._device.config
+        targets = task.options["target"]
+        paths = {name: lessons_path(config.state, name, targets) for name in config.machines}
+        return {name: own for name, path in paths.items() if (own := read_lessons(path))}
+
+    def propose(self, task: Task, classes: Sequence[str]) -> Task:
+        """The task with a new manifest if one is due, and otherwise as it is.
+
+        classes: those of other devices. Raises TooFewRows while the first one has to wait.
+        """
+        definitions = self._definitions
+        present = task.manifest
+        if present is None:
+            due = lessons_needed(definitions.joined.protection)
+        elif self._may_renew(task):
+            due = GROWTH * self.measured
+        else:
+            definitions.lessons_due = None
+            return task
+        definitions.lessons_due = due
+        machines = self._read(task).items()
+        machine, lessons = max(machines, key=lambda pair: len(pair[1]), default=("", []))
+        if len(lessons) < due:
+            if present is None:
+                raise TooFewRows(f"a first model needs {due} lessons from the call `learn`")
+            return task
+        if present is not None:  # a failure is not repeated with each lesson
+            self._note(task, len(lessons))
+        fresh = self._derive(task, machine, lessons[-ROWS_MAX:], classes)
+        self._note(task, len(lessons))
+        if isinstance(present, Manifest) and not definitions.is_alone:
+            fresh = _with_wider_targets(present, fresh)
+        return evolve(task, manifest=fresh)
+
+    def _may_renew(self, task: Task) -> bool:
+        """Not after the operator has chosen or released anything, or under a protection."""
+        definitions = self._definitions
+        is_protected = task.manifest is not None and task.manifest.protection.measures
+        is_decided = self._options != _encode(task) or definitions.releases or task.released
+        agent = self._device.agent
+        if is_protected or is_decided or (agent and agent.context.progress.release):
+            return False
+        return definitions.grows and 0 < self.measured < SETTLED_LESSONS
+
+    def _note(self, task: Task, count: int) -> None:
+        self.measured = count
+        self._options = _encode(task)
+        self._definitions.lessons_due = GROWTH * count
+        write_private(self._path, json.dumps([self._cluster, count, self._options]).encode())
+
+    def _derive(
+        self, task: Task, machine: str, lessons: Sequence[Result], classes: Sequence[str]
+    ) -> Manifest:
+        """As from a file with these rows, except that numbers are never classes."""
+        config = self._device.config.machines[machine]
+        targets = task.options["target"]
+        rows = LessonRows(config.format, targets).convert(lessons)
+        headings = headings_of(rows)
+        # A reading that has not changed in the first lessons will do so later.
+        kept = [name for name in headings if _is_constant_number(rows, name)]
+        kept = [name for name in kept if not find_name(name, targets)]
+        has_classes = any(isinstance(lesson.values[0], str) for lesson in lessons)
+        if isinstance(task.manifest, Manifest):
+            kept = [name for name in task.manifest.schema.row_columns if find_name(name, headings)]
+            has_classes = bool(task.manifest.schema.classes)
+        options = {
+            "predict": "class" if has_classes else "value",
+            "column": tuple(kept),
+            **task.options,
+        }
+        options["without"] = tuple(
+            x for x in task.options.get("without", ()) if find_name(x, headings)
+        )
+        disclosed = tuple((name, name) for name, _ in config.columns if find_name(name, headings))
+        path = config.state / SAMPLE
+        write_private(path, as_csv([headings, *(map(row.get, headings) for row in rows)]))
+        try:
+            sample = NodeConfig(data=path, columns=disclosed, separator=",", decimal=".", header=1)
+            (made,) = with_models(
+                self._definitions.joined.cluster, [Task(options)], sample, classes
+            )
+        except DataError as error:
+            raise TooFewRows(str(error).replace(str(path), SOURCE)) from None
+        finally:
+            path.unlink(missing_ok=True)
+        assert isinstance(made.manifest, Manifest)
+        return made.manifest if len(lessons) >= KNOTS_LESSONS else _with_even_knots(made.manifest)
+
+
+def _encode(task: Task) -> str:
+    return json.dumps(task.options, sort_keys=True)
+
+
+def _is_constant_number(rows: Sequence[Cells], name: str) -> bool:
+    cells = {row.get(name) for row in rows} - {None}
+    return len(cells) == 1 and isinstance(cells.pop(), float)
+
+
+def _with_even_knots(manifest: Manifest) -> Manifest:
+    schema = manifest.schema
+    if not schema.knots:
+        return manifest
+    numbers = {name for name, rule in schema.named_rules.items() if rule.kind == "number"}
+    even = even_knots(usual_pieces(schema.width))
+    knots = [even if name in numbers else () for name in schema.row_names]
+    return evolve(manifest, schema=evolve(schema, knots=knots))
+
+
+def _with_wider_targets(present: Manifest, fresh: Manifest) -> Manifest:
+    """The model continues, with the columns and the knowledge of other members."""
+    scales = []
+    for scale, (mean, deviation) in zip(
+        present.schema.target_scale, fresh.schema.target_scale, strict=False
+    ):
+        wider = widened(scale, (mean - 2 * deviation, mean + 2 * deviation))
+        scales.append(wider if wider[1] > NARROW * scale[1] else scale)
+    if not scales or tuple(scales) == present.schema.target_scale:
+        return present
+    return evolve(present, schema=evolve(present.schema, target_scale=scales))

@@ -1,0 +1,100 @@
+"""Makes the training examples of lessons, and finds those that have to wait for a definition."""
+
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+
+from gossipfl.data.cells.words import Names
+from gossipfl.data.cleaning.measures import with_units
+from gossipfl.data.cleaning.timeline import Timeline
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples, as_dataset
+from gossipfl.data.preprocessing.filling import find_unknown_texts
+from gossipfl.data.preprocessing.labels import label_text
+from gossipfl.data.preprocessing.named_rows import (
+    MOMENT,
+    SOURCE,
+    Row,
+    own_inputs,
+    rows_needed,
+    table_of,
+)
+from gossipfl.data.recipe import CLASS_ROWS_MIN
+from gossipfl.data.results.matching import Key, Result, with_results
+from gossipfl.data.sampling.origin import Arrival, arrival_of
+from gossipfl.data.schema import Schema
+from gossipfl.data.table import Table
+from gossipfl.errors import NoKnownClass
+from gossipfl.sources.calls.spelling import format_of_readings, format_of_values
+from gossipfl.sources.calls.taught import Lack
+from gossipfl.sources.source import Source
+from gossipfl.tasks.registry import task_of
+
+_ADDED: Final = (
+    f"The cluster adds one that {CLASS_ROWS_MIN} lessons have. Under a protection, only "
+    "`gossipfl cluster define --categories` does"
+)
+_INCOMPLETE: Final = Lack("it lacks readings that this model needs")
+
+
+def join_lessons(
+    lessons: Sequence[Result], source: Source, today: FileFormat
+) -> tuple[Arrival | None, dict[Key, Lack]]:
+    """The usable ones are the fresh examples. All have the same names. Raises DataError."""
+    schema = source.schema
+    builder = task_of(schema).builder
+    given = format_of_readings(lessons[0], today)
+    rules = own_inputs(schema, given)
+    keys = [*filter(None, map(Names(lessons[0].readings[-1]).find, rules))]
+    waiting = {each.key: _INCOMPLETE for each in lessons if not _is_complete(each, keys, schema)}
+    lessons = [lesson for lesson in lessons if lesson.key not in waiting]
+    if not lessons:
+        return None, waiting
+    rows = [row for lesson in lessons for row in _rows_of(lesson, schema)]
+    inputs = builder.inputs(table_of(rows, rules), given, None)
+    places = np.arange(len(lessons))
+    of_values, names = format_of_values(lessons[0], today, source.written_targets)
+    table = with_results(Table(source=SOURCE, columns=(), lines=places), names, lessons, places)
+    table = table.replaced(with_units(table.columns, of_values))
+    try:
+        targets, is_known, _ = builder.targets(table, of_values)
+    except NoKnownClass:
+        return None, waiting | {lesson.key: _unknown_value(lesson, schema) for lesson in lessons}
+    # A new text would teach the inputs that stand for any text.
+    for name, flags in find_unknown_texts(inputs.values, schema, inputs.gaps).items():
+        lack = Lack(f"{given.own([name], schema)[0]} has a new text. {_ADDED}")
+        waiting |= {lessons[place].key: lack for place in places[flags[-len(lessons) :]]}
+    for place in places[~is_known]:
+        waiting[lessons[place].key] = _unknown_value(lessons[place], schema)
+    is_usable = np.array([lesson.key not in waiting for lesson in lessons])
+    dataset = as_dataset(table, schema, inputs.values[-len(lessons) :], targets, ())
+    times = np.array([lesson.since_s for lesson in lessons])
+    timeline = Timeline(table, times, True, np.zeros(1, np.int64))
+    return arrival_of(Examples(dataset, timeline, places), WHOLE_ROWS, is_usable), waiting
+
+
+def _is_complete(lesson: Result, keys: Sequence[str], schema: Schema) -> bool:
+    present = sum(lesson.readings[-1][key] is not None for key in keys)
+    return len(lesson.readings) >= rows_needed(schema) and present >= readings_needed(schema)
+
+
+def readings_needed(schema: Schema) -> float:
+    """As in a file, a row needs half of its inputs. Only a recipe says what replaces others."""
+    return len(schema.required_columns) / (2 if schema.recipe else 1)
+
+
+def _rows_of(lesson: Result, schema: Schema) -> Sequence[Row]:
+    """A model can have got its clock after the lesson."""
+    rows = lesson.readings[-rows_needed(schema) :]
+    if len(rows) == 1 and any(rule.kind == "clock" for rule in schema.rules):
+        return [{MOMENT: lesson.since_s, **rows[0]}]
+    return rows
+
+
+def _unknown_value(lesson: Result, schema: Schema) -> Lack:
+    cell = lesson.values[0]
+    if cell is None or not schema.classes:
+        return Lack("its value is no number")
+    label = cell if isinstance(cell, str) else label_text(cell)
+    return Lack(f"{label!r:.40} is a new class. {_ADDED}", label)

@@ -1,0 +1,38 @@
+"""Where lessons are stored, and the settings of a node that has no other rows."""
+
+import zlib
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from attrs import evolve
+
+from gossipfl.common.machine_names import own_name
+from gossipfl.common.systems import system
+from gossipfl.config import CALLS_FOLDER, SOURCES, NodeConfig
+from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.words import name_key, without_unit
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.written import begin_inventory
+
+
+def lessons_path(state: Path, machine: str, targets: Sequence[str], horizon: int = 0) -> Path:
+    """Lessons precede the first definition, and outlast all that predict the same."""
+    names = [name_key(without_unit(name) if unit_of_name(name) else name) for name in targets]
+    meaning = repr((names, horizon))
+    return state / own_name(f"lessons-{zlib.crc32(meaning.encode()):08x}", machine)
+
+
+def with_calls(config: NodeConfig) -> NodeConfig:
+    """Makes calls the data of a node that has none, if it has a target or a cluster."""
+    has_source = any(getattr(config, key) is not None for key in SOURCES)
+    if has_source or config.anomalies or config.ahead:
+        return config
+    home = Home(config.state)
+    if not (config.target or home.admission.exists()):
+        return config
+    folder = config.state / CALLS_FOLDER
+    with suppress(OSError):  # it exists, or the start reports it
+        system.make_private_folder(folder)
+    begin_inventory(folder)
+    return evolve(config, data=folder)

@@ -1,0 +1,92 @@
+"""The `Source` of a node that has only calls."""
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from operator import attrgetter
+from pathlib import Path
+from typing import ClassVar
+
+from attrs import evolve
+
+from gossipfl.common.files import write_private
+from gossipfl.config import NodeConfig
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.named_rows import own_inputs
+from gossipfl.data.readers.recorded import TIME
+from gossipfl.data.results.matching import Result
+from gossipfl.data.sampling.origin import Arrival
+from gossipfl.data.schema import Schema
+from gossipfl.errors import StateError
+from gossipfl.sources.calls.places import lessons_path
+from gossipfl.sources.calls.rows import ROWS_MAX, LessonRows, as_csv, heading_of
+from gossipfl.sources.source import Source
+
+
+class CallSource(Source):
+    """Training gets its lessons as on any node. Charts, alarms and predictions read a copy.
+
+    That file has the cluster's names and units. So the owner's settings apply only to calls.
+    """
+
+    is_live: ClassVar[bool] = True
+    has_log: ClassVar[bool] = False
+
+    def __init__(self, config: NodeConfig, schema: Schema, machine: str) -> None:
+        assert isinstance(config.data, Path)
+        path = lessons_path(config.data, machine, schema.target, schema.windowing.horizon)
+        super().__init__(path.with_name(f"{path.name}.csv"), schema)
+        self._given = config.format
+        self.follow_format(config.format)
+        inputs = own_inputs(schema, self.format).items()
+        self._headings = [heading_of(name, rule.unit) for name, rule in inputs]
+        self._copied: set[float] = set()  # the times of lessons
+
+    def follow_format(self, given: FileFormat) -> None:
+        self.format = FileFormat(time_zone=given.time_zone, known=given.known)
+
+    @property
+    def own_targets(self) -> tuple[str, ...]:
+        own = self._given.own_names(self.schema)
+        return tuple(own.get(name) or name for name in self.schema.target)
+
+    @property
+    def own_format(self) -> FileFormat:
+        return evolve(self._given, columns=tuple(self._given.own_names(self.schema).items()))
+
+    def fresh(self) -> list[str]:
+        return []
+
+    def read(self, name: str) -> Arrival | None:
+        return None
+
+    @property
+    def oldest_s(self) -> float | None:
+        return min([*self._copied], default=None)
+
+    @property
+    def newest_s(self) -> float | None:
+        return self.taught.called_s or max([*self._copied], default=None)
+
+    def note_lessons(self, changed: Sequence[Result], stored: Iterable[Result]) -> None:
+        is_withdrawal = not all(lesson.values for lesson in changed)
+        with suppress(OSError, StateError):  # each start makes the copy again
+            if is_withdrawal or not 0 < len(self._copied) < 2 * ROWS_MAX:
+                self._copied = set()
+                header = as_csv([[TIME, *self._headings]])
+                write_private(self.recording, header + self._copy([*stored][-ROWS_MAX:]))
+            else:
+                with self.recording.open("ab") as file:
+                    file.write(self._copy(changed))
+
+    def _copy(self, lessons: Iterable[Result]) -> bytes:
+        """The lines of those that the file lacks."""
+        new = [each for each in lessons if each.readings and each.since_s not in self._copied]
+        new.sort(key=attrgetter("since_s"))
+        self._copied.update(lesson.since_s for lesson in new)
+        rows = LessonRows(self.own_format, self.schema.target, self._headings).convert(new)
+        lines = []
+        for lesson, row in zip(new, rows, strict=True):
+            time = datetime.fromtimestamp(lesson.since_s, UTC).isoformat(timespec="microseconds")
+            lines.append([time, *map(row.get, self._headings)])
+        return as_csv(lines)
