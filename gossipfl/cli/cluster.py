@@ -213,6 +213,10 @@ def create(
     if operator.draft is not None and operator.draft.has_groups:
         releases.remove("groups")  # `cluster define` forms them
     print_first_releases(operator, releases)
+    if "course" in releases:
+        click.echo("Or let each device learn its rows by itself, also with fewer than 8 devices")
+        terms = operator.manifest.protection.privacy.text
+        click.echo(f"      gossipfl cluster define --privacy {terms}{cluster_flag(path)}")
 
 
 def _is_continual(cluster: ClusterSpec) -> bool:

@@ -15,7 +15,6 @@ from gossipfl.cli.options.shared import CLUSTER, path_option, together
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cluster.draft import Step, is_growing
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.common.files import write_output
 from gossipfl.common.options import options_of
 from gossipfl.config import FORMAT_KEYS
@@ -173,8 +172,6 @@ def define(
         if given["secure_aggregation"] and not operator.manifest.has_groups:
             note_chips(operator, ())  # completes the entries of release 0.7
             check_group_size(operator)
-        if given["privacy"]:
-            check_course_size(operator, parse_privacy(given["privacy"]))
         plan = plan_for(operator, offers, absent, tasks, like)
         print_columns(plan.proposal, offers)
         first = _first_releases(operator, plan, absent, is_unchecked=yes and not now)
@@ -217,7 +214,7 @@ def define(
         raise
     print_standings(operator, standings, newest, output)
     if is_new and plan.renewed:
-        print_first_releases(operator, _lacking_releases(operator))
+        print_first_releases(operator, publishing.lacking_releases(operator))
 
 
 def _read_corrections(given: dict[str, Any]) -> dict[str, Any]:
@@ -244,25 +241,6 @@ def check_group_size(operator: Operator) -> None:
         )
 
 
-def check_course_size(operator: Operator, terms: Privacy) -> None:
-    """Raises ConfigError if these terms would stop the training: too few devices share noise."""
-    from gossipfl.operator.releases.publishing import check_members
-
-    old = operator.manifest
-    if terms and not terms.alone and isinstance(old, Manifest) and not old.has_courses:
-        check_members(operator, terms)
-
-
-def _lacking_releases(operator: Operator) -> list[str]:
-    """Groups hold for all definitions, and a course for one."""
-    lacking = []
-    for subject, name in operator.manifest.first_releases.items():
-        newest = operator.newest_release(subject)
-        if newest is None or (subject == COURSE and newest.manifest_id != operator.manifest.id):
-            lacking.append(name)
-    return lacking
-
-
 def _first_releases(
     operator: Operator, plan: "Plan", absent: Sequence[str], *, is_unchecked: bool
 ) -> set[int]:
@@ -270,6 +248,7 @@ def _first_releases(
 
     is_unchecked: whether the owner neither reads these terms first, nor has given --now.
     """
+    from gossipfl.cluster.privacy.course import MEMBERS_MIN
     from gossipfl.operator.definitions.chips import protected_learners
 
     old = operator.manifest
@@ -281,6 +260,8 @@ def _first_releases(
         # Spent budget never returns, and a script can go on to add devices, or to choose --steps.
         subjects.discard(COURSE)
     names = [each.name for each in protected_learners(operator)]
+    if len(names) < MEMBERS_MIN:
+        subjects.discard(COURSE)
     silent = [name for name in names if name in absent]
     if subjects and silent:
         click.echo(

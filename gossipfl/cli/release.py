@@ -260,13 +260,14 @@ def course(
 ) -> None:
     """Start a training run with differential privacy, with all devices that are admitted now.
 
-    Devices that are admitted later, and new rows, take part in the next run. A new run ends the
-    previous one.
+    In a run, 8 or more devices share their noise, which is more accurate. Their new rows then wait
+    for the next run. A new run ends the previous one.
 
     It reaches the devices as with `gossipfl release publish`.
     """
     from gossipfl.cluster.privacy.terms import STEPS
-    from gossipfl.operator.releases.publishing import came_with_definition, release_course
+    from gossipfl.cluster.releases.courses import came_with_definition
+    from gossipfl.operator.releases.publishing import release_course
 
     operator = _open(cluster, flags)
     before = operator.newest_release(COURSE)
@@ -288,6 +289,8 @@ def course(
                 err=True,
             )
     click.echo(describe_conspiracy(len(begun.members), begun.betrayed_epsilon))
+    if operator.manifest.has_batches:
+        click.echo("A device that has begun to train with its own noise goes on by itself instead.")
     _send(operator, flags, COURSE, file, output, via)
     _tell_lacking(operator)
 
@@ -306,10 +309,11 @@ def _warn_of_labels(operator: Operator, groups: Groups, *, asks: bool) -> None:
 
 def _tell_lacking(operator: Operator) -> None:
     """Private clusters with secure aggregation need two releases."""
+    from gossipfl.operator.releases.publishing import lacking_releases
+
     flag = cluster_flag(operator.path)
-    for subject, name in operator.manifest.first_releases.items():
-        if operator.newest_release(subject) is None:
-            click.echo(f"The devices train only after `gossipfl release {name}{flag}` as well.")
+    for name in lacking_releases(operator):
+        click.echo(f"The devices train only after `gossipfl release {name}{flag}` as well.")
 
 
 @command.command()

@@ -311,9 +311,13 @@ def describe_privacy(status: NodeStatus) -> Lines:
     text = f"{spent.steps} of {spent.planned_steps} training steps with noise; {spent.spending()}"
     if spent.waits:
         text += "; training waits for a day of rows that still have a budget"
-    elif _has_ended(status):
+    elif _has_ended(status) and not spent.batches:
         text += "; training has ended, exchanges continue"
-    return [("privacy", text)]
+    lines = [("privacy", text)]
+    for batch in spent.batches:
+        task = f"{batch.task}: " if len(spent.batches) > 1 else ""
+        lines.append(("batches", task + batch.describe()))
+    return lines
 
 
 def describe_conspiracy(members: int, epsilon: float) -> str:
@@ -328,6 +332,8 @@ def describe_course(status: NodeStatus) -> Lines:
     """Whether the node of a private cluster may train now, and how its rows are protected."""
     course = status.course
     if course is None or status.job.state == "coordinating":
+        return []
+    if status.privacy and status.privacy.batches and course.state in ("none", "other"):
         return []
     number = course.number
     revoked = course.revoked
@@ -366,6 +372,8 @@ def _state(status: NodeStatus) -> str:
     led = {"central": ", coordinated by a seed", "alone": ", alone"}.get(status.mode, "")
     course = status.course
     is_idle = course is not None and course.state != "running" and status.privacy is not None
+    if status.privacy and status.privacy.batches:
+        is_idle = not any(batch.learning_rows for batch in status.privacy.batches)
     state = "exchanging models" if is_idle or _has_ended(status) else status.job.state
     if group := status.job.group:
         if in_group := _GROUP_STATES.get(group.state):  # its rounds only follow the others

@@ -173,8 +173,18 @@ class Agreement(ABC):
         return self.protection.secure_aggregation
 
     @property
+    def has_batches(self) -> bool:
+        """Whether nodes make private steps on each batch of new rows, without a command."""
+        return self.promises_privacy and self.protection.is_continual
+
+    @property
+    def adds_noise_alone(self) -> bool:
+        """Whether private steps need no course."""
+        return self.has_batches or self.protection.privacy.alone
+
+    @property
     def has_courses(self) -> bool:
-        """Whether nodes train only in courses, in which they share noise."""
+        """Whether nodes share noise in courses. Without batches, they train only in these."""
         return self.promises_privacy and not self.protection.privacy.alone
 
     @property

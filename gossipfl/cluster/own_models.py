@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.arrays import Floats
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.pipeline import transform
@@ -54,7 +55,7 @@ def open_own_training(
         adapts=adapts and manifest.is_shared_whole,
         holds_out=holds_out,
     )
-    if isinstance(learner, Trainer):
+    if isinstance(learner, Trainer | PrivateLearner):
         return OwnTraining(learner.own_rows, terms, learner.drawn_rows, teachers)
     return OwnTraining(learner.own_rows, terms, teachers=teachers)
 

@@ -23,8 +23,11 @@ def prepare_rehearsal(
 ) -> Rehearsal | None:
     """The result of `draw_rehearsal`, with rows as a model with this scale sees them."""
     drawn = draw_rehearsal(devices, coverage, manifest.model().inputs, rng)
-    if drawn is None:
-        return None
+    return None if drawn is None else as_model_inputs(manifest, drawn, scale)
+
+
+def as_model_inputs(manifest: Manifest, drawn: Rehearsal, scale: Scale | None) -> Rehearsal:
+    """It can overwrite the drawn rows."""
     with np.errstate(over="ignore", invalid="ignore"):  # a member can send any finite mean
         rows = prepare(manifest.input_basis(), drawn.rows, scale, is_copy=True)
     np.nan_to_num(rows.features, copy=False, posinf=0, neginf=0)

@@ -5,7 +5,7 @@ from typing import Final
 
 from attrs import Factory
 
-from gossipfl.common.limits import COUNT_MIN, STEPS
+from gossipfl.common.limits import COUNT_MIN
 from gossipfl.common.listing import join
 from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.groups import SIZE_MIN
@@ -77,8 +77,8 @@ _REASONS: Final = {
 _REASONS_ALONE: Final = _REASONS | {
     "no_budget": (
         _REASONS["no_budget"][0],
-        f"Until it has made its {STEPS} steps, the group continues by itself when there are new "
-        f"rows with dates on {{}}: of live sensors, those of a day. {_LEAVE_OUT}",
+        "The group continues by itself when each member has enough new rows. `gossipfl status` on "
+        "{} says whether it will learn any.",
     )
 }
 

@@ -212,6 +212,26 @@ class CourseStatus:
 
 
 @frozen(kw_only=True)
+class BatchStatus:
+    """The training rows of a task that learns each batch of new rows.
+
+    used_rows: those whose budget is spent.  learning_rows: those of the present steps.
+    until: what the waiting rows wait for, as words that follow "until".
+    """
+
+    task: str
+    used_rows: int
+    learning_rows: int
+    waiting_rows: int
+    until: str
+
+    def describe(self) -> str:
+        learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
+        waiting = f"{self.waiting_rows:,} new ones" if self.waiting_rows else "new ones"
+        return f"{self.used_rows:,} rows are used up{learning}; {waiting} wait until {self.until}"
+
+
+@frozen(kw_only=True)
 class PrivacyStatus:
     """What the device has spent of the limit that its cluster promises.
 
@@ -226,6 +246,7 @@ class PrivacyStatus:
     tasks: int = 1
     machines: int = 1
     waits: bool = False
+    batches: list[BatchStatus] = Factory(list)
 
     def spending(self) -> str:
         """A clause such as "epsilon 6 of 8 spent on each row"."""

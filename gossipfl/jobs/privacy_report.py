@@ -26,4 +26,5 @@ def report_privacy(jobs: Sequence[RunningJob]) -> PrivacyStatus | None:
         tasks=len(private),
         machines=len(context.machines),
         waits=any(each.waits for each in budgets),
+        batches=[job.batches.status() for job in jobs if job.batches is not None],
     )

@@ -5,7 +5,8 @@ from typing import Final, Protocol
 import msgpack
 import numpy as np
 
-from gossipfl.cluster.privacy.ledger import Budget
+from gossipfl.cluster.privacy.batches.budget import BatchBudget
+from gossipfl.cluster.privacy.ledger import Book, Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.noise import Vector as Sums
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
@@ -18,6 +19,7 @@ from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.trainer.execution import add_clipped
 from gossipfl.learning.trainer.model_rows import ModelRows, model_rows
+from gossipfl.learning.trainer.rehearsed import REACH, Rehearsal
 from gossipfl.protocol.groups.promise import Steps
 
 VERSION: Final = 1
@@ -76,7 +78,7 @@ class PrivateLearner:
     Only `fit` returns something that leaves the device. The other methods use the rows as they
     are, and their results must stay there.
 
-    budget: of the current course. None before the first one, and then there are no steps.
+    budget: of the current course or batch. None before the first one, and then there are no steps.
     is_paused: whether to make no steps for now.
     constant_loss: that of the best constant output on the validation rows; None without any.
     """
@@ -91,7 +93,10 @@ class PrivateLearner:
         self._terms = terms
         self._pace = VALUE_RATE if spec.loss in VALUE_LOSSES else 1.0
         self._noise: Noise | None = None
-        self._is_in_course = False
+        self._has_fixed_rows = False
+        self._batch: BatchBudget | None = None
+        self._rehearsed: tuple[ModelRows, float] | None = None
+        self._drawn: ModelRows | None = None
         self._velocity = np.zeros(spec.parameters, np.float32)
         self._restored: Momentum | None = None
         self._waited = 0
@@ -101,7 +106,10 @@ class PrivateLearner:
 
     def begin(self, budget: Budget, noise: Noise) -> None:
         """Make private steps with this budget and noise."""
-        self.budget, self._noise, self._is_in_course = budget, noise, False
+        self.budget = budget
+        self._noise = noise
+        self._has_fixed_rows = False
+        self._batch = None
         self._velocity = np.zeros_like(self._velocity)
         self._resume(budget)
 
@@ -113,11 +121,40 @@ class PrivateLearner:
         rows, _ = self._read(train, None)
         self.begin(budget, noise)
         self._rows = rows
-        self._is_in_course = True
+        self._has_fixed_rows = True
+
+    def begin_batch(self, budget: BatchBudget, noise: Noise, train: Dataset) -> None:
+        """Like `begin_course`, for rows that the device protects alone."""
+        self.begin_course(budget, noise, train)
+        self._batch = budget
 
     def end(self) -> None:
-        """Make no more steps until the next course begins."""
-        self.budget = self._noise = None
+        """Make no more steps of a course, until the next one begins."""
+        if self._batch is None:
+            self.budget = self._noise = None
+
+    @property
+    def is_in_course(self) -> bool:
+        """Also after its last step."""
+        return self.budget is not None and not self._is_alone
+
+    @property
+    def _is_alone(self) -> bool:
+        return self._terms.alone or isinstance(self._noise, OwnNoise)
+
+    def rehearse_in_steps(self, rehearsal: Rehearsal | None) -> None:
+        """Its gradients get no noise, so it must not depend on any row. Not during another call."""
+        self._rehearsed = None
+        if rehearsal is not None:
+            self._rehearsed = self._read(rehearsal.rows, None)[0], rehearsal.share
+
+    def rehearse(self, rehearsal: Rehearsal | None) -> None:
+        """Keep these rows for the own model. No step reads them, since real rows chose them."""
+        self._drawn = None if rehearsal is None else self._read(rehearsal.rows, None)[0]
+
+    def drawn_rows(self) -> ModelRows | None:
+        """Those of `rehearse`."""
+        return self._drawn
 
     @property
     def rows(self) -> int:
@@ -131,7 +168,7 @@ class PrivateLearner:
         if budget is None or budget.is_spent or budget.waits or self.is_paused:
             return Steps(0, 0)
         # Only a course owes steps without rows.
-        last = budget.planned if self._terms.alone else budget.last_step_of(COUNT_MIN)
+        last = budget.planned if self._is_alone else budget.last_step_of(COUNT_MIN)
         return Steps(budget.planned, last).after(budget.steps)
 
     def align(self, rounds: int, left: Steps) -> None:
@@ -141,7 +178,7 @@ class PrivateLearner:
         """
         self._waited = rounds
         self._agreed = left
-        if not rounds and self._terms.alone:  # in a course, its noise has to cancel
+        if not rounds and self._is_alone:  # in a course, its noise has to cancel
             self._velocity = np.zeros_like(self._velocity)
 
     def own_rows(self) -> tuple[ModelRows, ModelRows | None]:
@@ -151,17 +188,17 @@ class PrivateLearner:
     def replace_rows(self, train: Dataset | None, validation: Dataset | None) -> None:
         """Continue with other rows. Not during another call. Raises DataError.
 
-        New training rows have to wait for the next course, if there are courses.
+        New training rows have to wait for the next course or batch, if there are such.
         """
         self._present, self._held = self._read(train, validation)
         self.constant_loss = self._held.constant_loss() if self._held else None
-        if not self._is_in_course:
+        if not self._has_fixed_rows:
             self._rows = self._present
 
     def _read(
         self, train: Dataset | None, validation: Dataset | None
     ) -> tuple[ModelRows, ModelRows | None]:
-        return model_rows(self._spec, train, validation, None, independent=True)
+        return model_rows(self._spec, train, validation, None, independent=True, reach=REACH)
 
     @property
     def has_ended(self) -> bool:
@@ -171,7 +208,7 @@ class PrivateLearner:
     @property
     def samples(self) -> int:
         """Number of training rows. It is public."""
-        return len(self._rows) or UNLABELLED
+        return len(self._rows if self._batch is None else self._present) or UNLABELLED
 
     @property
     def size(self) -> int:
@@ -209,13 +246,25 @@ class PrivateLearner:
         self._waited = 0
         total = self._add_gradients(parameters, budget.chosen) if uses_rows else np.zeros(self.size)
         noisy = noise.blur(total, step)
-        if agreed is not None and self._terms.alone:  # a device that was reset would dominate
+        if agreed is not None and self._is_alone:  # a device that was reset would dominate
             step = STEPS + 1 - agreed.total
-        kept = braked(self._velocity, noisy, OVERSHOOT * self._terms.sigma)
-        self._velocity = (MOMENTUM * kept + noisy / self.samples).astype(np.float32)
         rate = self._pace * self._terms.rate(step, budget.steps_max or STEPS)
+        if self._batch is not None:
+            noisy, share = self._with_rehearsed(parameters, noisy)
+            rate *= self._batch.pace(len(self._rows), len(self._present), share)
+        kept = braked(self._velocity, noisy, OVERSHOOT * (self._batch or self._terms).sigma)
+        mean = noisy / (len(self._rows) or UNLABELLED)
+        self._velocity = (MOMENTUM * kept + mean).astype(np.float32)
         moved = np.float32(rate) * self._velocity
         return Fit(parameters=parameters - moved, loss=self._loss, steps=1)
+
+    def _with_rehearsed(self, parameters: Vector, noisy: Sums) -> tuple[Sums, float]:
+        """The sum in which drawn rows replace a share of the real ones, and that share."""
+        if self._rehearsed is None:
+            return noisy, 0.0
+        rows, share = self._rehearsed
+        drawn, _ = add_clipped(self._spec, parameters, (rows.features, rows.targets), LENGTH_MAX)
+        return (1 - share) * noisy + share * len(self._rows) / len(rows) * drawn, share
 
     def _add_gradients(self, parameters: Vector, chosen: Flags | None) -> Sums:
         """The sum of the clipped gradients of the rows that have paid for the step."""
@@ -242,15 +291,30 @@ class PrivateLearner:
         """The momentum, with the course and the number of steps that it contains."""
         if self._restored is not None:
             return self._restored.encode()
-        steps = self.budget.steps if self.budget else 0
-        course = self.budget.course if self.budget and not self._terms.alone else ""
-        return Momentum(self._velocity, steps, course).encode()
+        budget = self.budget
+        if budget is None:
+            return Momentum(self._velocity, 0).encode()
+        is_named = self._batch is not None or not self._terms.alone
+        steps = budget.book.account.steps(budget.course)
+        return Momentum(self._velocity, steps, budget.course if is_named else "").encode()
 
     def restore(self, snapshot: bytes) -> None:
         """Continue from a snapshot. Raises StateError, also if the ledger lacks its steps."""
         self._restored = decode_momentum(snapshot, self.size)
         if self.budget is not None:
             self._resume(self.budget)
+
+    def check_ledger(self, book: Book, course: str = "") -> None:
+        """Raises StateError if it lacks restored steps.  course: for a snapshot that names none."""
+        found = self._restored
+        if found is None:
+            return
+        listed = book.account.steps(found.course or course)
+        if found.steps > listed:
+            raise StateError(
+                f"the model has made {found.steps} private steps, but privacy.ledger lists "
+                f"{listed}: restore the newest copy of that file"
+            )
 
     def _resume(self, budget: Budget) -> None:
         """Use the restored momentum, if it belongs to this course.
@@ -261,12 +325,7 @@ class PrivateLearner:
         found = self._restored
         if found is None:
             return
-        listed = budget.book.account.steps(found.course or budget.course)
-        if found.steps > listed:
-            raise StateError(
-                f"the model has made {found.steps} private steps, but privacy.ledger lists "
-                f"{listed}: restore the newest copy of that file"
-            )
+        self.check_ledger(budget.book, budget.course)
         self._restored = None
         if found.course in ("", budget.course) and np.isfinite(found.velocity).all():
             self._velocity = found.velocity

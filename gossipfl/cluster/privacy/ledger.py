@@ -4,6 +4,9 @@ Each line has the id of the course, the number of the step in this course, the s
 the reader of its task, the times of its oldest and its newest row, and a hash over this line and
 all lines before it. Lines of earlier releases, and reports, lack the reader and the times. Nodes
 that protect their rows alone have no courses. They use the id of the task's manifest.
+
+A batch pays for all its steps in one line, whose number then counts them from 2. So the ledger stays
+short for years.
 """
 
 import hashlib
@@ -12,7 +15,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final
 
-from attrs import field
+from attrs import evolve, field
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.common.records import define, frozen
@@ -23,6 +26,9 @@ if TYPE_CHECKING:
 
 # The course of reports on releases. Only validation rows pay for them.
 REPORTS: Final = "reports"
+# These begin the courses of a batch: of its steps, and of its noised sums.
+BATCH: Final = "batch-"
+SUMS: Final = "sums-"
 HEADING: Final = "gossipfl privacy ledger 1"
 # Begins the reader of a task that is from a definition.
 DEFINED: Final = "+"
@@ -87,6 +93,9 @@ class Account:
         """The highest step number that was used in this course."""
         return max((entry.number for entry in self.entries if entry.course == course), default=0)
 
+    def count_batches(self) -> int:
+        return sum(entry.course.startswith(BATCH) for entry in self.entries)
+
     def allows(self, spent: float, budget: float) -> bool:
         """Whether a step that costs `spent` fits into the budget, both as mu squared."""
         return self.spent + spent <= budget * (1 + ROUNDING) and len(self.entries) < LINES_MAX
@@ -98,7 +107,7 @@ class Account:
         return Account([*self.entries, Entry(course, self.steps(course) + 1, spent, reader, span)])
 
     def encode(self) -> bytes:
-        """The content of the file. It begins with the content before the newest step."""
+        """The content of the file. A further line leaves the earlier ones as they are."""
         lines = [HEADING]
         hashed = ""
         for entry in self.entries:
@@ -173,6 +182,15 @@ class Book:
             self._keep(account.encode())
             self.account = account
         return account.steps(course)
+
+    def count(self, line: int) -> None:
+        """Like `enter`, for a step that the entry at this place has paid in advance."""
+        with self.lock:
+            entries = list(self.account.entries)
+            entries[line] = evolve(entries[line], number=entries[line].number + 1)
+            account = Account(entries)
+            self._keep(account.encode())
+            self.account = account
 
 
 class Budget:

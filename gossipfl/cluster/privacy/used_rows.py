@@ -8,6 +8,7 @@ import msgpack
 import numpy as np
 
 from gossipfl.cluster.privacy.ledger import Book
+from gossipfl.common.arrays import Floats
 from gossipfl.common.records import define
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys, mixed
@@ -28,12 +29,17 @@ def keys_of(rows: Dataset) -> Keys:
     If several rows are equal, their keys differ, and depend on how many of them there are.
     """
     targets = rows.targets.reshape(len(rows), -1)
-    cells = np.concatenate([rows.features, targets], 1, dtype=np.float32) + np.float32(0)
+    return unique_keys(hash_cells(np.concatenate([rows.features, targets], 1, dtype=np.float32)))
+
+
+def hash_cells(cells: Floats) -> Keys:
+    """u64[n] for f32[n, columns]."""
     places = mixed(np.arange(1, cells.shape[1] + 1, dtype=np.uint64))
-    keys = np.zeros(len(rows), np.uint64)
+    keys = np.zeros(len(cells), np.uint64)
     for place, column in zip(places, cells.T, strict=True):
-        keys += mixed(np.ascontiguousarray(column).view(np.uint32).astype(np.uint64) ^ place)
-    return unique_keys(mixed(keys))
+        bits = (column + np.float32(0)).view(np.uint32)  # -0.0 becomes 0.0
+        keys += mixed(bits.astype(np.uint64) ^ place)
+    return mixed(keys)
 
 
 class UsedRows:
@@ -55,7 +61,11 @@ class UsedRows:
 
         Tasks call it under the lock of the ledger.
         """
-        courses = {**self._courses, course: np.sort(keys)}
+        self.update({course: np.sort(keys)})
+
+    def update(self, arrays: dict[str, Keys]) -> None:
+        """Like `enter`, for several arrays at once."""
+        courses = {**self._courses, **arrays}
         self._keep(encode_courses(courses))
         self._courses = courses
 
@@ -87,8 +97,10 @@ class PrivacyRecords:
     """book: all steps. rows: which rows took part in them, if the cluster has courses.
 
     course: the number and the terms of the newest one. The first task gets it for all tasks.
+    is_by_hand: whether `release course` has started it. Later rows then wait for that command too.
     """
 
     book: Book
     rows: UsedRows
     course: "tuple[int, Course] | None" = None
+    is_by_hand: bool = False

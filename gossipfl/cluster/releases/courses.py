@@ -1,12 +1,23 @@
 """Courses of private training, as releases."""
 
+from typing import Final
+
 from attrs import frozen
 
 from gossipfl.cluster.privacy.course import Course, read_course
 from gossipfl.cluster.releases.bounds import Bounds
 from gossipfl.cluster.releases.content import Content
 from gossipfl.cluster.releases.release import Release
+from gossipfl.cluster.releases.slices import SALT_BYTES
 from gossipfl.protocol.wire.releases import COURSE
+
+# A course has no slices, so its salt can mark the one that `cluster define` has begun.
+# `release course` then sends it again: after a failed delivery, or in a script for release 0.7.
+WITH_DEFINITION: Final = bytes(SALT_BYTES)
+
+
+def came_with_definition(course: Release) -> bool:
+    return course.salt == WITH_DEFINITION
 
 
 @frozen

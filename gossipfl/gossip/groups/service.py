@@ -388,7 +388,7 @@ class GroupService:
             waits_for=waits_for,
             sums=self.round.sums,
             is_only=roles.is_only,
-            adds_noise_alone=self._context.agreement.protection.privacy.alone,
+            adds_noise_alone=self._context.agreement.adds_noise_alone,
             idle=self._idle_names(),
             unlabelled=self._unlabelled_names(),
         )

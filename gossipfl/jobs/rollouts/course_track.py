@@ -8,7 +8,7 @@ import numpy as np
 from gossipfl.cluster.privacy.course import Course
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
-from gossipfl.cluster.releases.courses import CourseBounds
+from gossipfl.cluster.releases.courses import CourseBounds, came_with_definition
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys
 from gossipfl.errors import DataError, StateError, Untrusted
@@ -64,6 +64,8 @@ class CourseTrack(Track[Course]):
             course = self._rollout.value()
             assert course is not None
             records.course = number, course
+            release = self._rollout.release
+            records.is_by_hand = release is not None and not came_with_definition(release)
         if records.course is not None and self._opened is not records.course:
             self._opened = records.course
             await self._open(self._learner, *records.course)
@@ -78,7 +80,7 @@ class CourseTrack(Track[Course]):
         self._partners = frozenset()
         try:
             await self._run_blocking(course.check, self._terms)
-            if course.seat_of(self._own_key) is None:
+            if course.seat_of(self._own_key) is None or self._has_made_batches():
                 learner.end()
                 self._observer.emit("course.missed", course=number)
                 return
@@ -96,6 +98,12 @@ class CourseTrack(Track[Course]):
         self._course = course
         self._partners = frozenset(serial for serial, _ in course.partners_of(self._own_key))
         self._observer.emit("course.began", course=number, members=len(course.members))
+
+    def _has_made_batches(self) -> bool:
+        """Its rows are spent then, and a course would add only noise to its model."""
+        assert self._records is not None
+        batches = self._records.book.account.count_batches()
+        return self._context.agreement.has_batches and batches > 0
 
     def _begin(
         self, learner: PrivateLearner, course: Course, rows: Dataset | None, keys: Keys
@@ -147,7 +155,7 @@ class CourseTrack(Track[Course]):
             return "none"
         if self._course is None or self._learner is None:
             return "refused" if self._problem else "other"
-        if self._learner.has_ended:
+        if self._learner.has_ended or not self._learner.is_in_course:
             return "ended"
         return "paused" if self._revoked > REVOKED_MAX * len(self._partners) else "running"
 

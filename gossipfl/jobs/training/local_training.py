@@ -85,7 +85,7 @@ def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData)
     terms = manifest.privacy.shared_by(len(context.manifests))
     learner = PrivateLearner(manifest.model(), inputs.train, inputs.held_back, terms)
     inputs.replace_rows = learner.replace_rows
-    if not terms.alone:  # the first course starts the training
+    if manifest.has_batches or not terms.alone:  # the first batch or course starts the training
         return learner
     # Release 0.4 let a definition bring privacy, and its steps began at once.
     is_promised = context.definitions is not None and context.definitions.joined.promises_privacy

@@ -2,7 +2,6 @@
 
 from attrs import evolve
 
-from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.data.datasets.devices import joined_devices
 from gossipfl.errors import ConfigError
 from gossipfl.lab.gains.fleet import Fleet
@@ -22,9 +21,4 @@ def with_protection(fleet: Fleet, cluster: ClusterSpec) -> Fleet:
     count = len(fleet.holdouts)
     if manifest.has_groups and count < SIZE_MIN:
         raise ConfigError(f"secure aggregation needs {SIZE_MIN} devices, and these are {count}")
-    if manifest.has_courses and count < MEMBERS_MIN:
-        raise ConfigError(
-            f"sharing the noise needs {MEMBERS_MIN} devices, and these are {count}: use "
-            f"--privacy epsilon={manifest.privacy.epsilon:g},alone"
-        )
     return evolve(fleet, manifest=manifest)

@@ -3,7 +3,6 @@
 import math
 import statistics
 from collections.abc import Iterator, Sequence
-from functools import partial
 from typing import Final
 
 import numpy as np
@@ -13,9 +12,7 @@ from numpy.typing import NDArray
 from gossipfl.cluster.groups import allows_idle
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.own_models import cluster_decay, recipe_of
-from gossipfl.cluster.privacy.course import SALT_BYTES, plan_course
-from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
-from gossipfl.cluster.privacy.ledger import Account, Book
+from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.arrays import Places
 from gossipfl.data.dataset import Dataset, draw_validation, split_validation
 from gossipfl.data.datasets.partition import Parts, share_rows
@@ -33,6 +30,7 @@ from gossipfl.data.transforms.statistics import (
 from gossipfl.errors import DataError
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
+from gossipfl.lab.simulation.private import begin_privately, private_learners, shares_noise
 from gossipfl.lab.simulation.threat import NO_THREAT, Threat
 from gossipfl.lab.simulation.world import Member
 from gossipfl.learning.learner import Learner
@@ -43,7 +41,6 @@ from gossipfl.learning.trainer.prior import with_decay
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.groups.census import Census, Summary, add_statistics, moments_in
 from gossipfl.protocol.groups.promise import has_enough, may_sum
-from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey, pair_secret
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.trial import Trial
 from gossipfl.topologies.links import Adjacency
@@ -228,7 +225,7 @@ class Population:
         """All members. Those of a private cluster can begin their steps."""
         found = [self.member(node) for node in range(len(self))]
         if self.manifest.privacy:
-            _begin_privately(self.manifest, [each.learner for each in found], self.seeds)
+            begin_privately(self.manifest, private_learners(found), self.seeds)
         return found
 
     def _mean_noise(self) -> float:
@@ -276,7 +273,7 @@ class Population:
         """What the node contributes to the sums of its group."""
         manifest = self.manifest
         rows = self.split(node)[0]
-        if not has_enough(len(rows)) and not manifest.has_courses:
+        if not has_enough(len(rows)) and not shares_noise(manifest, len(self)):
             return Summary(1, 0, None, len(rows), lacks_labels=True)
         moments = moments_of(rows, b"", manifest.standardise) if manifest.pools_statistics else None
         return Summary(max(1, len(rows)), len(rows), moments, len(rows))
@@ -325,28 +322,3 @@ def populate(
 ) -> list[Member]:
     """All members of a `Population`. Those of a private cluster can begin their steps."""
     return Population(manifest, rows, spec, nodes, seed, own_validation, threat).members()
-
-
-def _begin_privately(manifest: Manifest, learners: Sequence[Learner], seeds: list[int]) -> None:
-    """Start the private steps. The noise of a simulation is repeatable, so it protects nothing."""
-    terms = manifest.privacy
-    random_bytes = [np.random.default_rng(seed).bytes for seed in seeds]
-    if terms.alone:
-        for learner, own in zip(learners, random_bytes, strict=True):
-            assert isinstance(learner, PrivateLearner)
-            budget = terms.open_budget(_new_book(), manifest.id.hex())
-            learner.begin(budget, OwnNoise(terms.sigma, own))
-        return
-    keys = [DeviceKey(own(KEY_BYTES)) for own in random_bytes]
-    members = [(serial, key.public) for serial, key in enumerate(keys, 1)]
-    course = plan_course(terms, members, random_bytes[0](SALT_BYTES))
-    for learner, key, own in zip(learners, keys, random_bytes, strict=True):
-        assert isinstance(learner, PrivateLearner)
-        noise = course.noise_of(
-            key.public, partial(pair_secret, key.secret, purpose=course.id), own
-        )
-        learner.begin(course.open_budget(_new_book()), noise)
-
-
-def _new_book() -> Book:
-    return Book(Account(), lambda content: None)

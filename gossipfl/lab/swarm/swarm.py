@@ -12,11 +12,13 @@ from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.files import write_private
 from gossipfl.common.systems import IS_LINUX
 from gossipfl.errors import StateError
+from gossipfl.lab.simulation.private import shares_noise
 from gossipfl.lab.swarm.evaluation import View, view_of
 from gossipfl.lab.swarm.member import Member, NodeDied
 from gossipfl.lab.swarm.network import LOOPBACK, Network
 from gossipfl.microcontrollers.gateway.register import Register
 from gossipfl.node.device import take_join_file
+from gossipfl.operator.definitions.chips import protected_learners
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.releases.grouping import plan_groups, release_groups
 from gossipfl.operator.releases.publishing import release_course
@@ -159,7 +161,7 @@ class Swarm:
             file = release_groups(self.operator, plan_groups(self.operator, self._group_size))
             for member in self.members:  # a fault can stop any one before it has read the file
                 write_private(Home(member.home).groups, file)
-        if self.manifest.has_courses:
+        if shares_noise(self.manifest, len(protected_learners(self.operator))):
             file, _ = release_course(self.operator)
             write_private(Home(self.members[0].home).release, file)
         async with self.network.running():

@@ -67,6 +67,12 @@ class Cells:
             cells = np.searchsorted(EDGES[1:-1], scores[:, self.inputs]).astype(np.int64)
         return [scores[cells == cell] for cell in range(self.shape[0])]
 
+    def cell_of(self, summary: Summary) -> int:
+        if not self.has_values:
+            return summary.label
+        score = (summary.level[0] - self._mean[self.inputs]) / self._deviation[self.inputs]
+        return int(np.searchsorted(EDGES[1:-1], score))
+
     def products(self, scores: Exact) -> Exact:
         """f64[..., pairs] of f64[..., width]."""
         return np.asarray(scores[..., self.first] * scores[..., self.second])

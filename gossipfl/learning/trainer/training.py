@@ -246,6 +246,11 @@ class Trainer:
         self.steps = made * self.settings.local_steps
 
     @property
+    def kept_by_decay(self) -> float:
+        """About the share of a weight that the weight decay of one `fit` leaves."""
+        return math.exp(-self._paced.weight_decay * self.step_size)
+
+    @property
     def step_size(self) -> float:
         """Sum of the learning rates of the latest `fit`, or of the next one if there was none."""
         steps = self.settings.local_steps

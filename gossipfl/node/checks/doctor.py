@@ -299,6 +299,8 @@ def _check_ledger(home: Home) -> Finding:
     except StateError as error:
         remedy = "correct this: without its ledger, the node does not start"
         return Finding("privacy", "failed", str(error), remedy)
+    if batches := account.count_batches():
+        return Finding("privacy", "ok", f"batches of rows that were learnt with noise: {batches}")
     courses = account.by_course()
     steps = sum(map(account.steps, courses))
     spent = f"epsilon {account.epsilon:.2g} spent on each row"

@@ -2,7 +2,7 @@
 
 import os
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,6 +13,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.course import MEMBERS_MIN, Course, plan_course, read_course
 from gossipfl.cluster.privacy.course import SALT_BYTES as COURSE_SALT_BYTES
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
+from gossipfl.cluster.releases.courses import WITH_DEFINITION, came_with_definition
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.publishing import Plan, compose, compose_course, compose_settings
 from gossipfl.cluster.releases.release import Release
@@ -39,10 +40,6 @@ from gossipfl.runtime.state.definition import NO_MODEL
 from gossipfl.runtime.state.home import Home
 from gossipfl.tasks.conflicts import check, refuse
 from gossipfl.tasks.registry import task_of
-
-# A course has no slices, so its salt can mark the one that `cluster define` has begun.
-# `release course` then sends it again: after a failed delivery, or in a script for release 0.7.
-_WITH_DEFINITION: Final = bytes(SALT_BYTES)
 
 
 def release_model(operator: Operator, model: UsableModel, plan: Plan) -> bytes:
@@ -124,19 +121,20 @@ def release_course(
     course = plan_course(share, members, os.urandom(COURSE_SALT_BYTES), steps)
 
     def composed(number: int, _: Release | None) -> tuple[Release, bytes]:
-        salt = _WITH_DEFINITION if switches_on else os.urandom(SALT_BYTES)
+        salt = WITH_DEFINITION if switches_on else os.urandom(SALT_BYTES)
         return compose_course(number, manifest.id, course.body, salt), b""
 
     return operator.release(COURSE, composed), course
 
 
-def came_with_definition(course: Release) -> bool:
-    return course.salt == _WITH_DEFINITION
-
-
 def check_members(operator: Operator, terms: Privacy) -> None:
     """Raises ConfigError if the cluster's devices are too few to share the noise of a course."""
     count = len(protected_learners(operator))
+    if count < MEMBERS_MIN and operator.manifest.has_batches:
+        raise ConfigError(
+            f"sharing the noise needs at least {MEMBERS_MIN} devices, and this cluster has {count}: "
+            "each adds its own noise, and trains without this command"
+        )
     if count < MEMBERS_MIN:
         flag = cluster_flag(operator.path)
         raise ConfigError(
@@ -146,6 +144,22 @@ def check_members(operator: Operator, terms: Privacy) -> None:
             "each device add all the noise, with "
             f"`gossipfl cluster define --privacy epsilon={terms.epsilon:g},alone{flag}`"
         )
+
+
+def lacking_releases(operator: Operator) -> list[str]:
+    """The commands of `gossipfl release` without which no device trains.
+
+    Groups hold for all definitions, and a course for one.
+    """
+    manifest = operator.manifest
+    lacking = []
+    for subject, name in manifest.first_releases.items():
+        if subject == COURSE and manifest.has_batches:
+            continue
+        newest = operator.newest_release(subject)
+        if newest is None or (subject == COURSE and newest.manifest_id != manifest.id):
+            lacking.append(name)
+    return lacking
 
 
 def _refuse_spent(former: Course, number: int, members: list[tuple[int, bytes]]) -> None:

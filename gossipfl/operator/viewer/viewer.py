@@ -63,7 +63,7 @@ class Viewer:
             context.job.task.targets,
             explain_unshown(agreement),
             hides_alarms=not agreement.protection.is_plain("alarms"),
-            adds_noise_alone=agreement.protection.privacy.alone,
+            adds_noise_alone=agreement.adds_noise_alone,
         )
         if context.manifests:
             self._note_tasks(context.manifests)

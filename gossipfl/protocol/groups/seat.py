@@ -19,7 +19,7 @@ from gossipfl.common.arrays import Exact, Vector
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.learner import Fit, Learner
 from gossipfl.learning.trainer.rate_control import RateControl
-from gossipfl.learning.trainer.training import TrainingDiverged
+from gossipfl.learning.trainer.training import Trainer, TrainingDiverged
 from gossipfl.protocol.groups.cell_sums import Layout, mask_sums, pack_sums
 from gossipfl.protocol.groups.census import Census, Summary, Totals, moments_in, read_totals
 from gossipfl.protocol.groups.masks import LEVELS, Agree, Masks, pack_numbers
@@ -289,6 +289,10 @@ class Seat:
         except TrainingDiverged:
             rates.forget()  # the next attempt may have other rows
             raise
+        if isinstance(learner, Trainer):
+            # What waits unsent is a part of the model, and decays with it. Otherwise the same decay
+            # piles up for many rounds, and a model with few rows swings to ten times its length.
+            self._unsent = self._unsent * np.float32(learner.kept_by_decay)
         self._rounds += 1
         self._steps += fit.steps if private else 0
         if rates.restored is not None:

@@ -1,0 +1,53 @@
+"""The noised sums of all batches of a device, added up."""
+
+from typing import Any
+
+import numpy as np
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.batches.noised_sums import noised_sums
+from gossipfl.cluster.privacy.batches.rehearsal import cells_of
+from gossipfl.cluster.privacy.noise import RandomBytes
+from gossipfl.common.arrays import Exact
+from gossipfl.data.dataset import Dataset
+from gossipfl.learning.rehearsal.encoding import SummaryCodec, key_of
+from gossipfl.learning.rehearsal.summary import Summary
+
+
+class NoisedMemory:
+    """All that it holds may leave the device.
+
+    shares: f64[cells] of the newest batch. None before the first one of this definition.
+    """
+
+    def __init__(self, manifest: Manifest, stored: Any = None) -> None:
+        """stored: a result of `encode`. Sums of other classes or scales stay as their summaries."""
+        schema = manifest.schema
+        self.shares: Exact | None = None
+        self._codec = SummaryCodec(schema)
+        self._cells = cells_of(manifest)
+        self._layout = key_of(schema.names, schema.classes, schema.input_scale, schema.target_scale)
+        self._sums: Exact = np.zeros(self._cells.shape)
+        self._earlier: list[Summary] = []
+        if stored is None:
+            return
+        layout, sums, shares, earlier, whole = stored
+        self._earlier = self._codec.decode(earlier if layout == self._layout else whole)
+        if layout == self._layout:
+            self._sums += np.frombuffer(sums, "<f8").reshape(self._cells.shape)
+            self.shares = np.array(shares) if shares else None
+
+    def add(self, rows: Dataset, cost: float, random_bytes: RandomBytes) -> None:
+        """Call it once for a batch, after it has paid this cost."""
+        sums, counts = noised_sums(self._cells, rows, cost, random_bytes)
+        self._sums += sums
+        self.shares = counts / len(rows)
+
+    def summaries(self) -> list[Summary]:
+        return [*self._cells.summarise(self._sums), *self._earlier][: self._codec.capacity]
+
+    def encode(self) -> tuple[object, ...]:
+        """Plain values for the node's store."""
+        shares = [] if self.shares is None else self.shares.tolist()
+        summaries = map(self._codec.encode, (self._earlier, self.summaries()))
+        return self._layout, self._sums.astype("<f8").tobytes(), shares, *summaries

@@ -1,0 +1,1 @@
+"""Runs the batches of a private cluster on a node. cluster/privacy/batches decides."""

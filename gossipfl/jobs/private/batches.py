@@ -1,0 +1,204 @@
+"""Begins a batch whenever enough new rows wait, between two fits."""
+
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from gossipfl.cluster.privacy.batches.budget import BatchBudget, rows_needed
+from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present, batch_reader
+from gossipfl.cluster.privacy.course import MEMBERS_MIN
+from gossipfl.cluster.privacy.learner import OwnNoise
+from gossipfl.cluster.privacy.ledger import LINES_MAX, ROUNDING
+from gossipfl.common.arrays import Flags
+from gossipfl.data.dataset import Dataset, mixed_rows
+from gossipfl.data.transforms.pipeline import prepare
+from gossipfl.errors import StateError
+from gossipfl.gossip.links.peers import Peers
+from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.private.summaries import NoisedSummaries
+from gossipfl.jobs.training.training_data import TrainingData
+from gossipfl.runtime.state.saved import Kept
+
+if TYPE_CHECKING:
+    from gossipfl.fleet.status import BatchStatus
+
+# Without `alone`, the first batch waits this many rounds after a device has joined. Once there are
+# enough devices to share their noise, it waits longer, so that the operator can start a course.
+JOINING_ROUNDS: Final = 60
+COURSE_ROUNDS: Final = 300
+# The name under which the store keeps the number of members, and the round in which it has grown.
+JOINED: Final = "last joined"
+
+
+class Batches:
+    """The batches of one task. Only numbers and times of rows, members and rounds decide when."""
+
+    def __init__(
+        self,
+        context: JobContext,
+        peers: Peers,
+        *,
+        model: NodeModel,
+        summaries: NoisedSummaries | None,
+    ) -> None:
+        manifest = context.job.manifest
+        training = model.training
+        assert manifest is not None
+        assert context.privacy is not None
+        assert training.private is not None
+        assert isinstance(training.inputs, TrainingData)
+        self._context = context
+        self._peers = peers
+        self._manifest = manifest
+        self._replica = model.mixer.replica
+        self._records = context.privacy
+        self._learner = training.private
+        self._inputs = training.inputs
+        self._summaries = summaries
+        reader = batch_reader(manifest.schema, is_defined=context.begins_early)
+        tasks = len(context.manifests)
+        self._new_rows = NewRows(self._records, reader, manifest.privacy.budget, tasks)
+        self._joined: tuple[int, int] = context.saved.kept.get(JOINED) or (1, 0)
+        self._budget: BatchBudget | None = None
+        self._problem = ""
+        self._has_run = False
+        # What the last look at the rows has found.
+        self._removed: int | None = None
+        self._seen = self._used = self._unused = 0
+        self._is_dated = True
+        self._learner.check_ledger(self._records.book)
+        self._inputs.after_refresh = self._refresh
+
+    async def _refresh(self) -> None:
+        self._count_members()
+        # A stored course opens at the end of the first round.
+        may_begin = self._has_run and not self._why_held()
+        self._has_run = True
+        is_due = may_begin and self._waiting >= rows_needed(self._used)
+        is_outdated = self._removed != self._inputs.removed
+        if self._inputs.has_labels and (is_due or is_outdated):
+            try:
+                await self._inputs.hold(lambda: self._look(may_begin=may_begin))
+                self._problem = ""
+            except StateError as error:
+                self._note_problem(f"no private step without its ledger: {error}")
+        if self._budget is not None:
+            self._budget.devices = self._peers.others() + 1
+        if self._summaries is not None:
+            await self._summaries.refresh()
+
+    def _note_problem(self, problem: str) -> None:
+        if problem != self._problem:
+            self._context.observer.emit("training.failed", error=problem)
+        self._problem = problem
+
+    def _count_members(self) -> None:
+        members = self._peers.others() + 1
+        if members > self._joined[0]:
+            self._joined = members, self._replica.rounds
+            self._context.journal.put(Kept(JOINED, self._joined, can_wait=True))
+
+    @property
+    def _seen_now(self) -> int:
+        return sum(rows.readings.seen_training for rows in self._inputs.machines.values())
+
+    @property
+    def _waiting(self) -> int:
+        """At most this many rows have a budget. A look at all rows would take long."""
+        return self._unused + max(0, self._seen_now - self._seen)
+
+    @property
+    def _is_learning(self) -> bool:
+        return self._learner.budget is not None and not self._learner.has_ended
+
+    def _why_held(self) -> str:
+        """What new rows wait for, as words that follow "until". Empty if only for more rows."""
+        if self._is_learning:
+            return "these steps are made"
+        if self._learner.is_in_course and self._records.is_by_hand:
+            return "the operator runs `gossipfl release course --new-rows`"
+        if len(self._records.book.account.entries) >= LINES_MAX - 1:
+            return "the device has a new --state, because its ledger is full"
+        if self._manifest.privacy.alone or self._budget is not None:
+            return ""
+        members, since = self._joined
+        if members == 1:
+            return "a second device has joined"
+        last = since + (JOINING_ROUNDS if members < MEMBERS_MIN else COURSE_ROUNDS)
+        return f"round {last:,}, in case more devices join" if self._replica.rounds < last else ""
+
+    def _look(self, *, may_begin: bool) -> None:
+        """Count the rows that have a budget, and begin or resume a batch. It blocks."""
+        machines = self._inputs.rows_by_machine()
+        if not machines:
+            return
+        present = Present.of(machines)
+        if self._removed is None:
+            self._resume(machines, present)
+        with self._records.book.lock:
+            is_edited = self._removed != self._inputs.removed
+            budgets = self._new_rows.budgets(present, may_be_edited=is_edited)
+            chosen = budgets > 0
+            self._note_look(present, int(chosen.sum()))
+            if not may_begin or self._is_learning or self._unused < rows_needed(self._used):
+                return
+            cost = float(budgets[chosen].min())
+            of_sums = cost * self._summaries.share(self._unused) if self._summaries else 0.0
+            line = self._new_rows.enter(present, chosen, cost, of_sums)
+        self._note_look(present, 0)
+        rows = _chosen_rows(machines, chosen)
+        if self._summaries is not None and of_sums:
+            self._summaries.add(rows, of_sums)
+        self._begin(BatchBudget(self._records.book, line), rows)
+
+    def _note_look(self, present: Present, unused: int) -> None:
+        self._removed = self._inputs.removed
+        self._seen = self._seen_now
+        self._unused = unused
+        self._used = len(present.keys) - unused
+        self._is_dated = bool(present.is_dated.all())
+
+    def _resume(self, machines: dict[str, Dataset], present: Present) -> None:
+        newest = self._new_rows.newest(present)
+        if newest is None:
+            return
+        line, chosen = newest
+        budget = BatchBudget(self._records.book, line)
+        is_allowed = budget.cost <= self._manifest.privacy.budget * (1 + ROUNDING)  # it can fall
+        if is_allowed and chosen.any():
+            self._begin(budget, _chosen_rows(machines, chosen))
+
+    def _begin(self, budget: BatchBudget, rows: Dataset) -> None:
+        inputs = prepare(self._manifest.input_basis(), rows, self._inputs.scale, is_copy=True)
+        noise = OwnNoise(budget.sigma, self._context.environment.random_bytes)
+        self._learner.begin_batch(budget, noise, inputs)
+        self._budget = budget
+
+    def status(self) -> "BatchStatus":
+        from gossipfl.fleet.status import BatchStatus
+
+        learning = self._learner.rows if self._is_learning else 0
+        needed = rows_needed(self._used)
+        until = self._why_held()
+        if self._waiting < needed and not self._learner.is_in_course:
+            until = f"they are {needed:,}"
+        if self._used and not self._is_dated and len(self._context.manifests) > 1:
+            until = "rows have dates, by which several tasks can share their budget"
+        if self._problem:
+            until = f"this is mended: {self._problem}"
+        return BatchStatus(
+            task=self._manifest.task_name,
+            used_rows=max(0, self._used - learning),
+            learning_rows=learning,
+            waiting_rows=self._waiting,
+            until=until or "the next round",
+        )
+
+
+def _chosen_rows(machines: dict[str, Dataset], chosen: Flags) -> Dataset:
+    ends = np.cumsum([len(rows) for rows in machines.values()])
+    places = [np.flatnonzero(part) for part in np.split(chosen, ends[:-1])]
+    rows = mixed_rows([*machines.values()], places)
+    assert rows is not None
+    return rows

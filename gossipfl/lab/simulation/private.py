@@ -1,0 +1,84 @@
+"""Starts the private steps of simulated nodes. Their noise is repeatable, so it protects nothing."""
+
+from collections.abc import Sequence
+from functools import partial
+
+import numpy as np
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch, share_of_sums
+from gossipfl.cluster.privacy.batches.memory import NoisedMemory
+from gossipfl.cluster.privacy.batches.rehearsal import rehearse_batch
+from gossipfl.cluster.privacy.course import MEMBERS_MIN, SALT_BYTES, plan_course
+from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
+from gossipfl.cluster.privacy.ledger import ALWAYS, Account, Book
+from gossipfl.cluster.rehearsal import prepare_rehearsal
+from gossipfl.data.dataset import Dataset
+from gossipfl.data.transforms.pipeline import prepare
+from gossipfl.lab.simulation.world import Member
+from gossipfl.learning.rehearsal.coverage import Coverage
+from gossipfl.learning.rehearsal.encoding import SummaryCodec
+from gossipfl.learning.rehearsal.publishing import choose_published
+from gossipfl.protocol.gossip.summaries import CONTENT_MAX, ENTRIES_MAX
+from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey, pair_secret
+
+
+def private_learners(members: Sequence[Member]) -> list[PrivateLearner]:
+    return [member.learner for member in members if isinstance(member.learner, PrivateLearner)]
+
+
+def shares_noise(manifest: Manifest, nodes: int) -> bool:
+    return manifest.has_courses and (nodes >= MEMBERS_MIN or not manifest.continual)
+
+
+def begin_privately(
+    manifest: Manifest, learners: Sequence[PrivateLearner], seeds: Sequence[int]
+) -> None:
+    """The steps get the whole budget. Enough nodes share their noise, as in a course."""
+    terms = manifest.privacy
+    random_bytes = [np.random.default_rng(seed).bytes for seed in seeds]
+    if not shares_noise(manifest, len(learners)):
+        for learner, own in zip(learners, random_bytes, strict=True):
+            budget = terms.open_budget(_new_book(), manifest.id.hex())
+            learner.begin(budget, OwnNoise(terms.sigma, own))
+        return
+    keys = [DeviceKey(own(KEY_BYTES)) for own in random_bytes]
+    members = [(serial, key.public) for serial, key in enumerate(keys, 1)]
+    course = plan_course(terms, members, random_bytes[0](SALT_BYTES))
+    for learner, key, own in zip(learners, keys, random_bytes, strict=True):
+        agree = partial(pair_secret, key.secret, purpose=course.id)
+        learner.begin(course.open_budget(_new_book()), course.noise_of(key.public, agree, own))
+
+
+def begin_batches(
+    manifest: Manifest,
+    learners: Sequence[PrivateLearner],
+    parts: Sequence[Dataset],
+    rng: np.random.Generator,
+) -> list[bytes]:
+    """Each node learns its part as a first batch, with summaries. Returns those that travel."""
+    codec = SummaryCodec(manifest.schema)
+    scale = manifest.given_scale
+    cost = manifest.privacy.budget
+    memories = [NoisedMemory(manifest) for _ in learners]
+    for learner, rows, memory in zip(learners, parts, memories, strict=True):
+        of_sums = cost * share_of_sums(len(rows), has_classes=rows.classification)
+        memory.add(rows, of_sums, rng.bytes)
+        book = _new_book()
+        budget = BatchBudget(book, pay_for_batch(book, cost, of_sums, "", ALWAYS), len(learners))
+        noise = OwnNoise(budget.sigma, rng.spawn(1)[0].bytes)
+        learner.begin_batch(budget, noise, prepare(manifest.input_basis(), rows, scale))
+    chosen = (choose_published(codec, memory.summaries(), (), CONTENT_MAX) for memory in memories)
+    contents = [*map(codec.encode, chosen)][:ENTRIES_MAX]
+    published = [*map(codec.decode, contents)]
+    for node, (learner, rows, memory) in enumerate(zip(learners, parts, memories, strict=True)):
+        assert memory.shares is not None
+        learner.rehearse_in_steps(rehearse_batch(manifest, published, memory.shares, rng))
+        others = [*published[:node], *published[node + 1 :]]
+        coverage = Coverage(manifest.schema, [rows], rng)
+        learner.rehearse(prepare_rehearsal(manifest, others, coverage, scale, rng))
+    return [*filter(None, contents)]
+
+
+def _new_book() -> Book:
+    return Book(Account(), lambda content: None)
