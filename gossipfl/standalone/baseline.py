@@ -38,6 +38,7 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.baseline import Baseline, Progress, steps_per_epoch
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.standalone.interleaving import FLATTERED, is_flattered
+from gossipfl.standalone.line_candidate import with_line
 from gossipfl.standalone.local_zone import clock_zone
 from gossipfl.tasks.outcome import Outcome, quality
 from gossipfl.tasks.registry import fitter_of, has_plain_outputs, task_of
@@ -263,7 +264,8 @@ def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course
         runs.append((baseline, _watch(baseline, course, f"model {number + 1}, " * (count > 1))))
         models.append(attrs.evolve(first, parameters=baseline.parameters))
     baseline, last = max(runs, key=lambda run: run[1].number)
-    model = combine(models)
+    has_line = course.models is None and count > 1
+    model = combine(with_line(models, *judge.own_rows()) if has_line else models)
     rate = baseline.rates.rate
     assert rate is not None
     if count > 1:  # the combined model has more units

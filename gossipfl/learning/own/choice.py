@@ -100,11 +100,15 @@ FOR_CLASSES: Final = Candidates(
         Mix(0.2, 0.2, 1, prior=1.0),
         Mix(1, 0, 0.5, prior=0.1),
         Mix(0, 1, 0, prior=0.1),
+        Mix(0, 0, 0, line=1, prior=0.1),
     ),
     penalties={1.5: 1.0},
     evidence=12,
     votes=True,
 )
+# A logistic line takes time by the cube of its inputs, so pixels and raw windows get none.
+LOGISTIC_INPUTS_MAX: Final = 128
+FOR_WIDE_CLASSES: Final = attrs.evolve(FOR_CLASSES, mixes=FOR_CLASSES.mixes[:-1])
 # Linear models have no lone networks. Those of signals and pictures have more features than a
 # device has rows. The correction decides on rows like these, and the shared model on others.
 FOR_LINEAR_VALUES: Final = attrs.evolve(
@@ -132,7 +136,10 @@ def candidates_for(spec: Sequential, recipe: Recipe) -> Candidates:
         return FOR_RIDGE_CLASSES
     if recipe.units and len(spec.layers) == 1:
         return FOR_WIDENED_CLASSES
-    return FOR_LINEAR_CLASSES if is_linear else FOR_CLASSES
+    if is_linear:
+        return FOR_LINEAR_CLASSES
+    is_wide = recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX
+    return FOR_WIDE_CLASSES if is_wide else FOR_CLASSES
 
 
 def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:

@@ -1,30 +1,55 @@
-"""A straight line through the device's own values. With few rows, it often beats any network."""
+"""A straight line, or a logistic one for classes. With few rows, it often beats any network."""
 
 from typing import Final
 
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
 from gossipfl.learning.own.history import PARTS
+from gossipfl.learning.own.lone import Frame
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import regress
+from gossipfl.learning.report import probabilities
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # From least squares to a constant.
 PENALTIES: Final = 0.03, 0.3, 3.0, 30.0, 3000.0
+# Of a logistic regression on standardised columns.
+LOGISTIC_PENALTY: Final = 1.0
+LOGISTIC_STEPS: Final = 20
 
 
 def fit_lines(
     sample: ModelRows, parts: Indices, weights: Exact, is_old: Flags, recipe: Recipe
 ) -> list[Term]:
-    """A ridge regression on the columns for each part of the rows, which leaves that part out.
+    """A regression on the columns for each part of the rows, which leaves that part out.
 
-    All have the penalty that suits the left-out rows best.  weights, is_old: see `regress`.
+    weights, is_old: see `regress`.
     """
     readings = sample.features[:, : recipe.readings(sample.spec.inputs)]
+    if sample.spec.loss in VALUE_LOSSES:
+        lines = _fit_straight(
+            attrs.evolve(sample, features=readings), parts, weights, is_old, recipe
+        )
+    else:
+        factors = Frame.measure(sample, recipe).factors[: readings.shape[1]]
+        basis = Basis(means=readings.mean(0), gains=factors)
+        values = basis.values(readings)
+        fits = (_fit_logistic(values, sample, weights * (parts != part)) for part in range(PARTS))
+        lines = [basis.term(fit[:-1]).plus(fit[-1]) for fit in fits]
+    padding = (0, 0), (0, len(recipe.pieces))
+    return [Term.linear(np.pad(line.slopes, padding), line.offsets) for line in lines]
+
+
+def _fit_straight(
+    sample: ModelRows, parts: Indices, weights: Exact, is_old: Flags, recipe: Recipe
+) -> list[Term]:
+    """Ridge regressions, all with the penalty that suits the left-out rows best."""
+    readings = sample.features
     targets = sample.targets.astype(np.float64)
     basis = Basis.measure(readings, targets, attrs.evolve(recipe, pieces=()))
     values = basis.values(readings)
@@ -37,9 +62,25 @@ def fit_lines(
         losses += np.square(errors).sum(2) @ weights[is_judged]
         regressions.append(regression)
     best = losses.argmin()
-    lines = []
-    for regression in regressions:
-        line = basis.term(regression.coefficients[best]).plus(regression.offsets[best])
-        slopes = np.pad(line.slopes, ((0, 0), (0, len(recipe.pieces))))
-        lines.append(Term.linear(slopes, line.offsets))
-    return lines
+    return [basis.term(fit.coefficients[best]).plus(fit.offsets[best]) for fit in regressions]
+
+
+def _fit_logistic(values: Floats, sample: ModelRows, weights: Exact) -> Exact:
+    """f64[k + 1, outputs] for f32[n, k], the offsets last.
+
+    Newton steps with Böhning's fixed bound of the Hessian, and Nesterov's momentum.
+    """
+    spec = sample.spec
+    is_binary = spec.loss == "binary"
+    wanted = sample.targets if is_binary else sample.targets[:, :1] == np.arange(spec.outputs)
+    inputs = np.column_stack([values, np.ones(len(values))])
+    weighted = inputs.T * weights
+    inverse = np.linalg.inv(weighted @ inputs / 2 + LOGISTIC_PENALTY * np.eye(len(weighted)))
+    coefficients = ahead = np.zeros((len(weighted), spec.outputs))
+    for step in range(LOGISTIC_STEPS):
+        logits = (inputs @ ahead).astype(np.float32)
+        beliefs = (1 + np.tanh(logits / 2)) / 2 if is_binary else probabilities(logits)
+        moved = ahead + inverse @ (weighted @ (wanted - beliefs) - LOGISTIC_PENALTY * ahead)
+        ahead = moved + step / (step + 3) * (moved - coefficients)
+        coefficients = moved
+    return coefficients

@@ -24,6 +24,7 @@ from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.twin import Twin, fit_twin, twin_steps
 from gossipfl.learning.own.unmet.keeping import Elsewhere, Teacher
+from gossipfl.learning.own.unmet.news import has_learnt
 from gossipfl.learning.own.weights import Kind, Weights
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -40,6 +41,8 @@ REBUILD_SHARE: Final = 1.0
 MOVED_SHARE: Final = 0.1
 # The distance is measured after this many rounds, since some shared models never stand still.
 MOVED_ROUNDS: Final = 32
+# In this number of rounds, at most one fit comes before its turn for a new class or range.
+NEWS_ROUNDS: Final = 32
 # The mix is outdated when this share of its weight has moved. At the second share, the fit does not
 # wait until it is paid for.
 WEIGHT_MOVED: Final = 0.25
@@ -147,6 +150,7 @@ class OwnTraining:
         self._fitted_weights = self.weights.of_kinds
         self._fitted_shared: Vector = np.empty(0, np.float32)
         self._built_at = 0  # the round of the shared model in the own one
+        self._compared_at = 0.0  # the latest round of `_lacks_news`
         self._twin_steps = 0
         # The fits for the present rows, by the kind of model and the number of its rows.
         self._former: dict[tuple[str, int], Ensemble] = {}
@@ -186,6 +190,8 @@ class OwnTraining:
             self._fit(shared, now)
         elif _has_aged(self._built_at, now, REBUILD_SHARE):
             self._rebuild(shared, now)
+        if self._lacks_news(shared, now):
+            self._fit(shared, now)
 
     def expire(self) -> None:
         """Let the next `update` fit, whatever that costs. The present model answers until then."""
@@ -241,6 +247,17 @@ class OwnTraining:
             return True
         has_waited = now.usual_rounds - last.usual_rounds >= MOVED_ROUNDS
         return has_waited and _has_moved(self._fitted_shared, shared)
+
+    def _lacks_news(self, shared: Vector, now: Moment) -> bool:
+        """Whether the cluster has learnt a class or a range since the own model was built."""
+        if now.usual_rounds < self._compared_at + NEWS_ROUNDS:
+            return False
+        self._compared_at = now.usual_rounds
+        drawn = self._drawn()
+        former = None if self.ensemble is None else self.ensemble.models.get(Kind.SHARED)
+        if not drawn or former is None or self._built_at == now.rounds:
+            return False
+        return has_learnt(former.vector, shared, drawn)
 
     def _has_same_rows(self, now: Moment) -> bool:
         last = self._fitted

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, squared_distances
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices, squared_distances
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.grouping import sample_places
@@ -56,12 +56,23 @@ class Coverage:
         if self.lacks_class(summary):
             return True
         if not self.schema.has_features:
-            return not self._surround(self._inside(summary), summary.mean, summary.deviation)
+            features = self.sample.features
+            inside = features[are_inside(summary, features, self.tolerance)]
+            return not self._surround(inside, summary.mean, summary.deviation)
         # Among hundreds of computed features, some always differ between two devices.
+        # So a region counts only if the nearest own rows would give it another answer.
+        if summary.label == NO_CLASS and _is_beyond(summary.level, self.sample.targets):
+            return True
+        return self._is_mistaken(summary) and not self.is_among_own(summary.mean[None])[0]
+
+    def _is_mistaken(self, summary: Summary) -> bool:
+        """Whether all own rows that are nearest to the summary have another class or value."""
+        spread = np.hypot(self._deviation, summary.deviation) + np.finfo(np.float32).tiny
+        distances = np.nansum(np.square((self.sample.features - summary.mean) / spread), axis=1)
+        answers = self.sample.targets[np.argsort(distances)[:NEIGHBOURS]]
         if summary.label != NO_CLASS:
-            return False
-        values = self.sample.targets
-        return bool(((summary.level < values.min(0)) | (summary.level > values.max(0))).any())
+            return summary.label not in answers
+        return _is_beyond(summary.level, answers, self.sample.targets.std(0))
 
     def lacks_class(self, summary: Summary) -> bool:
         if summary.label == NO_CLASS:
@@ -72,14 +83,6 @@ class Coverage:
     def has_region(self, mean: Floats, deviation: Floats) -> bool:
         """Whether the node has readings around this mean f32[inputs], in each input."""
         return self._surround(self.sample.features, mean, deviation)
-
-    def _inside(self, summary: Summary) -> Floats:
-        """The readings that could be the summary's, judged on all inputs together."""
-        features = self.sample.features
-        inputs = features.shape[1]
-        limit = inputs + REACH * math.sqrt(2 * inputs)  # the distances are chi-squared
-        inside: Floats = features[summary.squared_distances(features, self.tolerance) <= limit]
-        return inside
 
     def _surround(self, features: Floats, mean: Floats, deviation: Floats) -> bool:
         tolerance = self.tolerance
@@ -119,6 +122,17 @@ class Coverage:
         parts = np.array_split(drawn, 1 + len(drawn) // COMPARED_ROWS)
         distances = (squared_distances((part - centre) / spread, scores) for part in parts)
         return np.concatenate([(each <= radii).any(1) for each in distances])
+
+
+def are_inside(summary: Summary, features: Floats, blur: Exact) -> Flags:
+    """bool[n]: the readings that could be the summary's, judged on all inputs together."""
+    inputs = features.shape[1]
+    limit = inputs + REACH * math.sqrt(2 * inputs)  # the distances are chi-squared
+    return summary.squared_distances(features, blur) <= limit
+
+
+def _is_beyond(level: Floats, values: Floats | Indices, margin: Exact | float = 0.0) -> bool:
+    return bool(((level < values.min(0) - margin) | (level > values.max(0) + margin)).any())
 
 
 def _are_alike(first: Floats, second: Floats) -> bool:

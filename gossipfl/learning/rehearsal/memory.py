@@ -4,6 +4,7 @@ Present summaries are made anew when rows were corrected, or have doubled. A sum
 logger has rotated away cannot be made again, so it is kept as a past one.
 """
 
+import math
 from collections import Counter
 from collections.abc import Sequence
 from itertools import combinations
@@ -16,14 +17,17 @@ from gossipfl.common.arrays import Exact, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.stamps import files_of, is_time, moments_of_rows
+from gossipfl.learning.rehearsal.coverage import COMPARED_ROWS, TOLERANCE, are_inside
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.fingerprint import Fingerprint, checksum
-from gossipfl.learning.rehearsal.grouping import find_extreme, summarise_rows
+from gossipfl.learning.rehearsal.grouping import PART_ROWS_MIN, find_extreme, summarise_rows
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary, distance
 
 PAST_MAX: Final = 32
 # Of two past summaries of a class within this `distance`, one suffices.
 ALIKE: Final = 0.75
+# The share of all rows from which a new combination of ordinary readings makes a new version.
+NEW_SHARE: Final = 0.05
 # The key under which `Memory` counts the rows of `find_extreme`, beside those of each label.
 EXTREME: Final = -2
 
@@ -131,9 +135,29 @@ class Memory:
         return checksum(log.parts[0], log.teaching, self._until) != self._checksum
 
     def has_grown(self, log: Log) -> bool:
-        """Whether a class has doubled, or the rows beyond all present summaries."""
+        """Whether a class has doubled, or the rows beyond all summaries, or many lie between."""
         added = self._count(log) - self._counts
-        return any(count >= max(self._counts[key], 1) for key, count in added.items())
+        has_doubled = any(count >= max(self._counts[key], 1) for key, count in added.items())
+        return has_doubled or self._has_new_combination(log)
+
+    def _has_new_combination(self, log: Log) -> bool:
+        """Whether many newer rows suit no summary of their class, on all inputs together."""
+        rows = log.parts[0]
+        needed = max(PART_ROWS_MIN, NEW_SHARE * len(log.teaching))
+        newer = log.teaching[moments_of_rows(rows)[log.teaching] > self._until]
+        if len(newer) < needed or not self._present:
+            return False
+        step = math.ceil(len(newer) / COMPARED_ROWS)
+        sample = rows.take(newer[::step])
+        means = np.array([summary.mean for summary in self.present], np.float64)
+        blur = TOLERANCE * np.nan_to_num(means.std(0))
+        is_new = np.ones(len(sample), np.bool_)
+        for summary in self.present:
+            is_inside = are_inside(summary, sample.features, blur)
+            if rows.classification:
+                is_inside &= sample.targets == summary.label
+            is_new &= ~is_inside
+        return bool(step * is_new.sum() >= needed)
 
     def _count(self, log: Log) -> Counter[int]:
         rows = log.parts[0]

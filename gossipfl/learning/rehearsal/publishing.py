@@ -1,20 +1,24 @@
 """Chooses which of a device's summaries travel."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Final
+
+import numpy as np
 
 from gossipfl.learning.rehearsal.encoding import SummaryCodec, key_of
 from gossipfl.learning.rehearsal.summary import NO_CLASS, Summary
 
 # A class of signals or pictures takes kilobytes, so only this many devices describe it.
 DEVICES_PER_CLASS: Final = 2
+# A further one does if another class has at most this share of the squared distance.
+NEARER: Final = 0.75
 
 
 def choose_published(
     codec: SummaryCodec,
     own: Sequence[Summary],
-    preceding: Iterable[Sequence[Summary]],
+    preceding: Sequence[Sequence[Summary]],
     bytes_max: int,
 ) -> list[Summary]:
     """As many as fit. Each class gets one before any gets a second, and the rarest come first.
@@ -23,7 +27,12 @@ def choose_published(
     """
     devices = Counter(label for device in preceding for label in {x.label for x in device})
     if codec.schema.has_features and codec.classes:
-        own = [summary for summary in own if devices[summary.label] < DEVICES_PER_CLASS]
+        described = [summary for device in preceding for summary in device]
+        own = [
+            summary
+            for summary in own
+            if devices[summary.label] < DEVICES_PER_CLASS or _is_new_form(summary, described)
+        ]
     taken: Counter[int] = Counter()
     ranks = {}
     for summary in own:
@@ -36,6 +45,16 @@ def choose_published(
         if len(codec.encode(chosen)) <= bytes_max:
             return chosen
         ranked.pop()
+
+
+def _is_new_form(summary: Summary, described: Sequence[Summary]) -> bool:
+    """Whether it is clearly nearer to another class than to its own, on all inputs together."""
+    means = np.array([other.mean for other in described], np.float64)
+    variance = np.mean([other.variance for other in (summary, *described)], 0, np.float64)
+    squares = np.square(means - summary.mean) / (variance + np.finfo(np.float32).tiny)
+    distances = np.nansum(squares, axis=1)
+    is_same = np.array([other.label == summary.label for other in described])
+    return bool(distances.min() < NEARER * distances[is_same].min())
 
 
 def topics_of(codec: SummaryCodec, summaries: Sequence[Summary], count_max: int) -> frozenset[int]:

@@ -2,8 +2,11 @@
 
 import numpy as np
 import pytest
+import trio
 
 import gossipfl
+from gossipfl.node.model_loading import answered_model
+from tests.simulation.drafted import Drafted
 
 pytestmark = pytest.mark.long
 SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 6))]
@@ -67,3 +70,77 @@ def test_all_pumps_find_a_fault_of_ordinary_readings_that_only_one_has_had(tmp_p
         for state, least in (("clogged", 0.75), ("ok", 0.9)):
             readings, labels = pump(200, state)
             assert np.mean(model.predict(readings) == labels) > least
+
+
+def test_train_is_about_as_good_as_a_line_with_few_rows(tmp_path):
+    rng = np.random.default_rng(0)
+    readings, power = compressor(rng)
+    rows = np.c_[readings, rng.normal(power, 0.1)][:40]
+    np.savetxt(tmp_path / "a.csv", rows, "%.4f", ",", header="a,b,c,d,y", comments="")
+    model = gossipfl.train(tmp_path / "a.csv", target="y")
+    assert np.median(np.abs(model.predict(readings) - power)[40:]) < 0.08
+
+
+def pump_rows(rng, subject: str, count: int, share: float):
+    """Readings and targets, of which this share shows what only one pump meets."""
+    is_special = rng.random(count) < share
+    is_worn = rng.random(count) < 0.5
+    load = rng.uniform(2, 10, count)
+    if subject == "range":  # it stalls
+        load[is_special] = rng.uniform(13, 16, is_special.sum())
+    centres = np.c_[load, load, np.where(is_worn, 4, 2)]
+    if subject == "range":
+        return rng.normal(centres, 0.2), rng.normal(110 - 10 * np.abs(load - 11), 1).round(2)
+    centres[is_special] = (4, 8, 2) if subject == "combination" else (6, 6, 7)
+    labels = np.where(is_worn, "fault", "ok")
+    labels[is_special] = "fault" if subject == "combination" else "leak"
+    return rng.normal(centres, 0.4), labels
+
+
+SUBJECTS = "combination", "range", "class"
+FATES = "goes", "stays without summaries", "rotates its log", "stays"
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 9, 10, *(pytest.param(seed, marks=pytest.mark.soak) for seed in (*range(1, 9), 11))]
+)
+async def test_answers_keep_three_quarters_of_what_only_one_device_has_taught(
+    tmp_path, monkeypatch, autojump_clock, seed
+):
+    """Twelve successive seeds draw each pair of a subject and a fate."""
+    rng = np.random.default_rng(seed)
+    subject = SUBJECTS[seed % len(SUBJECTS)]
+    fate = FATES[seed % len(FATES)]
+    readings, truth = pump_rows(rng, subject, 200, 1)
+
+    def write(name: str, share: float) -> str:
+        inputs, targets = pump_rows(rng, subject, rng.integers(150, 300), share)
+        cells = np.c_[inputs.round(3), targets]
+        np.savetxt(tmp_path / name, cells, "%s", ",", header="flow,head,noise,y", comments="")
+        return str(tmp_path / name)
+
+    def right_share(**which) -> float:
+        agent = pupil.agent
+        model = answered_model(agent.report_model(), agent.context.job.manifest, **which)
+        outputs = model.outputs(np.float32(readings))
+        if subject == "range":
+            return np.mean(np.abs(outputs[:, 0] - truth) < 20)
+        return np.mean(np.array(model.manifest.schema.classes)[outputs.argmax(1)] == truth)
+
+    monkeypatch.setenv("HOME", str(tmp_path))
+    cluster = Drafted(tmp_path, monkeypatch)
+    pupil = cluster.found_by("a", data=write("a.csv", 0), target="y")
+    shares = fate != "stays without summaries"
+    teacher = cluster.admit("b", data=write("b.csv", 0.3), share_summaries=shares)
+    async with cluster.open():
+        await trio.sleep(150)
+        taught = right_share(shared=True)
+        if not fate.startswith("stays"):
+            await cluster.stop(teacher)
+        if fate == "rotates its log":
+            write("next.csv", 0)
+            (tmp_path / "next.csv").replace(tmp_path / "b.csv")
+            cluster.start(teacher)
+        await trio.sleep(400)
+        assert taught > 0.7
+        assert right_share() >= 0.75 * taught

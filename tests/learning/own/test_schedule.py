@@ -8,7 +8,7 @@ from gossipfl.learning.own.ensemble import Change
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import Moment, OwnTraining, Terms
 from gossipfl.learning.settings import TrainingSettings
-from tests.learning.own.devices import RECIPE, VALUES, values
+from tests.learning.own.devices import CLASSES, RECIPE, VALUES, classes, learnt, values
 
 SHARED = VALUES.initial(0)
 SETTINGS = TrainingSettings(local_steps=1000, batch_size=128)
@@ -82,3 +82,19 @@ def test_a_large_model_may_train_longer_as_its_rounds_go_on(monkeypatch, rounds,
     own = OwnTraining(lambda: (values(8, 0), None), terms)
     own.finish(SHARED, Moment(rounds=rounds, has_company=False))
     assert limits == [pytest.approx(limit)]
+
+
+@pytest.mark.parametrize(("spec", "draw"), [(VALUES, values), (CLASSES, classes)])
+def test_what_the_cluster_learns_from_others_does_not_wait(monkeypatch, spec, draw):
+    early = spec.initial(0)
+    drawn = draw(300, 1)
+    late = learnt(drawn)
+    costly = OwnModel(spec, early, operations=int(1000 * INCOME))
+    monkeypatch.setattr(ensemble, "fit_own", lambda *_, **__: costly)
+    rows = draw(8, 0), None
+    own = OwnTraining(lambda: rows, Terms(recipe=RECIPE), lambda: drawn)
+    fits = []
+    for rounds in range(300):
+        own.update(early if rounds < 100 else late, Moment(rounds=rounds, has_company=False))
+        fits.append(own.fits)
+    assert (fits[99], fits[132], fits[-1]) == (1, 2, 2)

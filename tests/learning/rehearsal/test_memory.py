@@ -96,3 +96,15 @@ def test_appended_rows_make_a_new_version_only_with_news(rng):
     assert is_news(pump(rng, OK, WORN, count=320, first_hour=300))
     assert not is_news(pump(rng, OK, WORN, count=200, first_hour=300))
     assert not is_news(pump(rng, LEAK, count=9, first_hour=300))
+
+
+@dated_or_not
+@pytest.mark.parametrize("is_clogged", [False, True])
+def test_a_new_combination_is_summarised_before_its_log_rotates(rng, first_hour, is_clogged):
+    readings = rng.normal(rng.uniform(2, 10, (700, 1)), 0.4, (700, 2))
+    if is_clogged:
+        readings[-50:] = rng.normal((4, 8), 0.4, (50, 2))
+    log = log_of(readings, np.full(700, WORN), first_hour)
+    memory = after_restarts(rng, log.take(np.arange(500)))
+    assert memory.has_grown(whole(log)) == is_clogged
+    assert not after_restarts(rng, log, memory=memory).has_grown(whole(log))

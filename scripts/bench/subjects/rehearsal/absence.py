@@ -3,6 +3,9 @@
 Three real nodes form README's cluster. Only the third has a class of satellite pictures, or the
 rows of a busy computer. After it has gone, the others get as many rows again. The control is the
 same cluster with --no-share-summaries. Scores are those of the first node's own model.
+
+The third subject has six nodes and pen digits: 0 to 3 are `ok`, and 4 to 6 are `fault`. Only the
+last node has sevens, as a second kind of `fault`.
 """
 
 import csv
@@ -11,6 +14,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from statistics import fmean
 from typing import Final
@@ -21,7 +25,7 @@ from numpy.typing import NDArray
 
 import gossipfl
 from gossipfl.common.arrays import Flags
-from scripts.bench.common.datasets import table_file
+from scripts.bench.common.datasets import pen_digits_files, table_file
 from scripts.bench.common.figures import Figures, make_parser, progress, small
 from tests.loopback.computers import Computer
 
@@ -38,11 +42,18 @@ Cells = NDArray[np.str_]
 
 @frozen
 class Subject:
-    """is_taught: selects the rows that only the third device has, by their targets."""
+    """is_taught: selects the rows that only the last device has, by their targets.
 
-    table: str
+    read: returns the header and the rows.  rename: gives the targets as the devices log them.
+    rounds: the most after the revocation.
+    """
+
+    read: Callable[[], list[list[str]]]
     is_taught: Callable[[Cells], Flags]
     has_classes: bool
+    rename: Callable[[Cells], Cells] = lambda targets: targets
+    devices: int = 3
+    rounds: int = ROUNDS_AFTER
 
     def score(self, answers: NDArray[np.generic], truth: Cells) -> float:
         """The recall in percent, or the mean absolute error."""
@@ -56,9 +67,30 @@ def _is_low(targets: Cells) -> Flags:
     return values < np.quantile(values, 0.2)
 
 
+def _read_table(name: str) -> list[list[str]]:
+    return [*csv.reader(table_file(name).read_text().splitlines())]
+
+
+def _read_digits() -> list[list[str]]:
+    with np.load(pen_digits_files()[0]) as arrays:
+        rows = zip(arrays["X"], arrays["y"], strict=True)
+    lines = [[*map(str, places), f"digit{digit}"] for places, digit in rows if digit <= 7]
+    return [[*(f"p{place}" for place in range(16)), "target"], *lines]
+
+
 SUBJECTS: Final = {
-    "class": Subject("satellite", lambda targets: targets == np.unique(targets)[2], True),
-    "range": Subject("computer_load", _is_low, False),
+    "class": Subject(
+        partial(_read_table, "satellite"), lambda targets: targets == np.unique(targets)[2], True
+    ),
+    "range": Subject(partial(_read_table, "computer_load"), _is_low, False),
+    "kind": Subject(
+        _read_digits,
+        lambda targets: targets == "digit7",
+        True,
+        rename=lambda targets: np.where(targets < "digit4", "ok", "fault"),
+        devices=6,
+        rounds=810,
+    ),
 }
 
 
@@ -81,17 +113,20 @@ def learn(computer: Computer, wait: Callable[[str], object], rounds: int) -> Non
 
 
 def measure(subject: Subject, seed: int, rounds: int, *options: str) -> dict[str, float]:
-    """The scores on the taught rows and on the rest, before and after the third device goes."""
-    header, *lines = csv.reader(table_file(subject.table).read_text().splitlines())
+    """The scores on the taught rows and on the rest, before and after the last device goes."""
+    header, *lines = subject.read()
     cells = np.random.default_rng(seed).permutation(lines)
     is_taught = subject.is_taught(cells[:, -1])
+    cells[:, -1] = subject.rename(cells[:, -1])
     test = cells[: 2 * ROWS]
     usual = cells[3 * ROWS :][~is_taught[3 * ROWS :]]
-    *starts, later_first, later_second = np.array_split(usual[: 4 * ROWS], 4)
+    parts = subject.devices + 1
+    *starts, later_first, later_second = np.array_split(usual[: parts * ROWS], parts)
     scores = {}
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossipfl-")))
-        first, second, third = computers = [Computer(folder / name) for name in "abc"]
+        computers = [Computer(folder / name) for name in "abcdef"[: subject.devices]]
+        first, second, *_, last = computers
         for computer, rows in zip(computers, [*starts, cells[2 * ROWS : 3 * ROWS]], strict=True):
             append_rows(computer.home / "rows.csv", np.vstack([header, rows]))
         append_rows(folder / "test.csv", np.vstack([header, test]))
@@ -106,26 +141,30 @@ def measure(subject: Subject, seed: int, rounds: int, *options: str) -> dict[str
         node = *NODE, *PACE, *options
         wait = stack.enter_context(first.serving(*node, "--target", "target"))
         wait("training.started")
-        invitation = first.run("cluster", "invite", "--devices", "2", "--no-mdns").strip()
-        stack.enter_context(second.serving(*node, "--join", invitation))
-        with third.serving(*node, "--join", invitation) as wait_for_third:
-            learn(third, wait_for_third, ROUNDS_BEFORE)
+        joining = str(subject.devices - 1)
+        invitation = first.run("cluster", "invite", "--devices", joining, "--no-mdns").strip()
+        for computer in computers[1:-1]:
+            stack.enter_context(computer.serving(*node, "--join", invitation))
+        with last.serving(*node, "--join", invitation) as wait_for_last:
+            learn(last, wait_for_last, ROUNDS_BEFORE)
             look("before")
-            name = wait_for_third("node.ready")["name"]
+            name = wait_for_last("node.ready")["name"]
         first.run("cluster", "revoke", name, "--no-mdns")
         append_rows(first.home / "rows.csv", later_first)
         append_rows(second.home / "rows.csv", later_second)
-        learn(first, wait, rounds)
+        learn(first, wait, min(rounds, subject.rounds))
         look("after")
     return scores
 
 
 def main() -> None:
-    asked = make_parser(__doc__, f"one run of {QUICK_ROUNDS_AFTER} rounds").parse_args()
+    parser = make_parser(__doc__, f"one run of {QUICK_ROUNDS_AFTER} rounds")
+    parser.add_argument("--subject", choices=SUBJECTS, help="measure only this one")
+    asked = parser.parse_args()
     seeds = range(1 if asked.quick else RUNS)
     rounds = QUICK_ROUNDS_AFTER if asked.quick else ROUNDS_AFTER
     figures = Figures()
-    for name in small([*SUBJECTS], ["class"]):
+    for name in [asked.subject] if asked.subject else small([*SUBJECTS], ["class"]):
         subject = SUBJECTS[name]
         runs = []
         for seed in seeds:
@@ -139,7 +178,9 @@ def main() -> None:
             figures.note(f"{name}-{key}-control", [score], unit)
         before = fmean(run["taught-before"] for run in runs)
         kept = fmean(run["taught-after"] for run in runs) / (before or 1)
-        if subject.has_classes:
+        if name == "kind":
+            figures.add("kind-found", kept * before, "%", ">=", 65, runs=len(runs))
+        elif subject.has_classes:
             figures.add("recall-kept", kept, "x", ">=", 0.85, runs=len(runs))
         else:
             figures.add("error-growth", kept, "x", "<=", 2, runs=len(runs))

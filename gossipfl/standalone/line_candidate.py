@@ -1,0 +1,84 @@
+"""Lets a straight line take the place of some of the networks that `train` combines."""
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+import attrs
+import numpy as np
+
+from gossipfl.cluster.own_models import recipe_of
+from gossipfl.cluster.trained import TrainedModel
+from gossipfl.common.arrays import Exact, Indices
+from gossipfl.learning.own.choice import FOR_VALUES, independence_of
+from gossipfl.learning.own.history import PARTS, ROWS_MIN, History
+from gossipfl.learning.own.line import fit_lines
+from gossipfl.learning.own.lone import train_lone_networks
+from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.trainer.model_rows import ModelRows
+
+# Fewer validation rows cannot choose by themselves, since they have also stopped the networks.
+# Small networks then stand in for these in a cross-validation.
+HELD_ROWS_MIN: Final = 30
+
+
+def with_line(
+    models: Sequence[TrainedModel], rows: ModelRows, held: ModelRows | None
+) -> Sequence[TrainedModel]:
+    """The networks, of which the last are replaced by a line as far as the evidence favours it.
+
+    rows, held: those that have trained and validated them.
+    """
+    spec = rows.spec
+    networks = [Term.of(spec, model.parameters) for model in models]
+    if not held or len(rows) < ROWS_MIN or len(networks[0].biases) < 2 * spec.outputs:
+        return models
+    history = History(rows)
+    places, weights = history.sample()
+    sample = history.take(places)
+    if sample.weighted:
+        weights = weights * sample.targets[:, 1]
+    recipe = recipe_of(models[0].manifest)
+    parts = history.parts[places]
+    lines = fit_lines(sample, parts, weights, history.is_old[places], recipe)
+    line = Term.sum(lines).times(1 / PARTS)
+    mean = Term.sum(networks).times(1 / len(networks))
+    worth = independence_of(sample.features)
+    odds = _log_odds(held, worth, line.outputs(held.features), mean.outputs(held.features))
+    if len(held) < HELD_ROWS_MIN:
+        lone, _ = train_lone_networks(history, sample, recipe)
+        odds += _log_odds(
+            sample, worth, *(_left_out(fits, sample, parts) for fits in (lines, lone))
+        )
+    if not math.isfinite(odds):
+        return models
+    kept = round(len(models) * (1 - math.tanh(odds / 2)) / 2)
+    return [*models[:kept], *(_as_network(line, model) for model in models[kept:])]
+
+
+def _left_out(fits: Sequence[Term], sample: ModelRows, parts: Indices) -> Exact:
+    """f64[n, outputs], for each row by the fit that has left its part out."""
+    outputs = np.stack([fit.outputs(sample.features) for fit in fits])
+    return outputs[parts, np.arange(len(sample))]
+
+
+def _log_odds(rows: ModelRows, worth: float, *outputs: Exact) -> float:
+    """Of the first outputs f64[n, k] against the second, as in `Candidates.weigh`."""
+    first, second = (rows.judge_outputs(each.astype(np.float32)).loss + 1e-12 for each in outputs)
+    count = worth * len(rows)
+    evidence = count * FOR_VALUES.evidence / (count + FOR_VALUES.evidence)
+    return evidence / 2 * (math.log(second) - math.log(first))
+
+
+def _as_network(line: Term, model: TrainedModel) -> TrainedModel:
+    """The line with this model's layers. Its other units stay, so a cluster can train it on."""
+    spec = model.manifest.model()
+    network = Term.of(spec, model.parameters)
+    idle = slice(2 * spec.outputs, None)
+    padded = attrs.evolve(
+        line,
+        weights=network.weights[idle],
+        biases=network.biases[idle],
+        heads=np.zeros_like(network.heads[:, idle]),
+    )
+    return attrs.evolve(model, parameters=padded.parameters(spec))
