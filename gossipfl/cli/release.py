@@ -16,7 +16,7 @@ from gossipfl.cli.status import describe_conspiracy, describe_release
 from gossipfl.cli.support import delivering
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_node, ask_viewer, watch_state
-from gossipfl.cluster.groups import USUAL_SIZE, Groups, allows_idle
+from gossipfl.cluster.groups import USUAL_SIZE, Groups
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError
@@ -300,7 +300,8 @@ def _warn_of_labels(operator: Operator, groups: Groups, *, asks: bool) -> None:
     from gossipfl.operator.releases.grouping import describe_unlabelled
 
     names = trio.run(unlabelled_devices, operator)
-    sentences = describe_unlabelled(groups, names, allows_idle=allows_idle(operator.manifest))
+    is_continual = operator.manifest.protection.is_continual
+    sentences = describe_unlabelled(groups, names, allows_idle=is_continual)
     for sentence in sentences:
         click.echo(f"warning: {sentence}", err=True)
     if sentences and asks:

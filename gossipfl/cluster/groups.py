@@ -5,7 +5,6 @@ from typing import Any, Final
 
 import attrs
 
-from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.summed import summed_summaries
 from gossipfl.errors import ConfigError
@@ -118,14 +117,9 @@ def terms_of(manifest: Manifest) -> Terms:
         manifest.sparse_codec(),
         manifest.groups if manifest.pools_statistics else 0,
         corrects="noised" not in manifest.protection.rules("updates"),
-        allows_idle=allows_idle(manifest),
+        allows_idle=manifest.continual,
         layout=summed_summaries(manifest),
     )
-
-
-def allows_idle(agreement: Agreement) -> bool:
-    """See `Terms`. In a course, a device without rows still owes noise to its partners."""
-    return agreement.protection.is_continual and not agreement.has_courses
 
 
 def step_size_of(manifest: Manifest, rounds: int) -> float:

@@ -288,3 +288,15 @@ def test_a_size_without_effect_gets_a_warning_whose_command_applies_it(ok, run):
     assert (status, released()) == (0, ("abc def", ""))
     ok(*warning.split("`")[1].split()[1:])
     assert released() == ("abcdef", "abcdef")
+
+
+def test_it_names_the_devices_without_which_a_group_cannot_train(ok, run, monkeypatch):
+    async def unlabelled(_):
+        return ["a", "e"]
+
+    monkeypatch.setattr("gossipfl.cli.release.unlabelled_devices", unlabelled)
+    ok(*SMALL)
+    admit("abcdefg")
+    result = run(*RELEASE, "--group", "a,b,c", "--group", "d,e,f,g")
+    assert "group 1 cannot train while there are too few labelled rows on a." in result.stderr
+    assert "group 2" not in result.stderr

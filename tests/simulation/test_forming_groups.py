@@ -19,7 +19,7 @@ __all__ = ["cluster"]
 
 
 @pytest.fixture
-def join(cluster, tmp_path):
+def join(cluster, tmp_path, request):
     """Makes the cluster of device a. Returns a function that admits further ones."""
 
     def rows(name):
@@ -31,7 +31,8 @@ def join(cluster, tmp_path):
             path.write_text("".join(path.read_text().splitlines(keepends=True)[:6]))
         return machines
 
-    cluster.found_by("a", data=rows("a"), target="state", secure_aggregation=True)
+    options = getattr(request, "param", {})
+    cluster.found_by("a", data=rows("a"), target="state", secure_aggregation=True, **options)
     return admit
 
 
@@ -65,6 +66,7 @@ async def test_new_devices_form_new_groups_and_change_none(cluster, join, autoju
     assert "could work out" in plan_groups(cluster.operator, chosen=["cef"]).consequence
 
 
+@pytest.mark.parametrize("join", [{}, {"privacy": "epsilon=3"}], indirect=True)
 async def test_a_device_without_labels_stops_no_group(cluster, join, autojump_clock):
     join("b", has_labels=False)
     join("c")

@@ -6,14 +6,17 @@ Clusters are steady where tests count frames, links or bytes, which the pace wou
 from functools import partial
 
 import attrs
+import msgpack
 import numpy as np
 import pytest
 import trio
 
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
-from gossipfl.protocol.wire.groups import GroupShare
-from gossipfl.protocol.wire.messages import decode
+from gossipfl.protocol.groups.census import read_totals
+from gossipfl.protocol.wire.definitions import JobFrame
+from gossipfl.protocol.wire.groups import GroupBegin, GroupShare
+from gossipfl.protocol.wire.messages import KnownMoments, MomentsUpdate, MomentsWanted, decode
 from gossipfl.protocol.wire.releases import ReleaseUpdate
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups
@@ -26,6 +29,9 @@ PLAN = Plan(stages=(1.0,), judge_s=3, tolerance=50)
 RELEASED = np.array([-2, -1, 2, 1, 0, 0], np.float32)
 MANIFESTS = {
     "plain": SECURE,
+    "summaries": attrs.evolve(
+        SECURE, continual=True, schema=attrs.evolve(SECURE.schema, input_scale=[(0, 1)] * 2)
+    ),
     "private": attrs.evolve(PRIVATE, secure_aggregation=True),
     "ordinary": attrs.evolve(SECURE, secure_aggregation=False),
 }
@@ -64,8 +70,11 @@ def swap(tmp_path, rng, sent, monkeypatch):
     """Returns all messages of two runs, between which two devices have swapped their rows.
 
     Noise belongs to a device and cannot be swapped. So private steps have none here, and votes on
-    releases count the same number of answers.
+    releases count the same number of answers. All draw the same weights and rows for summaries.
     """
+    for module in ("remembering", "group_rehearsing"):
+        name = f"gossipfl.jobs.training.{module}.secret_rng"
+        monkeypatch.setattr(name, lambda _: np.random.default_rng(0))
     monkeypatch.setattr("gossipfl.cluster.privacy.learner.blurred", lambda values, *_: values)
     monkeypatch.setattr("gossipfl.cluster.releases.private_reports.gained_answers", lambda *_: 15.0)
     # Tasks run in a fixed order. One more write to a device's own disk would shift a random one.
@@ -74,6 +83,8 @@ def swap(tmp_path, rng, sent, monkeypatch):
 
     def run(kind, one, other, *, has_seed=False):
         readings = unlike(rng)
+        if kind == "summaries":  # the second group lacks a class
+            readings[3:] = (rows.take(np.flatnonzero(rows.targets)) for rows in readings[3:])
         swapped = readings.copy()
         swapped[one], swapped[other] = readings[other], readings[one]
         return [
@@ -112,6 +123,28 @@ def test_members_that_swap_their_rows_change_only_masked_shares(swap, kind, one,
     kinds = {type(each).__name__ for each in first}
     assert {"Request", "Reply", "GroupSum", "Vitals", "Report"} <= kinds
     assert votes_in(first), "no node has reported on the release"
+    assert first != second
+    assert without_shares(first) == without_shares(second)
+
+
+def as_content(message):
+    """Entries of summaries without their signatures and digests, which differ in each run."""
+    if not isinstance(message, JobFrame):
+        return message
+    match inner := decode(message.frame):
+        case MomentsUpdate(entries):
+            return [msgpack.unpackb(entry)[1] for entry in entries]
+        case KnownMoments() | MomentsWanted():
+            return type(inner), len(message.frame)
+    return message
+
+
+@pytest.mark.parametrize(("one", "other"), [(3, 5), pytest.param(0, 1, marks=pytest.mark.soak)])
+def test_a_swap_changes_neither_the_summaries_nor_what_groups_rehearse(swap, one, other):
+    first, second = ([*map(as_content, run)] for run in swap("summaries", one, other))
+    begins = [each for each in first if isinstance(each, GroupBegin) and each.totals]
+    assert any(read_totals(begin.totals).rehearsed for begin in begins)
+    assert any(isinstance(each, list) for each in first), "no entry has travelled"
     assert first != second
     assert without_shares(first) == without_shares(second)
 

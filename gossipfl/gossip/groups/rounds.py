@@ -326,6 +326,8 @@ class GroupRounds(Rounds):
 
         The rows of a course stay the same, so no new edition drops its unsent noise.
         """
+        if self._private is not None and self._held:
+            return self._private.samples  # with batches, also the rows of the others
         return self._held if self._boards or self._private else self._inputs.summed
 
     def _summary(self) -> Summary:
@@ -335,8 +337,17 @@ class GroupRounds(Rounds):
         weight = self._inputs.weight or samples
         readings = self._inputs.readings if moments else None
         lacks_labels = self._lacks_labels and trio.current_time() >= self._expects_rows_until_s
+        is_in_course = self._private is not None and self._private.is_in_course
         return Summary(
-            weight, self._seen, moments, self._held, pledge, samples, readings, lacks_labels
+            weight,
+            self._seen,
+            moments,
+            self._held,
+            pledge,
+            samples,
+            readings,
+            lacks_labels,
+            is_in_course,
         )
 
     def _substitute(self, blank: Flags) -> Exact:

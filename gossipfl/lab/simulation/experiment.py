@@ -171,7 +171,8 @@ class Result:
         if idle := self.group_sums.count(0):
             return (
                 f"{idle} of {len(self.group_sums)} groups made no sum, so their rows were not "
-                f"used: three nodes of a group need {COUNT_MIN} rows, and its host has to reach all"
+                f"used: each node needs {COUNT_MIN} rows unless three others of its group have "
+                "them, and its host has to reach it"
             )
         merged = self.merged_messages
         late = self.late_messages

@@ -9,7 +9,6 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.groups import allows_idle
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.privacy.learner import PrivateLearner
@@ -282,7 +281,7 @@ class Population:
         """The nodes whose rows are in the sums of this group. Empty if it can make none."""
         nodes = [node for node in group if not self.summaries[node].lacks_labels]
         idle = len(group) - len(nodes)
-        is_stopped = idle and not (allows_idle(self.manifest) and may_sum(len(group), idle))
+        is_stopped = idle and not (self.manifest.continual and may_sum(len(group), idle))
         return [] if is_stopped else nodes
 
     def _group_moments(self, inputs: int) -> Iterator[Moments]:

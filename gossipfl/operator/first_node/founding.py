@@ -242,7 +242,9 @@ def _found(
             continue
         least = _LEARNERS_MIN[subject]
         command = f"gossipfl release {release}{cluster_flag(path)}"
-        say(f"training begins when at least {least} devices have joined, and after `{command}`")
+        is_by_itself = operator.manifest.protection.is_continual
+        condition = "" if is_by_itself else f", and after `{command}`"
+        say(f"training begins when at least {least} devices have joined{condition}")
     return path
 
 

@@ -55,6 +55,7 @@ class Summary:
     held: the rows that it trains on now.  divisor: of its private steps.
     readings: see `count_readings`. None if they are not counted, and then no input is blank.
     lacks_labels: whether it has too few labelled rows, and its group need not wait for more.
+    is_in_course: then it owes noise to its partners, and cannot be idle.
     """
 
     samples: int
@@ -65,6 +66,7 @@ class Summary:
     divisor: int = Factory(lambda self: self.samples, takes_self=True)
     readings: Indices | None = field(default=None, eq=False)
     lacks_labels: bool = False
+    is_in_course: bool = False
 
 
 def _check_rehearsed(_: object, __: object, contents: Any) -> None:

@@ -115,7 +115,7 @@ class Seat:
 
     def receive(self, call: Call, rows: Summary) -> Answer | None:
         """Returns the answer if it needs no work. Raises RemoteProtocolError."""
-        if self.has_consent and self._could_begin(rows):
+        if (self.has_consent or rows.is_in_course) and self._could_begin(rows):
             self.census = evolve(self.census, samples=rows.samples)
             self.leave_session()
         rows = self._as_pledged(rows)
@@ -152,13 +152,14 @@ class Seat:
         """A seat that has contributed never is: the sums before and after would show it."""
         if self.census.edition or self.census.added:
             return self.census.is_idle
-        return rows.lacks_labels and self.terms.allows_idle and may_sum(self.size, 1)
+        may_idle = self.terms.allows_idle and may_sum(self.size, 1) and not rows.is_in_course
+        return rows.lacks_labels and may_idle
 
     def _could_begin(self, rows: Summary) -> bool:
-        """Whether the seat was idle in a finished edition, and has enough rows now."""
+        """Whether the seat was idle in a finished edition, and has something to add now."""
         lacks_moments = self.terms.inputs and rows.moments is None
         has_rows = has_enough(rows.held) and not (rows.lacks_labels or lacks_moments)
-        return has_rows and self.census.is_idle and not self.census.numbers
+        return (has_rows or rows.is_in_course) and self.census.is_idle and not self.census.numbers
 
     def _as_pledged(self, rows: Summary) -> Summary:
         if not self.is_idle(rows):

@@ -5,6 +5,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 import gossipfl
 from gossipfl import GRU, Conv1D, Dense, LayerNorm, ReLU
@@ -21,7 +22,7 @@ from gossipfl.protocol.wire.messages import Message, encode
 from gossipfl.transports.fault_scripts.events import Restart
 from gossipfl.transports.fault_scripts.links import Cut
 from gossipfl.transports.fault_scripts.script import FaultScript
-from tests.lab.simulator.task import clouds, experiment, manifest, rows
+from tests.lab.simulator.task import FEATURES, clouds, experiment, manifest, rows
 
 GROUPED = manifest(secure_aggregation=True)
 GOOD = 0.9
@@ -126,6 +127,34 @@ def test_a_node_with_too_few_rows_stops_its_group() -> None:
     result = simulate(nodes=30, rounds=5)  # 256 rows
     assert set(result.group_sums) == {0}
     assert "each node needs 10 rows" in result.warning
+
+
+def test_three_nodes_with_rows_train_beside_one_without() -> None:
+    data = rows()
+    owners = np.minimum(np.arange(len(data.train)) // 84, 3)  # the last has four rows
+    options = {"manifest": evolve(GROUPED, continual=True), "nodes": 4, "partition": "by-group"}
+    assert min(run(experiment(**options), evolve(data, groups=owners)).scores) > GOOD
+
+
+@pytest.mark.long
+def test_a_group_rehearses_the_classes_of_one_that_is_away() -> None:
+    data = rows()
+    owners = np.arange(len(data.train)) % 3 + 3 * (data.train.targets >= 2)
+    schema = evolve(GROUPED.schema, input_scale=[(0, 1)] * FEATURES)
+    options = {"nodes": 6, "partition": "by-group", "own_validation": 0.1, "rounds": 60}
+    options["churn"] = Trace([(0.0, 5, False)])
+    for continual in (False, True):
+        model = evolve(GROUPED, schema=schema, continual=continual)
+        result = run(experiment(manifest=model, **options), evolve(data, groups=owners))
+        assert (result.scores[0] > 0.8) == continual
+
+
+@pytest.mark.long
+def test_a_strong_weight_decay_does_not_make_the_model_swing() -> None:
+    wide = np.tile(clouds().features, 8)
+    options = {"rounds": 200, "evaluate_every": 200, "hidden": (32,), "weight_decay": 0.05}
+    done = gossipfl.simulate((wide, clouds().targets), 3, secure_aggregation=True, **options)
+    assert np.linalg.norm(done.shared_models[0].parameters) < 0
 
 
 def test_the_scale_of_groups_is_that_of_all_rows() -> None:

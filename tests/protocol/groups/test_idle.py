@@ -5,7 +5,7 @@ import pytest
 from attrs import astuple, evolve
 
 from gossipfl.protocol.groups.census import Census, Summary, restore_census
-from gossipfl.protocol.groups.promise import Pledge
+from gossipfl.protocol.groups.promise import Pledge, Steps
 from gossipfl.protocol.wire.groups import CONTINUAL, GroupBegin, GroupJoin
 from tests.protocol.groups.group import Group, make_terms, summary
 
@@ -68,6 +68,12 @@ def test_with_consent_late_labels_train_at_once():
     assert group.train().seats[3].census.is_idle
     group.rows[3] = summary(50)
     assert not group.train().seats[0].pledges[3].is_idle
+
+
+def test_a_seat_that_enters_a_course_adds_the_noise_that_it_owes():
+    group = group_with(20, 30, 40, 0).train()
+    group.rows[3] = evolve(UNLABELLED, pledge=Pledge(steps=Steps(5, 0)), is_in_course=True)
+    assert group.train().seats[0].pledges[3].is_only_noise
 
 
 @pytest.mark.parametrize("is_wiped", [False, True])
