@@ -383,9 +383,26 @@ class Node:
         was = next(((x.since_s, x.until_s) for x in self.labels() if x.number == number), (0, 0))
         return self._change("correct", since, until, was, number=int(number), word=word)
 
-    def withdraw(self, number: int) -> str:
-        """Remove a label, and all that it has taught. Returns a sentence."""
-        return str(self._ask_labels("withdraw", number=int(number))["done"])
+    def withdraw(
+        self,
+        number: int | None = None,
+        *,
+        id: "str | int | UUID | None" = None,
+        time: Time = None,
+        since: Time = None,
+        until: Time = None,
+        task: str | None = None,
+        machine: str | None = None,
+    ) -> str:
+        """Remove a label by its number, or results as they were given to `learn`.
+
+        Returns a sentence. Raises DataError if there is no such result.
+        """
+        if number is not None:
+            return str(self._ask_labels("withdraw", number=int(number), machine=machine)["done"])
+        when = {"id": id, "time": time, "since": since, "until": until}
+        reply = self._call("learn", "withdraw", True, **when, task=task, machine=machine)
+        return f"Withdrawn results: {reply['withdrawn']:,}"
 
     def _change(
         self, what: str, since: Time, until: Time, was: tuple[float, float], **more: Any

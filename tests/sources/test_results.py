@@ -166,6 +166,16 @@ def test_a_withdrawn_label_gives_the_rows_their_own_targets_back(data):
     assert kept(rows) == before
 
 
+def test_withdrawn_results_leave_the_rows_as_they_were_also_after_a_restart(data):
+    rows = start(data)
+    before = kept(rows)
+    lesson = moment(500, 14.0)._replace(id="a", readings=({"flow": 4.0, "pressure": 2.0},))
+    results = moment(10, 5.0), moment(70, 5.0), lesson
+    assert learn(rows, *results) == [1, 1, 1]
+    rows.relabel(rows.open_results().withdraw(results))
+    assert kept(rows) == kept(start(data)) == before
+
+
 def test_a_row_that_is_read_after_its_result_counts_once(data):
     rows = start(data)
     with (data / "rows.csv").open("a") as file:
@@ -220,7 +230,7 @@ def test_the_readings_of_an_id_are_stored_with_its_result(data):
     assert kept(rows)[40:] == kept(start(data))[40:] == [[500, 15, 4, 2]]
 
 
-def test_an_id_with_a_new_text_teaches_nothing_and_says_why(data):
+def test_an_id_with_a_new_text_is_stored_and_waits(data):
     (data / "rows.csv").write_text("flow,grain,moisture\n" + "1,rye,2\n3,oat,4\n" * 10)
     recipe = ColumnRule(), ColumnRule.of_texts(["rye", "oat"])
     rows = start(data, Schema(columns=("flow", "grain"), recipe=recipe, target="moisture"))
@@ -229,9 +239,9 @@ def test_an_id_with_a_new_text_teaches_nothing_and_says_why(data):
         moment(row, 9.0)._replace(id=str(row), readings=({"flow": 4.0, "grain": grain},))
         for row, grain in enumerate(["rye", "rice", None])
     )
-    assert learn(rows, known, new, missing) == [1, 0, 1]
+    assert learn(rows, known, new, missing) == [1, 1, 1]
     assert rows.readings.seen == before + 2
-    assert "grain has a text that" in rows.open_results().offer([new]).unfit[new.key]
+    assert "grain has a new text" in rows.open_results().offer([new]).waiting[new.key].reason
 
 
 def test_the_lines_of_a_new_class_wait_for_it(data):

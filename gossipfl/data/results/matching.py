@@ -43,6 +43,16 @@ class Result(NamedTuple):
         """A result replaces the one with the same key."""
         return self.since_s, self.until_s, self.id
 
+    @property
+    def withdrawal(self) -> "Result":
+        """What removes it from a store."""
+        return Result(self.since_s, self.until_s, (), id=self.id)
+
+    @property
+    def lot_s(self) -> float:
+        """Requests that share an id and a result have the time of the first one as `until_s`."""
+        return self.until_s
+
 
 def step_of(times: Exact) -> float:
     """The usual seconds between ascending times, or 0 if there is only one."""

@@ -12,16 +12,18 @@ from gossipfl.data.results.matching import Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.lessons import (
     all_readings,
+    give_values,
     has_readings,
     name_values,
     read_cell,
     read_lesson,
     write_no_answer,
     write_receipt,
+    write_withdrawal,
 )
 from gossipfl.jobs.calls.limits import Document, Refusal, lessons_needed
 from gossipfl.jobs.calls.reading import UNFIT
-from gossipfl.jobs.calls.requests import Question, read_question, read_truth
+from gossipfl.jobs.calls.requests import Question, is_withdrawal, read_question, read_truth
 from gossipfl.jobs.calls.waiting import WaitingIds
 from gossipfl.jobs.running import RunningJob
 from gossipfl.sources.calls.places import lessons_path
@@ -101,15 +103,30 @@ class EarlyEndpoint:
         replies = []
         for request in requests:
             try:
-                lesson = self._read(request, waiting)
-                _check_kind(lesson, next(iter(self._lessons.values() or lessons), lesson))
-                lessons.append(lesson)
-                replies.append(write_receipt(request, 1))
+                if is_withdrawal(request):
+                    replies.append(await self._withdraw(request, waiting))
+                    continue
+                lot = self._read(request, waiting)
+                _check_kind(lot[0], next(iter(self._lessons.values() or lessons), lot[0]))
+                lessons += lot
+                replies.append(write_receipt(request, len(lot)))
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
         if lessons:
             await self._store(lessons, waiting)
         return replies
+
+    async def _withdraw(self, request: Any, waiting: WaitingIds) -> Document:
+        truth = read_truth(request, self._given.zone)
+        lot = [] if truth.id is None else waiting.find_learnt(str(truth.id))
+        if truth.value is not None:
+            values = tuple(map(read_cell, name_values(truth.value, self._targets).values()))
+            lot = [lesson for lesson in lot if lesson.values == values]
+        if lot:
+            await self._store([lesson.withdrawal for lesson in lot], waiting)
+            waiting.reopen(lot)
+            await self.save()
+        return write_withdrawal(request, len(lot))
 
     async def _store(self, lessons: Sequence[Result], waiting: WaitingIds) -> None:
         run = self._context.run_blocking
@@ -121,28 +138,26 @@ class EarlyEndpoint:
         if self._describe_wait()[0]:
             self._expected_s = trio.current_time() + DEFINITION_S
         self._lessons.update({lesson.since_s: lesson for lesson in lessons})
-        waiting.note_learnt({lesson.id: lesson for lesson in self._lessons.values()})
+        self._lessons = {key: lesson for key, lesson in self._lessons.items() if lesson.values}
+        waiting.note_learnt(self._lessons.values())
         for lesson in lessons:
             waiting.settle(lesson)
         self._definitions.note_lessons(len(self._lessons))
 
-    def _read(self, request: Any, waiting: WaitingIds) -> Result:
+    def _read(self, request: Any, waiting: WaitingIds) -> list[Result]:
         if has_readings(request):
             question, value = read_lesson(request, self._targets, self._given.zone)
-            asked = waiting.take(question.id, *self._read_rows(question))
+            lot = [waiting.take(question.id, *self._read_rows(question))]
         else:
             truth = read_truth(request, self._given.zone)
             if truth.id is None:
                 raise Refusal("", f"{NO_MODEL}. Until then, give readings or an id", UNAVAILABLE)
             value = truth.value
-            asked = waiting.find(str(truth.id))
+            lot = waiting.find(str(truth.id))
         named = name_values(value, self._targets)
         spelling = write_spelling(self._given, [*named])
-        return asked._replace(
-            values=tuple(map(read_cell, named.values())),
-            given_s=self._context.environment.wall_clock(),
-            spellings=(next(iter(asked.spellings), spelling), spelling),
-        )
+        values = tuple(map(read_cell, named.values()))
+        return give_values(lot, values, self._context.environment.wall_clock(), spelling)
 
     def _read_rows(self, question: Question) -> tuple[list[Row], float, str]:
         if len(question.rows) > 1:

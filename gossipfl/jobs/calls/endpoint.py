@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from contextlib import suppress
 from http import HTTPStatus
+from itertools import groupby
 from typing import Any, Final
 
 import trio
@@ -18,18 +19,21 @@ from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.answerer import Answerer, check_task
 from gossipfl.jobs.calls.lessons import (
     all_readings,
+    give_values,
     has_readings,
     name_values,
     read_cell,
     read_lesson,
     write_no_answer,
     write_receipt,
+    write_withdrawal,
 )
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.reading import UNFIT, Reader
-from gossipfl.jobs.calls.requests import read_question, read_truth
+from gossipfl.jobs.calls.requests import has_local_time, is_withdrawal, read_question, read_truth
 from gossipfl.jobs.calls.waiting import WaitingIds
 from gossipfl.jobs.running import RunningJob
+from gossipfl.jobs.training.late_results import LateResults
 from gossipfl.sources.calls.examples import readings_needed
 from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.sources.result_values import check_value
@@ -177,31 +181,76 @@ class Endpoint:
             reason = "this model takes its targets only from its data, and not from later results"
             raise Refusal("task", reason, HTTPStatus.CONFLICT)
         waiting = self._waiting or await self._open_waiting()
+        replies = []
+        for withdraws, group in groupby(requests, is_withdrawal):
+            serve = self._withdraw if withdraws else self._learn
+            try:
+                replies += await serve([*group], self._late, waiting)
+            except StateError as error:
+                raise Refusal("", f"nothing was stored: {error}", UNAVAILABLE) from None
+        return replies
+
+    async def _learn(
+        self, requests: Sequence[Any], late: LateResults, waiting: WaitingIds
+    ) -> list[Document]:
         replies: dict[int, Document] = {}
-        results: dict[int, Result] = {}
+        lots: dict[int, list[Result]] = {}
         for place, request in enumerate(requests):
             try:
-                results[place] = self._read_result(request, waiting)
+                lots[place] = self._read_results(request, waiting)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request)
-        try:
-            joined = await self._late.learn([*results.values()])
-        except StateError as error:
-            raise Refusal("", f"nothing was stored: {error}", UNAVAILABLE) from None
-        waiting.note_learnt(await self._late.find_requests())
-        for place, result in results.items():
+        joined = await late.learn([result for lot in lots.values() for result in lot])
+        waiting.note_learnt(await late.find_stored(has_id=True))
+        for place, lot in lots.items():
             request = requests[place]
-            if rows := joined.rows[result.key]:
-                waiting.settle(result)
-                replies[place] = write_receipt(request, rows)
+            if not (rows := sum(joined.rows[result.key] for result in lot)):
+                reason = joined.unfit.get(lot[0].key, joined.reason)
+                replies[place] = _unmatched(lot[0], reason).reply(request)
+                continue
+            waiting.settle(lot[0])
+            replies[place] = write_receipt(request, rows)
+            for result in lot:
                 if lack := joined.waiting.get(result.key):
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
                 if result.id:
                     self._note_lesson(result, is_waiting=lack is not None)
-            else:
-                reason = joined.unfit.get(result.key, joined.reason)
-                replies[place] = _unmatched(result, reason).reply(request)
         return [replies[place] for place in range(len(requests))]
+
+    async def _withdraw(
+        self, requests: Sequence[Any], late: LateResults, waiting: WaitingIds
+    ) -> list[Document]:
+        timed = await late.find_stored(has_id=False)
+        gone: dict[Key, Result] = {}
+        replies = []
+        for request in requests:
+            try:
+                meant = self._find_meant(request, waiting, timed)
+            except Refusal as refusal:
+                replies.append(refusal.reply(request))
+            else:
+                own = {result.key: result for result in meant if result.key not in gone}
+                gone |= own
+                replies.append(write_withdrawal(request, len(own)))
+            await trio.lowlevel.checkpoint()  # each looks at all stored results
+        await late.withdraw([*gone.values()])
+        waiting.note_learnt(await late.find_stored(has_id=True))
+        waiting.reopen(result for result in gone.values() if result.id)
+        await self.save()
+        return replies
+
+    def _find_meant(self, request: Any, waiting: WaitingIds, timed: list[Result]) -> list[Result]:
+        """The results that a request withdraws. With a value, only those that have it."""
+        truth = read_truth(request, self._source.format.zone)
+        if truth.id is not None:
+            meant = waiting.find_learnt(str(truth.id))
+        else:
+            later = (result for result in timed if result.since_s >= truth.since_s)
+            meant = [result for result in later if result.until_s <= truth.until_s]
+        if truth.value is None:
+            return meant
+        values = self._read_values(truth.value, may_be_new=True)
+        return [result for result in meant if result.values == values]
 
     def _note_lesson(self, lesson: Result, *, is_waiting: bool) -> None:
         taught = self._source.taught
@@ -212,42 +261,43 @@ class Endpoint:
         if self._context.definitions is not None:
             self._context.definitions.note_lessons(self._late.count)
 
-    def _read_result(self, request: Any, waiting: WaitingIds) -> Result:
+    def _read_results(self, request: Any, waiting: WaitingIds) -> list[Result]:
         now_s = self._context.environment.wall_clock()
         if has_readings(request):
             reader = self._present_reader()
             question, value = read_lesson(request, self._source.own_targets, reader.zone)
             rows = self._rows_to_keep(request, reader.check(question, now_s))
             asked = waiting.take(question.id, rows, now_s, write_spelling(reader.given))
-            return self._as_lesson(asked, value, "readings")
+            return self._as_lessons([asked], value, "readings")
         truth = read_truth(request, self._source.format.zone)
         if truth.id is not None:
-            return self._as_lesson(waiting.find(str(truth.id)), truth.value, "id")
+            return self._as_lessons(waiting.find(str(truth.id)), truth.value, "id")
         if not self._source.has_log:
             raise Refusal("time", "this node has no log: give the readings, or an id", UNFIT)
+        if has_local_time(request) and (
+            doubt := self._source.clock.zone_question(self._source.format)
+        ):
+            raise Refusal("time" if "time" in request else "since", doubt, UNFIT)
         values = self._read_values(truth.value)
         is_stretch = truth.since_s < truth.until_s
         if is_stretch and truth.until_s > max(now_s, self._source.newest_s or 0) + AHEAD_S:
             raise Refusal("until", "is in the future: check the date and the time zone", UNFIT)
-        return Result(truth.since_s, truth.until_s, values, now_s)
+        return [Result(truth.since_s, truth.until_s, values, now_s)]
 
-    def _as_lesson(self, asked: Result, value: object, field: str) -> Result:
+    def _as_lessons(self, lot: list[Result], value: object, field: str) -> list[Result]:
         """field: the part of the request that has brought the readings."""
         source = self._source
         values = self._read_values(value, may_be_new=True)
-        present = sum(cell is not None for key, cell in asked.readings[-1].items() if key != MOMENT)
-        if source.has_log and present < readings_needed(source.schema):
+        needed = readings_needed(source.schema) if source.has_log else 0
+        lot = [asked for asked in lot if _count_readings(asked) >= needed]
+        if not lot:
             raise Refusal(field, "its request lacked readings that training needs", UNFIT)
         names = [*source.written_targets]
         if isinstance(value, dict):  # its keys can state other units
             keys = zip(name_values(value, source.own_targets), names, strict=True)
             names = [key if unit_of_name(key) else name for key, name in keys]
         spelling = write_spelling(source.own_format, names)
-        return asked._replace(
-            values=values,
-            given_s=self._context.environment.wall_clock(),
-            spellings=(next(iter(asked.spellings), spelling), spelling),
-        )
+        return give_values(lot, values, self._context.environment.wall_clock(), spelling)
 
     def _read_values(self, value: object, *, may_be_new: bool = False) -> tuple[Cell, ...]:
         """may_be_new: whether to take a class that the model lacks."""
@@ -275,8 +325,8 @@ class Endpoint:
             with suppress(StateError):  # the results of these ids are then refused
                 stored |= (await self._context.run_blocking(store.read))[0]
         self._store = store
-        learnt = await self._late.find_requests()
-        self._waiting = self._waiting or WaitingIds(stored.values(), learnt.values())
+        learnt = await self._late.find_stored(has_id=True)
+        self._waiting = self._waiting or WaitingIds(stored.values(), learnt)
         return self._waiting
 
     async def save(self) -> None:
@@ -285,6 +335,10 @@ class Endpoint:
             if self._waiting and self._store and (unsaved := self._waiting.take_unsaved()):
                 with trio.CancelScope(shield=True), suppress(StateError):  # the journal reports it
                     await self._context.run_blocking(self._store.append, unsaved)
+
+
+def _count_readings(asked: Result) -> int:
+    return sum(cell is not None for key, cell in asked.readings[-1].items() if key != MOMENT)
 
 
 def _unmatched(result: Result, reason: str) -> Refusal:

@@ -3,13 +3,14 @@
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import tzinfo
+from http import HTTPStatus
 from typing import Any, Final
 
 from gossipfl.data.cells.words import Names, find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.records.documents.layouts import time_key
-from gossipfl.data.results.matching import Cell
+from gossipfl.data.results.matching import Cell, Result
 from gossipfl.jobs.calls.limits import TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.reading import NUMBER_MAX, UNFIT
 from gossipfl.jobs.calls.requests import Question, read_question, read_time
@@ -82,10 +83,32 @@ def _reading(value: object) -> Cell:
     return None
 
 
+def give_values(
+    lot: Sequence[Result], values: tuple[Cell, ...], now_s: float, spelling: str
+) -> list[Result]:
+    """The lessons of these requests.  spelling: of the values."""
+    lessons = []
+    for asked in lot:
+        spellings = next(iter(asked.spellings), spelling), spelling
+        lessons.append(asked._replace(values=values, given_s=now_s, spellings=spellings))
+    return lessons
+
+
 def write_receipt(request: Document, rows: int) -> Document:
     return {key: request[key] for key in request if key not in ("value", "readings")} | {
         "rows": rows
     }
+
+
+def write_withdrawal(request: Document, count: int) -> Document:
+    if count:
+        return write_receipt(request, 0) | {"withdrawn": count}
+    field = next(key for key in ("id", "time", "since") if key in request)
+    reason = (
+        "no such result is stored: give the id or the exact time that it had, or a stretch "
+        "around that. Delete those of a log or of the data folder in their file"
+    )
+    return Refusal(field, reason, HTTPStatus.NOT_FOUND).reply(request)
 
 
 def write_no_answer(question: Question, target: str, missing: int | None, note: str) -> Document:

@@ -14,7 +14,17 @@ from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Document, Refusal, is_id
 
 QUESTION_KEYS: Final = ("readings", "id", "explain", "range", "time", "machine", "task")
-TRUTH_KEYS: Final = ("value", "readings", "id", "time", "since", "until", "machine", "task")
+TRUTH_KEYS: Final = (
+    "value",
+    "readings",
+    "id",
+    "time",
+    "since",
+    "until",
+    "withdraw",
+    "machine",
+    "task",
+)
 # Larger numbers are no Unix times in seconds. JavaScript counts milliseconds.
 _SECONDS_MAX: Final = 2.0**33
 _DATE_LENGTH: Final = len("2027-01-12")
@@ -95,12 +105,24 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
     return Question(rows, _read_id(fields), explains, level, time_s)
 
 
+def is_withdrawal(request: object) -> bool:
+    return isinstance(request, dict) and request.get("withdraw") is True
+
+
+def has_local_time(request: Document) -> bool:
+    """Whether a request that `read_truth` has accepted has a time without an offset."""
+    times = (request.get(key) for key in ("time", "since", "until"))
+    return any(isinstance(text, str) and not datetime.fromisoformat(text).tzinfo for text in times)
+
+
 def read_truth(request: object, zone: tzinfo | None) -> Truth:
     fields = _as_object(request)
     _check_keys(fields, TRUTH_KEYS)
-    if fields.get("value") is None:
+    if not isinstance(fields.get("withdraw", False), bool):
+        raise Refusal("withdraw", "must be true or false")
+    value = fields.get("value")
+    if value is None and not is_withdrawal(fields):
         raise Refusal("value", "give the true value or class")
-    value = fields["value"]
     given = [key for key in ("id", "time", "since", "until") if key in fields]
     if given == ["id"]:
         return Truth(value, _read_id(fields))

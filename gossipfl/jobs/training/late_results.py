@@ -58,11 +58,15 @@ class LateResults:
             await self._recorder.save_until(max(times))
         return await self._change(lambda known: known.offer(results))
 
-    async def find_requests(self) -> dict[str, "Result"]:
-        """The newest result of each id."""
+    async def withdraw(self, results: Sequence["Result"]) -> None:
+        """Returns when they have left the disk and the rows. Raises StateError."""
+        await self._change(lambda known: known.withdraw(results))
+
+    async def find_stored(self, *, has_id: bool) -> list["Result"]:
+        """The lessons, or the results for times."""
         async with self._lock:
             known = await self._context.run_blocking(self._rows.open_results)
-            return {result.id: result for result in known.stored.values() if result.id}
+            return [result for result in known.stored.values() if bool(result.id) == has_id]
 
     async def follow_labels(self, labels: Sequence["Result"]) -> list[int]:
         """Replace the results that follow from labels. Returns the number of rows of each."""

@@ -100,7 +100,12 @@ class TargetLabels:
         if joined is None or not joined.rows[result.key]:
             raise ConfigError(f"{machine} has no readings {when}: check the date and the time zone")
         rows = count_rows(joined.rows[result.key])
-        return f"The model learns that {name} was {value} {when} ({rows})"
+        sentence = f"The model learns that {name} was {value} {when} ({rows})"
+        if offset := late.source.clock.foreign_offset(late.source.format):
+            sentence += (
+                f". The log has {offset}: if you meant that, withdraw it and set --time-zone"
+            )
+        return sentence
 
 
 def _describe_model(late: LateResults, machine: str) -> dict[str, object]:

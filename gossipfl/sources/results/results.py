@@ -8,6 +8,7 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
+import numpy as np
 from attrs import evolve
 
 from gossipfl.data.cursors.files import Stamp
@@ -80,6 +81,19 @@ class Results:
         self._applied |= kept
         return joined
 
+    def withdraw(self, results: Sequence[Result]) -> Joined:
+        """Remove stored ones. Raises StateError."""
+        self._keep([result.withdrawal for result in results])
+        lessons = [result for result in results if result.id]
+        for lesson in lessons:
+            self._applied.pop(lesson.key, None)
+            self._source.taught.waiting.pop(lesson.key, None)
+            del self.rows[lesson.key]
+        joined = self.update()
+        if lessons:
+            joined.parts.append((np.array([lesson.since_s for lesson in lessons]), None))
+        return joined
+
     def _as_latest(self, results: Iterable[Result]) -> Iterator[Result]:
         """A correction has to count also if the clock went back, as it can after a power cut."""
         given_s = max((result.given_s for result in self._applied.values()), default=0.0)
@@ -138,7 +152,7 @@ class Results:
         # A file has no time for each line. So its results give way to all others.
         self._of_files = {line.key: line for line in lines}
         corrected = [
-            Result(line.since_s, line.until_s, ())
+            line.withdrawal
             for key, line in self._of_files.items()
             if key in self.stored and former.get(key) != line and not is_first
         ]

@@ -85,24 +85,31 @@ def test_other_tasks_get_a_clear_message():
         check_task(Schema(columns=["a"], target="y", anomalies="levels"))
 
 
-def test_an_id_with_two_meanings_gets_no_result_also_after_a_restart():
+def test_the_readings_of_one_id_form_a_lot_also_after_a_restart():
     waiting = WaitingIds([], [])
     for name, flow in ("same", 1.0), ("same", 1.0), ("twice", 1.0), ("twice", 2.0):
         waiting.add(name, [{"flow": flow}], 2e9)
     restarted = WaitingIds(waiting.take_unsaved(), [])
-    assert restarted.find("same").readings == ({"flow": 1.0},)
-    with pytest.raises(Refusal, match="different readings"):
-        restarted.find("twice")
+    assert len(restarted.find("same")) == 1
+    lot = restarted.find("twice")
+    assert [request.readings for request in lot] == [({"flow": 1.0},), ({"flow": 2.0},)]
+    learnt = [request._replace(values=(5.0,)) for request in lot]
+    waiting = WaitingIds(lot, learnt)
+    assert waiting.find("twice") == learnt
+    for flow in range(3, 200):
+        assert waiting.add("twice", [{"flow": float(flow)}], 2e9) == (flow == 3)
+    waiting = WaitingIds([*lot, *waiting.take_unsaved()], learnt)
+    assert [request.readings[0]["flow"] for request in waiting.find("twice")] == [*range(100, 200)]
 
 
 def test_a_forgotten_id_does_not_fall_back_to_its_former_row():
     waiting = WaitingIds([], [])
     waiting.add("a", [{"flow": 1.0}], 2e9)
-    waiting = WaitingIds([], [waiting.find("a")._replace(values=(5.0,))])
+    waiting = WaitingIds([], [waiting.find("a")[0]._replace(values=(5.0,))])
     assert waiting.add("a", [{"flow": 2.0}], 2e9)
     for number in range(WAITING_MAX):
         waiting.add(str(number), [{"flow": 3.0}], 2e9)
-    assert waiting.find("0").key != waiting.find("1").key
+    assert waiting.find("0")[0].key != waiting.find("1")[0].key
     with pytest.raises(Refusal, match="ask again with its readings"):
         waiting.find("a")
 
