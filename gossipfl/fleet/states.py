@@ -18,9 +18,14 @@ from gossipfl.learning.verdicts import Growth
 DAY_S: Final = 86_400.0
 UNKNOWN_ADVICE: Final = (
     "If a node has made the cluster, a node with its key adds a class of 5 rows or more by itself. "
-    "Otherwise the operator adds it with `gossipfl cluster define`. If it is another name for a "
+    "Otherwise, and under a protection, the operator adds it with `gossipfl cluster define`. "
+    "If it is another name for a "
     "known class, start this device with --labels WORD=CLASS, or with --labels WORD= to ignore its "
     "rows. `gossipfl label` teaches a fault without a new class"
+)
+_PROTECTED_ADVICE: Final = (
+    "To show such a name to all members and learn its rows, run `{}` where the cluster's key is. "
+    "If it is another name for a known class, start this device with --labels WORD=CLASS"
 )
 # A certificate that ends within these days is a problem.
 RENEW_DAYS: Final = 30
@@ -206,11 +211,14 @@ def detailed(
     silences: Sequence[Silence] = (),
     sources: Sequence[State] = (),
     growth: Growth | None = None,
+    *,
+    class_command: str = "",
 ) -> State:
     """The state with what only the device itself may show.
 
     unknown: number of its rows with each class that the cluster does not know.
     columns, sources: problems of its columns, and of its addresses.
+    class_command: adds these classes to a protected cluster.
     """
     if state is ERROR_GROWN and growth is not None:
         return State(state.condition, describe_growth(growth), state.advice)
@@ -240,7 +248,8 @@ def detailed(
     classes = " and ".join(f"{label!r} ({rows:,} rows)" for label, rows in unknown.items())
     known = "class" if len(unknown) == 1 else "classes"
     problem = f"The cluster does not know the {known} {classes}. These rows are left out."
-    return State(state.condition, problem, f"{UNKNOWN_ADVICE}.")
+    advice = _PROTECTED_ADVICE.format(class_command) if class_command else UNKNOWN_ADVICE
+    return State(state.condition, problem, f"{advice}.")
 
 
 def judge(

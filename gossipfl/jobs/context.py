@@ -1,5 +1,7 @@
 """The context of one job, and of each of its machines."""
 
+import re
+import shlex
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
@@ -13,6 +15,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.machine_names import kept_prefix
 from gossipfl.common.records import frozen
+from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.jobs.concerns import Concerns
 from gossipfl.jobs.definitions import Definitions
@@ -32,6 +35,9 @@ if TYPE_CHECKING:
 
 # Name under which the store keeps alarms and the messages about them.
 ALARMS: Final = "alarms"
+
+# No class with one of these characters fits into a printed --categories.
+_UNLISTABLE: Final = re.compile(r"[,`\x00-\x1f]")
 
 
 class Columns(Protocol):
@@ -173,6 +179,19 @@ class JobContext(Context):
     def unknown_classes(self) -> Mapping[str, int]:
         """Number of own rows with each class that the cluster does not know."""
         return sum((Counter(each.unknown) for each in self.job.rows.values()), Counter())
+
+    @property
+    def class_command(self) -> str:
+        """The command that adds `unknown_classes`, or "" unless a protection hides their names."""
+        manifest = self.job.manifest
+        unknown = self.unknown_classes
+        if not unknown or manifest is None or manifest.protection.is_plain("texts"):
+            return ""
+        classes = *manifest.schema.classes, *sorted(unknown)
+        if len(classes) > CATEGORIES_MAX or any(map(_UNLISTABLE.search, classes)):
+            return ""
+        stated = f"{manifest.task_name}={','.join(classes)}"
+        return f"gossipfl cluster define --categories {shlex.quote(stated)} --yes --now"
 
     @property
     def watched_paths(self) -> tuple[Path, ...]:

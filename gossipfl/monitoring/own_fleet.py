@@ -198,7 +198,13 @@ class OwnFleet:
         elif state.condition not in PROBLEMS:
             state = judge_certificate(certificate.not_after_s, now_s) or state
         details = context.unknown_classes, context.column_problems, progress.silences
-        state = detailed(state, *details, progress.source_problems, self._context.progress.growth)
+        state = detailed(
+            state,
+            *details,
+            progress.source_problems,
+            self._context.progress.growth,
+            class_command=context.class_command,
+        )
         if context.definitions is not None:
             state = context.definitions.explain(state)
         mesh = self._peers.mesh

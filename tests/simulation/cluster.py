@@ -331,7 +331,9 @@ class Cluster:
         release, _ = compose_settings(number, self.manifest.id, *both, members, salt, plan)
         return encode_file(sign_release(self._authority, release), b"")
 
-    def course(self, number: int, *left_out: Device, steps: int = STEPS) -> bytes:
+    def course(
+        self, number: int, *left_out: Device, steps: int = STEPS, salt: bytes = bytes(SALT_BYTES)
+    ) -> bytes:
         """The file that starts a course with all devices but these and the seeds."""
         chosen = [device.credentials().certificate for device in self.devices]
         out = {device.key.public for device in left_out}
@@ -340,9 +342,10 @@ class Cluster:
             for each in chosen
             if not each.is_seed and each.public_key not in out
         ]
-        salt = self.rng.bytes(COURSE_SALT_BYTES)
-        course = plan_course(self.manifest.privacy, members, salt, steps)
-        release = compose_course(number, self.manifest.id, course.body, bytes(SALT_BYTES))
+        course = plan_course(
+            self.manifest.privacy, members, self.rng.bytes(COURSE_SALT_BYTES), steps
+        )
+        release = compose_course(number, self.manifest.id, course.body, salt)
         return encode_file(sign_release(self._authority, release), b"")
 
     def grouping(self, number: int, *groups: Sequence[Device], consent=()) -> bytes:

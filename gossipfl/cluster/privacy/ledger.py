@@ -5,8 +5,8 @@ the reader of its task, the times of its oldest and its newest row, and a hash o
 all lines before it. Lines of earlier releases, and reports, lack the reader and the times. Nodes
 that protect their rows alone have no courses. They use the id of the task's manifest.
 
-A batch pays for all its steps in one line, whose number then counts them from 2. So the ledger stays
-short for years.
+A batch pays for all its steps in one line, whose number then counts them from 2. So the ledger
+stays short for years.
 """
 
 import hashlib

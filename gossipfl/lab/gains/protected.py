@@ -7,6 +7,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.tasks.manifests import manifest_for, rescaled
+from gossipfl.tasks.private_layers import with_hidden_layer
 from gossipfl.tasks.spec import ClusterSpec
 
 
@@ -21,4 +22,4 @@ def with_protection(fleet: Fleet, cluster: ClusterSpec) -> Fleet:
     count = len(fleet.holdouts)
     if manifest.has_groups and count < SIZE_MIN:
         raise ConfigError(f"secure aggregation needs {SIZE_MIN} devices, and these are {count}")
-    return evolve(fleet, manifest=manifest)
+    return evolve(fleet, manifest=with_hidden_layer(manifest, len(rows) // count, spec.given))

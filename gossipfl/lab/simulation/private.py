@@ -1,4 +1,4 @@
-"""Starts the private steps of simulated nodes. Their noise is repeatable, so it protects nothing."""
+"""Starts the private steps of simulated nodes. Their repeatable noise protects nothing."""
 
 from collections.abc import Sequence
 from functools import partial

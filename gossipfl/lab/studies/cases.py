@@ -36,6 +36,7 @@ from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.conflicts import features_of, refuse
 from gossipfl.tasks.manifests import continued_manifest, rescaled
 from gossipfl.tasks.options import Interaction
+from gossipfl.tasks.private_layers import with_hidden_layer
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import SELECTORS, ModelSpec
 from gossipfl.tasks.trial import Trial
@@ -97,6 +98,9 @@ def make_run(spec: SimulationSpec, nodes: int | None) -> tuple[Experiment, Rows]
         seed=spec.learning.seed,
         **shared_values(Scenario, spec),
     )
+    if interaction is None and experiment.rehearses:
+        manifest = with_hidden_layer(manifest, len(rows.train) // nodes, spec.learning.given)
+        experiment = attrs.evolve(experiment, manifest=manifest)
     return experiment, NoRows.of(interaction) if interaction else rows
 
 

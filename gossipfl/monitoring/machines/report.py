@@ -133,6 +133,13 @@ def _problems(context: JobContext, rounds: int) -> list[State]:
     states += [doubled(name) for name in progress.present_twins() if name]
     details = context.unknown_classes, context.column_problems, progress.silences
     states = [
-        detailed(each, *details, progress.source_problems, progress.growth) for each in states
+        detailed(
+            each,
+            *details,
+            progress.source_problems,
+            progress.growth,
+            class_command=context.class_command,
+        )
+        for each in states
     ]
     return [*map(context.definitions.explain, states)] if context.definitions else states

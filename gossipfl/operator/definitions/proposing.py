@@ -52,6 +52,7 @@ from gossipfl.tasks.draft_options import (
     without_files,
 )
 from gossipfl.tasks.manifests import scale_hints, sums_statistics
+from gossipfl.tasks.private_layers import with_hidden_layer
 from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 
@@ -154,6 +155,9 @@ def propose(
         if needs_scales and not schema.extractor and not without_range(columns):
             schema = with_scales(schema, used)
         manifest = derive(name, Needs(schema), options, former, like)
+        if former is None or not former.manifest.privacy:
+            rows = max(offer.rows for offer in offers.values())
+            manifest = with_hidden_layer(manifest, rows, options.keys())
         notes += (*scale_hints(spec, manifest),)
     except TooFewRows as error:
         return Proposal(columns=columns, waits=[*waits, Wait(str(error))])

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.offer import by_machine
 from gossipfl.common.files import write_private
 from gossipfl.common.listing import first_names
@@ -30,6 +31,7 @@ from gossipfl.operator.definitions.proposing import Proposal, about
 from gossipfl.operator.definitions.task_list import Task, plan, tasks_of, used_columns
 from gossipfl.operator.directory import ALONE, VIEWER, Operator
 from gossipfl.operator.first_node.founding import has_example, own_operator, with_tasks
+from gossipfl.operator.first_node.published import can_hide, describe_published
 from gossipfl.operator.places import cluster_flag
 from gossipfl.runtime.environment import run_in_thread
 from gossipfl.runtime.service import wait_for_any
@@ -55,6 +57,8 @@ PAUSE_ROWS: Final = 30
 # Seconds of rows after which readings far outside their range are a fault rather than news. A new
 # model would learn that fault.
 WIDENS_S: Final = 2 * DAY_S
+# A protected cluster keeps its first scales. Those of less than a day get this factor.
+SHORT_WIDENING: Final = 3.0
 RECORDS: Final = "It records, and begins to learn when it has enough rows."
 AWAITS_LESSONS: Final = "It waits for the first lessons from the call `learn`."
 TASK: Final = "task"  # among the decisions
@@ -258,7 +262,8 @@ class Definer:
             offers = {name: _without_texts(own, named) for name, own in offers.items()}
         if newest is None:
             offers = {name: _with_classes(own, tasks, classes) for name, own in offers.items()}
-        ignores = WIDENS if outline.span_s > WIDENS_S else ""
+        has_hidden_scales = isinstance(old, Manifest) and can_hide(old)
+        ignores = WIDENS if outline.span_s > WIDENS_S or has_hidden_scales else ""
         planned = await run(partial(plan, ignores=ignores), old.cluster, offers, tasks)
         found = planned.proposal
         self._is_empty = not outline.rows
@@ -275,7 +280,13 @@ class Definer:
             self._tell(device, found.problem)
         if found.manifest is None or not (planned.renewed or len(tasks) != len(former)):
             return
-        newest = await define_by_itself(operator, device, planned.tasks, run)
+        try:
+            tasks = await run(self._hide_scales, device, planned.tasks, outline)
+        except TooFewRows as error:
+            definitions.waiting = f"It waits: {error}."
+            raise
+        newest = await define_by_itself(operator, device, tasks, run)
+        _warn_of_published(device, tasks)
         self._next_s = trio.current_time() + self._pause_s
         self._told = ""
         self._pause_s = min(2 * self._pause_s, DAY_S)
@@ -301,13 +312,32 @@ class Definer:
         name = self._operator.manifest.cluster
         try:
             tasks = await run_in_thread(with_models, name, tasks, self._config, classes)
+            tasks = await run_in_thread(self._hide_scales, device, tasks, None)
         except TooFewRows as error:
             device.definitions.waiting = f"It waits: {error}."
             raise
         await self._sign(device, tasks)
 
+    def _hide_scales(
+        self, device: Device, tasks: Sequence[Task], outline: Outline | None
+    ) -> Sequence[Task]:
+        """See `ScaleHider`.  outline: the source of the models, unless that is a file."""
+        if not self._operator.manifest.protection.is_continual:
+            return tasks
+        from gossipfl.operator.first_node import hidden_scales
+
+        hider = hidden_scales.ScaleHider(device.home, device)
+        former = tasks_of(self._operator)
+        if outline is None:
+            return hider.hide(tasks, former, partial(hidden_scales.rows_of_file, self._config))
+        assert device.offering is not None
+        tables = [*map(device.offering.read_table, self._config.machines)]
+        widening = SHORT_WIDENING if 0 < outline.span_s < DAY_S else 1.0
+        return hider.hide(tasks, former, partial(hidden_scales.rows_of_tables, tables), widening)
+
     async def _sign(self, device: Device, tasks: Sequence[Task]) -> None:
         newest = await define_by_itself(self._operator, device, tasks, run_in_thread)
+        _warn_of_published(device, tasks)
         device.observer.emit(
             "definition.made", number=newest.ordinal, columns=name_columns(tasks), changes=None
         )
@@ -367,6 +397,11 @@ def _awaits_owner(device: Device, tasks: Sequence[Task]) -> bool:
         if recorder.replacements.is_unsettled(own.find):
             return True
     return False
+
+
+def _warn_of_published(device: Device, tasks: Sequence[Task]) -> None:
+    for sentence in describe_published(tasks):
+        device.observer.emit("data.warning", warning=sentence)
 
 
 def describe_wait(found: Proposal) -> str:

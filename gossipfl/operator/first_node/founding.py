@@ -36,6 +36,7 @@ from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.released_settings import as_flags
 from gossipfl.operator.definitions.task_list import Task, define, remember, tasks_of, usual_options
 from gossipfl.operator.directory import CLUSTERS, IN_STATE, PEER, Operator
+from gossipfl.operator.first_node.published import TEXTS_LEFT_OUT, describe_published
 from gossipfl.operator.first_node.refounding import (
     Continuation,
     find_continuation,
@@ -73,11 +74,6 @@ _LEARNERS_MIN: Final = {GROUPS: SIZE_MIN, COURSE: MEMBERS_MIN}
 ONLY_FORMER_COLUMNS: Final = (
     "only the former key knows which columns were left out, so the model gains a column only with "
     "`{command} --use-column NAME`"
-)
-FROM_FIRST_ROWS: Final = (
-    "the model's classes and scales follow from this device's rows, and all members get them "
-    "without protection. `gossipfl cluster create --like FILE` takes them from other rows. Columns "
-    "of texts are left out, unless --columns NAME=NAME discloses them"
 )
 
 
@@ -178,7 +174,8 @@ def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
             say(sentence)
         _found(home, name, joined, tasks, say)
         if is_protected:
-            say(FROM_FIRST_ROWS)
+            for sentence in (TEXTS_LEFT_OUT, *describe_published(tasks)):
+                say(sentence)
 
 
 def _create_for_app(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
@@ -262,11 +259,18 @@ def _try_out(home: Home, config: NodeConfig, draft: Draft, tasks: list[Task]) ->
         assert isinstance(machine.data, Path)
         with file_errors(machine.data):
             machine.data.stat()
+    made = tasks
     if has_example(config):
         with suppress(TooFewRows):
-            tasks = with_models(draft.cluster, tasks, config)
-    manifests = [each.manifest for each in tasks if each.manifest is not None]
+            made = with_models(draft.cluster, tasks, config)
+    manifests = [each.manifest for each in made if each.manifest is not None]
     check_alarms(config, *(manifests or [draft]))
+    if not draft.protection.measures:
+        return made
+    from gossipfl.operator.first_node.hidden_scales import ScaleHider, rows_of_file
+
+    with suppress(TooFewRows):
+        return ScaleHider(home).hide(made, (), partial(rows_of_file, config))
     return tasks
 
 

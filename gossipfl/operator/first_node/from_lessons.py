@@ -1,8 +1,9 @@
-"""Defines a model from a handful of lessons, and again as they multiply."""
+"""Defines a model from the first lessons, and again as they multiply."""
 
 import json
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from attrs import evolve
@@ -28,7 +29,7 @@ from gossipfl.sources.calls.store import read_lessons
 GROWTH: Final = 3
 SETTLED_LESSONS: Final = 1000
 # Fewer lessons do not show where the pieces of a column belong.
-KNOTS_LESSONS: Final = 15
+KNOTS_LESSONS: Final = 30
 # With other members, only a scale that is too narrow by this factor is worth a definition.
 NARROW: Final = 1.5
 # Files in the state directory.
@@ -149,6 +150,11 @@ class LessonModels:
             (made,) = with_models(
                 self._definitions.joined.cluster, [Task(options)], sample, classes
             )
+            if isinstance(made.manifest, Manifest) and made.manifest.continual:
+                from gossipfl.operator.first_node.hidden_scales import ScaleHider, rows_of_file
+
+                hider = ScaleHider(self._device.home, self._device)
+                (made,) = hider.hide([made], [task], partial(rows_of_file, sample))
         except DataError as error:
             raise TooFewRows(str(error).replace(str(path), SOURCE)) from None
         finally:

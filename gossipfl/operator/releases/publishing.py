@@ -132,8 +132,8 @@ def check_members(operator: Operator, terms: Privacy) -> None:
     count = len(protected_learners(operator))
     if count < MEMBERS_MIN and operator.manifest.has_batches:
         raise ConfigError(
-            f"sharing the noise needs at least {MEMBERS_MIN} devices, and this cluster has {count}: "
-            "each adds its own noise, and trains without this command"
+            f"sharing the noise needs at least {MEMBERS_MIN} devices, and this cluster has "
+            f"{count}: each adds its own noise, and trains without this command"
         )
     if count < MEMBERS_MIN:
         flag = cluster_flag(operator.path)

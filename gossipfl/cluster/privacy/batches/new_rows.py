@@ -108,7 +108,7 @@ class NewRows:
         return np.where((of_task == 0) & (left >= LEFT_SHARE_MIN * self.share), left, 0.0)
 
     def enter(self, rows: Present, chosen: Flags, cost: float, of_sums: float) -> int:
-        """Like `pay_for_batch`. After a crash in between, the batch has no rows and all are known."""
+        """Like `pay_for_batch`. A crash in between leaves a paid batch without rows."""
         span = Traces(rows.spans).span_of(chosen)
         line = pay_for_batch(self._records.book, cost, of_sums, self._reader, span)
         self._note_known(rows, batch=rows.keys[chosen], line=_as_array(line))

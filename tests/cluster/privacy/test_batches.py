@@ -1,0 +1,169 @@
+"""No row spends more than its budget in batches, whatever happens to its log.
+
+As in test_spending.py, the tests note each noise that has really covered a row.
+"""
+
+from contextlib import suppress
+
+import numpy as np
+import pytest
+
+from gossipfl.cluster.privacy.batches.budget import BatchBudget
+from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present
+from gossipfl.cluster.privacy.terms import STEPS
+from gossipfl.cluster.privacy.used_rows import encode_courses
+from gossipfl.data.dataset import Dataset
+from gossipfl.errors import StateError
+from tests.cluster.privacy.test_spending import HOUR_S, START_S, TERMS, Device, run
+
+
+class Logger(Device):
+    """rows: the true number of each row in the log. Its time and its readings follow from it."""
+
+    def __init__(self, *, is_dated: bool, tasks: int = 1) -> None:
+        super().__init__(is_dated=is_dated)
+        self.rows: list[int] = []
+        self.tasks = tasks
+        self.written = 0
+        self.unit = 1.0
+        self.label = 0
+
+    def append(self, count: int) -> list[int]:
+        new = [*range(self.written, self.written + count)]
+        self.written += count
+        self.rows += new
+        return new
+
+    def present(self) -> Present:
+        rows = np.array(self.rows)[:, None]
+        log = Dataset(
+            features=np.float32(rows + 1 / (1 + self.unit)),
+            targets=np.full(len(rows), self.label),
+            columns=("x",),
+            source="",
+            spans=START_S + HOUR_S * rows.repeat(2, 1) if self.is_dated else None,
+        )
+        return Present.of({"": log})
+
+    def learn(self, task: int = 0, steps: int = STEPS) -> list[int]:
+        """Ends the last batch, and begins one. Returns its rows."""
+        new_rows = NewRows(self.records, f"+task{task}", TERMS.budget, self.tasks)
+        present = self.present()
+        if newest := new_rows.newest(present):
+            self._step(*newest, STEPS + 1)
+        budgets = new_rows.budgets(present, may_be_edited=True)
+        chosen = budgets > 0
+        if chosen.any():
+            cost = float(budgets[chosen].min())
+            line = new_rows.enter(present, chosen, cost, cost / 4)
+            self._note(chosen, (cost / 4) ** -0.5)
+            self._step(line, chosen, steps)
+        return np.array(self.rows)[chosen].tolist()
+
+    def _step(self, line, chosen, steps) -> None:
+        budget = BatchBudget(self.records.book, line)
+        for _ in range(steps):
+            if budget.take():
+                self._note(chosen, budget.sigma)
+
+    def _note(self, chosen, sigma) -> None:
+        for row in np.array(self.rows)[chosen].tolist():
+            self.noises[row].append(sigma)
+
+    def suffer(self, event: str, rng: np.random.Generator) -> None:
+        match event:
+            case "crash":
+                self.restart()
+            case "sorted":
+                rng.shuffle(self.rows)
+            case "rotated":
+                self.rows = self.rows[len(self.rows) // 2 :]
+            case "corrected":
+                self.label += 1
+            case "defined":
+                self.unit += 1
+            case "lost keys":
+                self.rows_file = encode_courses({})
+                self.restart()
+            case "course":
+                run(self.begin(f"c{rng.integers(2**62)}", "+other", self.rows, steps=10))
+
+
+EVENTS = "crash", "sorted", "rotated", "corrected", "defined", "lost keys", "course"
+BOTH = pytest.mark.parametrize("is_dated", [True, False], ids=["dated", "undated"])
+
+
+@BOTH
+@pytest.mark.parametrize("event", EVENTS)
+def test_old_rows_stay_spent_and_later_ones_are_learnt(event, is_dated, rng):
+    logger = Logger(is_dated=is_dated)
+    assert logger.append(30) == logger.learn(steps=20)
+    logger.suffer(event, rng)
+    assert not logger.learn()
+    assert logger.append(30) == logger.learn()
+    assert logger.worst_delta() == pytest.approx(1e-5, rel=1e-3)
+
+
+@BOTH
+def test_a_sorted_copy_of_a_log_is_not_new(is_dated):
+    logger = Logger(is_dated=is_dated)
+    logger.append(30)
+    logger.learn()
+    logger.rows += logger.rows[::-1]
+    assert logger.append(100) == logger.learn()
+
+
+def test_coarse_readings_without_dates_are_new_although_they_recur():
+    logger = Logger(is_dated=False)
+    for _ in range(3):
+        logger.rows += [*range(20)] * 5
+        assert len(logger.learn()) == 100
+
+
+@BOTH
+def test_rows_of_a_class_that_was_unknown_are_learnt_later(is_dated):
+    logger = Logger(is_dated=is_dated)
+    every = logger.append(40)
+    logger.rows = every[::2]
+    logger.learn()
+    logger.rows = every
+    assert logger.learn() == every[1::2]
+
+
+@BOTH
+def test_a_ledger_of_an_earlier_release_holds_for_its_rows_only(is_dated):
+    logger = Logger(is_dated=is_dated)
+    run(logger.begin("alone", "+other", logger.append(30)))
+    assert not logger.learn()
+    assert logger.append(30) == logger.learn()
+
+
+def test_two_tasks_each_learn_all_dated_rows():
+    logger = Logger(is_dated=True, tasks=2)
+    for _ in range(3):
+        new = logger.append(30)
+        assert [logger.learn(0), logger.learn(0), logger.learn(1)] == [new, [], new]
+    assert logger.worst_delta() == pytest.approx(1e-5, rel=1e-3)
+
+
+def live_randomly(seed: int) -> Logger:
+    rng = np.random.default_rng(seed)
+    logger = Logger(is_dated=seed % 2 > 0)
+    logger.append(20)
+    for _ in range(15):
+        logger.append(int(rng.choice([0, 15])))
+        logger.tasks = int(rng.choice([1, 1, 2]))
+        logger.is_full = rng.random() < 0.1
+        with suppress(StateError):
+            logger.suffer(rng.choice(EVENTS), rng)
+            logger.learn(int(rng.integers(2)), int(rng.integers(STEPS + 20)))
+    return logger
+
+
+@pytest.mark.long
+def test_no_history_lets_a_row_spend_more_than_the_promise(sized, monkeypatch):
+    deltas = [live_randomly(seed).worst_delta() for seed in range(sized(16, 300))]
+    assert max(deltas) <= 1.001e-5
+    assert np.median(deltas) > 9e-6, "the rows have to reach their limit"
+    monkeypatch.setattr(NewRows, "_has_unknown_lines", lambda _: False)
+    assert live_randomly(0).worst_delta() > 1e-4

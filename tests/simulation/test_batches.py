@@ -1,0 +1,124 @@
+"""README's private cluster learns by itself, batch after batch."""
+
+import shlex
+from functools import partial
+
+import attrs
+import numpy as np
+import pytest
+import trio
+
+from gossipfl.cluster.privacy import learner
+from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.learning.rehearsal.sums import Cells
+from gossipfl.protocol.wire.definitions import JobFrame
+from tests.simulation.cluster import Cluster, SteadyCluster, until
+from tests.simulation.readings import clouds
+from tests.simulation.test_growing import recognises, write
+from tests.simulation.test_private import PRIVATE, frames, others
+from tests.simulation.test_rehearsal import ALL, USUAL, cluster, knows_all, restart
+
+__all__ = ["cluster"]
+CONTINUAL = attrs.evolve(
+    PRIVATE,
+    schema=attrs.evolve(PRIVATE.schema, input_scale=[(0, 1)] * 2),
+    standardise="example",
+    continual=True,
+)
+
+
+def batches(device) -> dict:
+    privacy = device.status()["privacy"] if device.agent else None
+    return privacy["batches"][0] if privacy else {}
+
+
+def has_used(device, rows: int) -> bool:
+    return batches(device).get("used_rows", 0) >= rows
+
+
+async def test_three_devices_learn_later_rows_and_keep_the_class_of_a_gone_one(
+    cluster, autojump_clock
+):
+    def rows(name, states):
+        return {"data": write(cluster.folder / f"{name}.csv", *states, rows=400), "interval_s": 0.2}
+
+    teacher = cluster.found_by("a", **rows("a", ALL), target="state", privacy="epsilon=3")
+    second, third = (cluster.admit(name, **rows(name, USUAL)) for name in "bc")
+    async with cluster.open():
+        await until(lambda: batches(second).get("learning_rows"), within_s=100)
+        await restart(cluster, second)
+        await until(lambda: all(has_used(x, 350) for x in (teacher, second, third)), within_s=100)
+        assert second.status()["privacy"]["steps"] == 50
+        assert batches(second)["until"] == "they are 100"
+        await cluster.stop(teacher)
+        rows("b", USUAL[::-1])
+        write(cluster.folder / "c.csv", "it's blunt", rows=20)
+        await until(lambda: has_used(second, 700), within_s=200)
+        assert knows_all(second)
+        assert recognises(third, *ALL)
+        assert second.agent.context.privacy.book.account.count_batches() == 2
+        advice = " ".join(problem["advice"] for problem in third.status()["problems"])
+    assert "state=cutting,idle,jammed,it's blunt" in shlex.split(advice.split("`")[1])
+
+
+def test_the_first_model_has_no_number_of_the_first_rows(cluster, monkeypatch):
+    """Other rows give the same manifest, if the noised scales are the same."""
+    monkeypatch.setattr(
+        "gossipfl.operator.first_node.hidden_scales.noised_scales",
+        lambda readings, *_: [(10.0, 2.0)] * readings.shape[1],
+    )
+    schemas = []
+    for name in "ab":
+        path = cluster.folder / f"{name}.csv"
+        write(path, *USUAL)
+        path.write_text(path.read_text() + ",10,idle\n")
+        cluster.found_by(name, data=str(path), target="state", privacy="epsilon=3")
+        schemas.append(cluster.operator.manifest.schema)
+    assert schemas[0] == schemas[1]
+    assert schemas[0].knots
+
+
+async def test_a_run_by_hand_gets_the_whole_budget_as_before(autojump_clock, tmp_path, rng):
+    manifest = attrs.evolve(CONTINUAL, privacy=Privacy(epsilon=8))
+    readings = [clouds(rng, 50) for _ in range(8)]
+    cluster = SteadyCluster(tmp_path, readings, manifest=manifest)
+    first, second, *_ = cluster.devices
+    async with cluster.open():
+        await cluster.start(first, second)
+        await trio.sleep(20)
+        await first.running.take_release(cluster.course(1, steps=10, salt=b"by  hand"))
+        await trio.sleep(120)
+        assert second.status()["privacy"]["steps"] == 10
+        assert "release course" in batches(second)["until"]
+        assert not second.running.context.privacy.book.account.count_batches()
+
+
+async def live(path, readings) -> None:
+    cluster = Cluster(path, readings, manifest=CONTINUAL, interval_s=1.0)
+    async with cluster.open():
+        await cluster.start()
+        await trio.sleep(30)
+
+
+@pytest.mark.parametrize("is_control", [False, True], ids=["product", "control"])
+def test_messages_follow_from_noised_sums_alone(tmp_path, rng, sent, monkeypatch, is_control):
+    """The control rehearses what the node's real rows lack."""
+
+    def divide(cells, rows):
+        """Each device seems to have one class."""
+        counts = (len(rows), 0) if len(rows) > 100 else (0, len(rows))
+        return [np.full((count, 2), place - 0.5) for place, count in enumerate(counts)]
+
+    private = learner.PrivateLearner
+    monkeypatch.setattr(Cells, "divide", divide)
+    monkeypatch.setattr(private, "_add_gradients", lambda self, *_: np.ones(self.size))
+    # Signatures would differ each time, and with them the digests of summaries.
+    monkeypatch.setattr("os.urandom", bytes)
+    if is_control:
+        monkeypatch.setattr(private, "rehearse", private.rehearse_in_steps)
+        monkeypatch.setattr(private, "rehearse_in_steps", lambda *_: None)
+    readings = [clouds(rng, 80, share=1), clouds(rng, 160, share=0)]
+    pair = enumerate((readings, others(readings, rng)))
+    first, second = [frames(sent, partial(live, tmp_path / str(i), rows)) for i, rows in pair]
+    assert any(isinstance(message, JobFrame) and len(message.frame) > 100 for message in first)
+    assert (first == second) != is_control
