@@ -19,7 +19,8 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 
 # Where classes overlap, their frequencies on the device decide. So a drawn row counts only if
 # the shared model is this sure of it, and if it lies apart from the own rows.
-SURE: Final = 0.9
+# Weight decay keeps a small cluster below 0.9 even where it is always right.
+SURE: Final = 0.75
 # In logits.
 LEAD: Final = 1.0
 # Of all own rows, where all drawn ones have 1.
