@@ -35,6 +35,10 @@ class ArrayError(DataError, ValueError):
     """Arrays that an estimator cannot take: a ValueError too, as scikit-learn expects."""
 
 
+class UnclearResults(DataError):
+    """A folder has no labels until its owner answers a question about a file of results."""
+
+
 class TooFewRows(DataError):
     """A valid file that does not yet have enough rows for an example."""
 

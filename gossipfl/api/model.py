@@ -333,7 +333,7 @@ def load(
         decimal=","               the decimal mark
     Raises StateError, and ConfigError for wrong options.
     """
-    given = build(FileFormat, options, "load")
+    given = build(FileFormat, dict(options), "load")
     if path is not None and Path(path).suffix.lower() in FOREIGN:
         from gossipfl.standalone.imports.importing import import_model
 
@@ -382,9 +382,10 @@ def train(
     from gossipfl.standalone.spec import TrainSpec
     from gossipfl.tasks.manifests import extractor_hints
 
-    drop_ignored(options, "as_json", "file")
+    chosen = dict(options)
+    drop_ignored(chosen, "as_json", "file")
     layers = find_layers(model)
-    spec = read_options(TrainSpec, {**options, "model": layers.as_file() if layers else model})
+    spec = read_options(TrainSpec, {**chosen, "model": layers.as_file() if layers else model})
     if spec.task is not None:  # only the usual tasks need targets
         is_list = isinstance(data, list) and all(map(np.ndim, data))  # and not of addresses
         data = stacked(data) if is_list or is_panel(data) else data

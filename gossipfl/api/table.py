@@ -108,9 +108,10 @@ def read(
     options: the options of `gossipfl data show`, with underscores: separator=";", window=24.
     Raises ConfigError for wrong options, and DataError, which names the place in the file.
     """
-    drop_ignored(options, "as_json", "like")
+    chosen = dict(options)
+    drop_ignored(chosen, "as_json", "like")
     targets = (target,) if isinstance(target, str) else tuple(target or ())
-    spec = read_options(ModelSpec, {"target": targets, **options})
+    spec = read_options(ModelSpec, {"target": targets, **chosen})
     file = find_data(data)
     if isinstance(file, Arrays) or has_examples(file) or are_recordings(file, spec):
         if has_pictures(file):

@@ -96,10 +96,8 @@ def load_files(
     if not has_days and len({table.names for table in tables}) > 1:
         from gossipfl.data.results.tables import join_result_tables  # few folders have results
 
-        targets = selection.layout.targets if selection.layout else ()
-        if selection.target and selection.target not in targets:
-            targets = (selection.target,)
-        logs = join_result_tables(dict(zip(files, tables, strict=True)), targets, given)
+        by_path = dict(zip(files, tables, strict=True))
+        logs = join_result_tables(by_path, selection, given)
         tables = [*logs.values()]
         files = [*logs]
     if len(files) > 1 and has_days:

@@ -48,7 +48,7 @@ from gossipfl.data.schema_inference.outline import (
 )
 from gossipfl.data.sources import load_files
 from gossipfl.data.table import Column, Table, joined
-from gossipfl.errors import DataError
+from gossipfl.errors import DataError, UnclearResults
 from gossipfl.node.lesson_columns import LessonColumns, with_lessons
 from gossipfl.protocol.groups.ranges import Series, state_bytes
 from gossipfl.runtime.environment import RunBlocking
@@ -91,9 +91,7 @@ class Offering:
         """
         machines = config.machines.items()
         self._machines = {
-            name: _Machine(
-                name, own, recorders.get(name), schemas, LessonColumns(own, name, taught)
-            )
+            name: _Machine(name, own, recorders.get(name), schemas, taught)
             for name, own in machines
         }
         self._without = config.without
@@ -152,6 +150,7 @@ class Offering:
         for name in self._without if machines else ():
             if all(name in each.unmatched for each in machines):
                 yield f"--without {quote(name)} matches no column so far; check its spelling"
+        yield from (each.question for each in self._machines.values() if each.question)
 
     def read_table(self, machine: str) -> Table | None:
         """The rows that are outlined, or None if they cannot be read. It blocks.
@@ -208,9 +207,10 @@ class _Machine:
         config: NodeConfig,
         recorder: "Recorder | None",
         schemas: Callable[[], Collection[Schema]],
-        lessons: LessonColumns,
+        taught: Callable[[], Collection[Sequence[str]]],
     ) -> None:
-        self.lessons = lessons
+        self.lessons = LessonColumns(config, name, taught)
+        self._taught_targets = taught
         self.taught = Outline()  # of the lessons, unless these are all rows
         self._lesson_bytes = 0
         self._config = config
@@ -226,6 +226,7 @@ class _Machine:
         self._renamed = config.format.columns
         self._targets: tuple[str, ...] = ()
         self.marks: dict[str, tuple[str, float]] = {}
+        self.question = ""  # about a file of results
         self.withheld: list[str] = []  # columns whose texts look like names
         # Names that no column has had so far. Lessons are stored without them.
         self.unmatched = [] if config.has_only_calls else [*config.without]
@@ -284,9 +285,15 @@ class _Machine:
                 # A log that was emptied goes on without its header, which training has stored.
                 headers = FormatFile(self._format_path, data).load().headers
                 given = given.after(KnownFormat(headers=headers))
-                table = open_file(data, given, layout=_layout(self._schemas(), given), words=words)
+                layout = _layout(self._schemas(), given)
+                names = (name for task in self._taught_targets() for name in task)
+                targets = tuple(dict(given.columns).get(name) or name for name in names)
+                table = open_file(data, given, layout=layout, words=words, targets=targets)
             else:
                 table = None
+        except UnclearResults as error:
+            self.question = str(error)
+            return None
         except DataError:  # the file or the first row is still to come
             return None
         if table is None:

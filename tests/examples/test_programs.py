@@ -18,6 +18,12 @@ def test_a_messy_file_is_learnt_and_a_later_one_predicted(run: Run, folder: Path
 
 
 @pytest.mark.long
+def test_a_node_learns_inside_an_asyncio_program(run: Run) -> None:
+    degrees, _ = after(run("python thermostat_asyncio.py"), "the setpoint is").split()
+    assert 20 <= float(degrees) <= 22
+
+
+@pytest.mark.long
 def test_a_history_of_home_assistant_predicts_a_setpoint(run: Run) -> None:
     _, degrees = run("sh home-assistant.sh").splitlines()[-1].split(",")
     assert 14 < float(degrees) < 25

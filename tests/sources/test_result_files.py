@@ -120,11 +120,19 @@ def data(tmp_path):
         ("time,moisture", "{at},{value}\n{at},{value}"),
     ],
 )
+@pytest.mark.long
 def test_an_export_is_taken_as_it_comes(data, way, header, line):
     write_lab(data / "lab.csv", header, line)
     results, text = way(data)
     assert results == RIGHT, text
     assert "in UTC, from 07 Jun 2026 10:00 to 14 Jun 2026 10:00" in text
+
+
+def test_a_file_of_results_can_be_larger_than_each_log(data, way):
+    write_log(data / "log.csv", rows=range(100))
+    write_log(data / "next.csv", rows=range(100, 200))
+    write_lab(data / "lab.csv", "time,moisture,fat,ash", "{at},{value},1.5,2.5", range(200))
+    assert way(data)[0] == {row: row + 0.5 for row in range(200)}
 
 
 def test_a_workbook_is_imported(data):

@@ -19,11 +19,10 @@ _REPEATED_MAX: Final = 0.1
 
 def fold_late_lines(table: Table, selection: Selection) -> tuple[Table, list["Result"]]:
     """The table with the values of such lines in their rows, and the lines, with written times."""
-    target = table.find(selection.target) if selection.target else None
+    names = selection.late_targets
+    target = table.find(names[0]) if names else None
     if target is None or selection.every_row or (selection.names or ()).count(target.name) > 1:
         return table, []
-    # The selection of a model sets all its targets apart.
-    names = selection.apart if selection.names and selection.apart else (target.name,)
     targets = [column for column in map(table.find, names) if column is not None]
     is_bare = _find_bare(table, targets)
     _, clock = join_clock(table) if is_bare.any() else (table, None)

@@ -91,4 +91,5 @@ def overlaid(saved: FileFormat, given: FileFormat) -> FileFormat:
             settings[key] = (*kept, *option)
         else:
             settings[key] = own if option is None else option
-    return FileFormat(**settings, known=given.known, before_s=given.before_s)
+    names = saved.machine_names
+    return FileFormat(**settings, known=given.known, before_s=given.before_s, machine_names=names)

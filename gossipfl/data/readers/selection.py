@@ -22,6 +22,7 @@ class Selection:
     optional: names of further columns that are read if the file has them, and are no inputs.
     mentioned: other names that the user expects. Logs have two sets of names.
     target: column to predict, if known. It distinguishes a log of changes from a table.
+    targets: those that late results can be for, if there is no `target` yet.
     every_row: whether a row counts even if most or all of its cells are empty.
     resampling: of logs of changes. None gives each row the latest readings.
     keeps_rows: whether the model has learnt from a row for each message of a log.
@@ -33,6 +34,7 @@ class Selection:
     words: tuple[str, ...] = ()
     apart: tuple[str, ...] = ()
     target: str | None = None
+    targets: tuple[str, ...] = ()
     exact: tuple[str, ...] = ()
     readings: tuple[str, ...] = ()
     switches: tuple[str, ...] = ()
@@ -43,6 +45,14 @@ class Selection:
     keeps_rows: bool = False
     is_new: bool = False
     layout: "Layout | None" = None
+
+    @property
+    def late_targets(self) -> tuple[str, ...]:
+        """The columns that files of results, and late lines of a log, can fill."""
+        if self.target:
+            # The selection of a model sets all its targets apart.
+            return self.apart if self.names and self.target in self.apart else (self.target,)
+        return self.layout.targets if self.layout and not self.targets else self.targets
 
     @property
     def likely(self) -> tuple[str, ...]:

@@ -101,5 +101,5 @@ def _has_several_machines(column: Column) -> bool:
     first, second = column.words[:2]
     if _MACHINES.search(name_words(column.name)):
         return len(column.words) < len(column) or not first.isdecimal()  # lines can be numbered
-    turns = np.count_nonzero(np.diff(column.values))
+    turns = int(np.count_nonzero(np.diff(column.values)))
     return first[:1].isalpha() and is_of_sibling(second, first) and turns > 2 * len(column.words)

@@ -1,6 +1,6 @@
 """Joins the files of results in a folder with its logs, for commands that read it once."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -9,27 +9,32 @@ from attrs import evolve
 
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.log_clock import clock_of_log
-from gossipfl.data.cleaning.timeline import order_all
+from gossipfl.data.cleaning.timeline import join_clock, order_all
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Doubt
+from gossipfl.data.readers.selection import Selection
 from gossipfl.data.results.lines import names_in
 from gossipfl.data.results.matching import Result, find_owners, find_rows, with_results
-from gossipfl.data.results.reader import ResultFile, combine, result_columns
+from gossipfl.data.results.reader import RESULT, ResultFile, combine, result_columns
 from gossipfl.data.table import Table
-from gossipfl.errors import DataError
+from gossipfl.errors import DataError, UnclearResults
 
 Logs = dict[Path, Table]
 
 
-def join_result_tables(tables: Logs, targets: Sequence[str], given: FileFormat) -> Logs:
+def join_result_tables(tables: Logs, selection: Selection, given: FileFormat) -> Logs:
     """The logs among the tables of a folder, with the results of the others.
 
     Without known targets, a table of results has one column beside its times.
-    Raises DataError with a question about the results, if the logs have no target without them.
+    Raises UnclearResults if the logs have no target without them.
     """
-    largest = max(tables.values(), key=lambda table: len(table) * len(table.columns))
+    targets = selection.late_targets
+    largest = _find_log([*tables.values()], selection)
     singles = (names for names in map(_readings, tables.values()) if len(names) == 1)
-    names = targets or next(singles, [])
+    others = [table for table in tables.values() if table is not largest]
+    # Of the targets of several tasks, a laboratory can have only some.
+    present = [name for name in targets if any(table.find(name) is not None for table in others)]
+    names = present or targets[:1] or next(singles, [])
     inputs = _inputs(largest, names)
     if not names or not inputs:
         return tables
@@ -52,9 +57,29 @@ def join_result_tables(tables: Logs, targets: Sequence[str], given: FileFormat) 
     # Predictions do not read the target.
     is_needed = any(result_columns(tables[file.path].names, names) for file in files)
     if questions and is_needed and not any(_has_values(log, names[0]) for log in logs.values()):
-        raise DataError(questions[0])
+        raise UnclearResults(questions[0])
     path, first = next(iter(logs.items()))
     return logs | {path: first.replaced(first.columns, *notes)} if is_needed else logs
+
+
+def _find_log(tables: list[Table], selection: Selection) -> Table:
+    """The longest of the kind with the most times. A laboratory's file can have more cells."""
+    targets = selection.late_targets
+    if not targets:
+        return max(tables, key=lambda table: len(table) * len(table.columns))
+    known = selection.layout.inputs if selection.layout else ()
+    times = Counter[tuple[str, ...]]()
+    for table in tables:
+        _, clock = join_clock(table)
+        times[table.names] += 0 if clock is None else len(np.unique(clock.values))
+
+    def rank(table: Table) -> tuple[int, ...]:
+        has_known = any(table.find(name) is not None for name in known)
+        has_inputs = bool(_inputs(table, [*targets, RESULT]))
+        lacks_target = not result_columns(table.names, targets[:1])
+        return has_known, has_inputs, times[table.names], lacks_target, len(table)
+
+    return max(tables, key=rank)
 
 
 def _join_files(
@@ -103,7 +128,7 @@ def _join(
     owners = np.append(find_owners(times, results), -1)[places]
     header = (*log.header, *(name for name in targets if not find_name(name, log.header)))
     log = evolve(with_results(log, targets, results, owners), header=header)
-    return log, [results[place].since_s for place in np.flatnonzero(ends > firsts)]
+    return log, [results[place].since_s for place in np.flatnonzero(ends > firsts).tolist()]
 
 
 def _readings(table: Table) -> list[str]:

@@ -23,11 +23,14 @@ def open_file(
     choices: Choices = NO_CHOICES,
     layout: Layout | None = None,
     words: tuple[str, ...] = (),
+    targets: tuple[str, ...] = (),
 ) -> Table:
-    """All rows in order. Raises DataError.  layout, words: see `Selection`."""
+    """All rows in order. Raises DataError.  layout, words, targets: see `Selection`."""
     with file_errors(path):
         how = Resampling(kinds=tuple(choices.all_kinds.items()), zone=given.zone)
-        selection = Selection(resampling=how, is_new=True, layout=layout, words=words)
+        selection = Selection(
+            resampling=how, is_new=True, layout=layout, words=words, targets=targets
+        )
         table, _ = load(path, selection, given, grid_of(choices))
         return arrange(table, given).table
 

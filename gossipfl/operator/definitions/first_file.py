@@ -73,15 +73,19 @@ def _make_manifest(
         if not others:
             raise TooFewRows(ONE_CLASS.format(target=target, label=label[:60]))
     if options.get("privacy") or options.get("secure_aggregation"):
-        texts = [each for each in _text_columns(path, machine) if not find_name(each, [target])]
+        texts = [
+            each for each in _text_columns(path, machine, target) if not find_name(each, [target])
+        ]
         options = {**options, "without": (*options.get("without", ()), *texts)}
     return derive_from_file(name, options, path, given=machine.format, classes=others)
 
 
-def _text_columns(path: Path, machine: NodeConfig) -> list[str]:
+def _text_columns(path: Path, machine: NodeConfig, target: str) -> list[str]:
     """Those whose texts a model would contain, although their owner has not disclosed them."""
     with suppress(DataError):  # it is no table, or the proposal names the problem
-        table, _ = with_cluster_names(open_file(path, machine.format), machine.format)
+        own = dict(machine.columns).get(target) or target
+        written = open_file(path, machine.format, targets=(own,) if own else ())
+        table, _ = with_cluster_names(written, machine.format)
         texts = (each for each in table.columns if each.kind == "words" and each.name)
         return [x.name for x in texts if not (x.is_disclosed or is_flag(used_words(x)))]
     return []

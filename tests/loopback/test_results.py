@@ -1,0 +1,66 @@
+"""A running node takes a laboratory's results for its machine and for lots, and gives them up."""
+
+import pytest
+
+import gossipfl
+from tests.loopback.test_calls import PATIENCE_S, QUICK, label, until
+from tests.sources.test_result_files import PLAIN, TWO_DRYERS, in_utc, write_lab, write_log
+
+__all__ = ["in_utc"]  # a fixture
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+
+
+def test_a_first_node_asks_about_its_only_results(tmp_path):
+    data = tmp_path / "data"
+    data.mkdir()
+    write_log(data / "log.csv")
+    write_lab(data / "lab.csv", *TWO_DRYERS)
+    settings = {"data": data, "target": "moisture", **QUICK}
+    with pytest.raises(gossipfl.DataError, match="which lines are for this machine"):
+        gossipfl.Node(tmp_path / "unnamed", **settings).start()
+    events = []
+    with gossipfl.Node(tmp_path / "kiln", machine=["kiln"], on_event=events.append, **settings):
+        until(lambda: "which lines are for this machine" in str(events))
+
+
+def test_imports_results_and_lots_can_be_withdrawn(tmp_path):
+    data = tmp_path / "data"
+    state = tmp_path / "state"
+    data.mkdir()
+    write_log(data / "log.csv", "+02:00")
+    lines = "{at}+02:00,dryer1,{value}\n{at}+02:00,dryer2,7"
+    write_lab(data / "earlier.csv", "time,machine,moisture", lines, range(1, 200, 2))
+    path = tmp_path / "lab.csv"
+    with gossipfl.Node(state, data=data, target="moisture", machine=["dryer1"], **QUICK) as node:
+        node.wait(1, PATIENCE_S)
+        write_lab(path, *PLAIN)
+        assert "which time zone" in label(state, "--import", str(path))
+        with pytest.raises(gossipfl.DataError, match="which time zone"):
+            node.learn(9, time="2026-06-07T10:00")
+        write_lab(path, "time,machine,moisture", lines)
+        assert "learns 8 of 8" in label(state, "--import", str(path))
+        node.learn(9, time="2026-06-07T10:00+02:00")
+        assert "7 results are withdrawn" in label(state, "--withdraw", str(path))
+        corrected = "--withdraw", "moisture", "--since", "2026-06-07 08:00"
+        assert "1 result is withdrawn" in label(state, *corrected)
+        assert "no such result" in label(state, *corrected)
+        check_lot(node)
+
+
+def test_a_lot_and_its_withdrawal_need_no_model(tmp_path):
+    with gossipfl.Node(tmp_path / "state", target="moisture", **QUICK) as node:
+        check_lot(node)
+
+
+def check_lot(node):
+    for flow in (3, 4, 4):
+        node.ask({"flow": flow, "pressure": 1}, id="lot")
+    assert node.learn(30, id="lot")["rows"] == node.learn(40, id="lot")["rows"] == 2
+    assert node.withdraw(id="lot").endswith(" 2")
+    with pytest.raises(gossipfl.DataError, match="no such result"):
+        node.withdraw(id="lot")
+    assert node.learn(4, id="lot")["rows"] == 2
