@@ -325,9 +325,9 @@ class ClusterSpec:
     privacy: str | None = setting(
         None,
         "Differential privacy: limit of what other members can learn about one row, such as "
-        "epsilon=3. Smaller: safer and less accurate. The nodes share noise, and train after "
-        "`gossipfl release course`. With epsilon=8,alone each node adds all the noise itself, and "
-        "trains at once. Default: no limit.",
+        "epsilon=3. Smaller: safer and less accurate. Each node learns each batch of new rows with "
+        "noise. epsilon=3,alone also refuses runs in which nodes share their noise. "
+        "Default: no limit.",
         metavar="TERMS",
     )
     secure_aggregation: bool = switch(

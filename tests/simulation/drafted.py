@@ -131,6 +131,8 @@ class Drafted:
         monkeypatch.setattr("gossipfl.sources.folder.is_still", _is_still)
         # Virtual time would not wait for a thread.
         monkeypatch.setattr(alone, "run_in_thread", run_inline)
+        noise = np.random.default_rng(0).bytes
+        monkeypatch.setattr("gossipfl.operator.first_node.hidden_scales.urandom", noise)
         self.folder, self.machines = folder, list[Machine]()
         self.operator = Operator.create(
             folder / "operator", joined or Draft.of(MANIFEST.cluster, {})

@@ -113,7 +113,7 @@ def test_messages_follow_from_noised_sums_alone(tmp_path, rng, sent, monkeypatch
     monkeypatch.setattr(Cells, "divide", divide)
     monkeypatch.setattr(private, "_add_gradients", lambda self, *_: np.ones(self.size))
     # Signatures would differ each time, and with them the digests of summaries.
-    monkeypatch.setattr("os.urandom", bytes)
+    monkeypatch.setattr("gossipfl.protocol.security.xeddsa.randombytes", bytes)
     if is_control:
         monkeypatch.setattr(private, "rehearse", private.rehearse_in_steps)
         monkeypatch.setattr(private, "rehearse_in_steps", lambda *_: None)

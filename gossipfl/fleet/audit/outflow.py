@@ -80,7 +80,9 @@ FLOWS: Final = (
          "nodes beside the signing key, and then all members", "JobFrame DefinitionUpdate",
          "texts", Need.GROWTH),
     Flow("Names, units, classes, medians, quantiles and scales of its first rows, and texts that "
-         "do not look like names; with a protection, only the texts that --columns names",
+         "do not look like names; with a protection, only the texts that --columns names, and "
+         "since release 0.9 no numbers of a table for classes or values but noised means and "
+         "deviations",
          "all members", "DefinitionUpdate", need=Need.FOUNDER),
     Flow("That it has an open question, or that its labels or answers are in doubt", _WATCHERS,
          "Vitals Report", "scores"),
@@ -211,7 +213,7 @@ def _released_to(flow: Flow) -> str:
 
 def write_table() -> str:
     """The table of SECURITY.md, in Markdown."""
-    private = Protection(Privacy(epsilon=1))
+    private = Protection(Privacy(epsilon=1), is_continual=True)
     columns = Protection(), private, Protection(secure_aggregation=True, is_continual=True)
     lines = [
         "| what | to whom | ordinary | `--privacy` | `--secure-aggregation` | carried by |",
