@@ -44,11 +44,13 @@ def running_member(operator: Operator) -> Path | None:
 
 
 async def unlabelled_devices(operator: Operator) -> list[str]:
-    """`GroupStatus.unlabelled` of that member; empty if none answers."""
+    """Those of which that member knows that they have too few labelled rows."""
     with suppress(StateError):
         if state := running_member(operator):
             status = await ask(state / "status.sock", "status")
-            return list((status.get("group") or {}).get("unlabelled", ()))
+            group = status.get("group") or {}
+            mates = [name for name, why in group.get("waits_for", {}).items() if why == "no_rows"]
+            return [*group.get("unlabelled", ()), *mates]
     return []
 
 

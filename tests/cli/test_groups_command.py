@@ -297,6 +297,6 @@ def test_it_names_the_devices_without_which_a_group_cannot_train(ok, run, monkey
     monkeypatch.setattr("gossipfl.cli.release.unlabelled_devices", unlabelled)
     ok(*SMALL)
     admit("abcdefg")
-    result = run(*RELEASE, "--group", "a,b,c", "--group", "d,e,f,g")
-    assert "group 1 cannot train while there are too few labelled rows on a." in result.stderr
-    assert "group 2" not in result.stderr
+    *_, errors = run(*RELEASE, "--group", "a,b,c", "--group", "d,e,f,g")
+    assert "group 1 cannot train while there are too few labelled rows on a." in errors
+    assert "group 2" not in errors

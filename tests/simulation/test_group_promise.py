@@ -74,7 +74,7 @@ class Witness:
         self._sizes[seat.session.digest] = seat.size
         self.updates[seat.session.digest][seat.place], self._used = tuple(self._used), [0, 0.0]
 
-    def _note_statistics(self, share, seat, _):
+    def _note_statistics(self, share, seat, *_):
         call, key = (seat.census.group, seat.census.edition, share.tag), self._keys[seat]
         # A known limit: a device that was wiped cannot repeat its number of rows in another group.
         has_forgotten = key in self.wiped and seat.census.edition == 1

@@ -35,7 +35,7 @@ def added(monkeypatch):
     """For each manifest and seat, the statistics that went into its shares."""
     found = defaultdict(list)
 
-    def note(_, seat, __):
+    def note(_, seat, __, _sums):
         found[seat.terms.manifest_id, seat.place].append(seat.census.numbers)
 
     monkeypatch.setattr(Seat, "share_statistics", followed_by(Seat.share_statistics, note))

@@ -38,7 +38,7 @@ def pack_sums(layout: Layout, sums: Exact | None, random_bytes: Callable[[int], 
     if sums is None:
         return random_bytes(sums_bytes(layout))
     units = np.nan_to_num(sums / UNIT).clip(-NUMBER_MAX, NUMBER_MAX)
-    return np.rint(units).astype(_NUMBER).tobytes()
+    return bytes(np.rint(units).astype(_NUMBER).data)
 
 
 def mask_sums(packed: bytes, masks: Masks, digest: bytes) -> bytes:

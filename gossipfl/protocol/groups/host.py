@@ -55,7 +55,7 @@ class Host:
         self.totals: Totals | None = None
         self.sums = 0
         self.rehearsed: tuple[bytes, ...] = ()
-        self._in_session = self.rehearsed
+        self._in_session: tuple[bytes, ...] = ()
         self._guard = ResidualGuard()
         self._gather()
 

@@ -154,7 +154,7 @@ def test_a_strong_weight_decay_does_not_make_the_model_swing() -> None:
     wide = np.tile(clouds().features, 8)
     options = {"rounds": 200, "evaluate_every": 200, "hidden": (32,), "weight_decay": 0.05}
     done = gossipfl.simulate((wide, clouds().targets), 3, secure_aggregation=True, **options)
-    assert np.linalg.norm(done.shared_models[0].parameters) < 0
+    assert np.linalg.norm(done.shared_models[0].trained.parameters) < 3  # 3.7 if it swings
 
 
 def test_the_scale_of_groups_is_that_of_all_rows() -> None:
