@@ -13,7 +13,7 @@ from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.fleet.words import in_zone, stretch
 from gossipfl.monitoring.teaching.asking import ask_labels, zone_of_result
-from gossipfl.monitoring.teaching.log_file import read_log, write_log
+from gossipfl.monitoring.teaching.log_file import has_fault_columns, read_log, write_log
 from gossipfl.monitoring.teaching.times import parse_correction, parse_stretch
 from gossipfl.standalone.local_zone import local_zone
 from gossipfl.tasks.teaching.labels import Label
@@ -252,6 +252,8 @@ def _import(
 
         if import_results(state, source, only, ask_labels(state, "labels", machine=only)["models"]):
             return
+    elif word is None and source.is_file() and not has_fault_columns(source):
+        print_note("a file of results needs a running node whose model takes results")
     path = Path("/dev/stdin") if str(source) == "-" else source
     own = [only] if only else machines
     lines = read_log(path, time.time(), word, [*machines, *own])

@@ -31,8 +31,10 @@ def test_imports_results_and_lots_can_be_withdrawn(tmp_path):
     data = tmp_path / "data"
     state = tmp_path / "state"
     data.mkdir()
-    write_log(data / "log.csv", "+02:00")
-    lines = "{at}+02:00,dryer1,{value}\n{at}+02:00,dryer2,7"
+    write_lab(
+        data / "log.csv", "time,flow,pressure", "{at}+02:00,1{at:%H}.5,{later:%I}.2", range(200)
+    )
+    lines = "{at}+02:00,dryer1,1{at:%H}.5\n{at}+02:00,dryer2,7"
     write_lab(data / "earlier.csv", "time,machine,moisture", lines, range(1, 200, 2))
     path = tmp_path / "lab.csv"
     with gossipfl.Node(state, data=data, target="moisture", machine=["dryer1"], **QUICK) as node:
