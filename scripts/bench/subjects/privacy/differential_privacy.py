@@ -45,6 +45,7 @@ from gossipfl.tasks.reading import read
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.figures import Figures, measure_parts, progress, small
+from scripts.bench.subjects.privacy.batches import attack_batches
 from scripts.bench.subjects.privacy.eavesdropping import attack, invert
 
 NODES = 16
@@ -69,6 +70,7 @@ ATTACKS: list[tuple[str | None, int]] = [
     ("epsilon=3,alone", 0),
 ]
 BLIND = 0.9  # an attack that finds less in an open mesh proves nothing about a private one
+CHANCE = 0.55  # guessing has 0.5, with a standard error below 0.02
 TRAFFIC_MAX = 1.2
 RATIO_MAX = 1.5
 # (sigma, steps, epsilon) of Google's dp-accounting 0.6.0, as in the tests of the accountant
@@ -195,6 +197,18 @@ def attacks(figures: Figures, quick: bool) -> None:
         figures.add(f"attack-{name}-found", found, "%", "<=", most, runs=len(outcomes))
 
 
+def batches(figures: Figures, quick: bool) -> None:
+    """The attack over several batches. Without noise, it has to exceed the limit by far."""
+    progress("attack: batches")
+    count = small(6 if quick else 24, 2)
+    most = round(NormalDist().cdf(exposed("epsilon=3", 0) / math.sqrt(2)), 3)
+    areas = attack_batches(count, 0)
+    figures.add("attack-batches-auc", areas.own, "AUC", "<=", most)
+    figures.add("attack-later-batches-auc", areas.later, "AUC", "<=", CHANCE)
+    control = attack_batches(count, 0, has_noise=False)
+    figures.add("attack-batches-without-noise-auc", control.own, "AUC", ">=", BLIND)
+
+
 def reconstruction(figures: Figures, quick: bool) -> None:
     """Reconstructs the inputs of nodes with four rows each, in an open mesh and a private one."""
     most = round(NormalDist().cdf(exposed("epsilon=3", 0) / math.sqrt(2)), 3)
@@ -285,6 +299,7 @@ def main() -> None:
             "watch": watch,
             "traffic": traffic,
             "attacks": attacks,
+            "batches": batches,
             "reconstruction": reconstruction,
             "gradients": gradients,
             "accountant": accountant,
