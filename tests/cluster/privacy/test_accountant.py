@@ -30,6 +30,13 @@ def test_epsilon_equals_that_of_another_accountant(sigma, steps, epsilon):
     assert epsilon_of(math.sqrt(steps) / sigma) == pytest.approx(epsilon, rel=1e-3)
 
 
+def test_scales_sums_and_steps_add_up_as_in_that_accountant():
+    """The noises of a first device's first batch with five columns, and how often each occurs."""
+    noises = {13.9059: 25, 7.181: 1, 4.3303: 1, 6.4229: 1, 13.1106: 50}
+    spent = sum(count / sigma**2 for sigma, count in noises.items())
+    assert epsilon_of(math.sqrt(spent)) == pytest.approx(3.0000076, rel=1e-4)
+
+
 @pytest.mark.parametrize("epsilon", [0.1, 1, 3, 8, 10])
 def test_delta_equals_the_integral_that_defines_it(epsilon):
     mu = mu_of(epsilon, 1e-4)
