@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 import numpy as np
-from attrs import Factory, define, evolve, frozen
+from attrs import Factory, astuple, define, evolve, frozen
 
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Flags
@@ -16,6 +16,7 @@ from gossipfl.tasks.forecasting.holdout import ForecastHoldout
 from gossipfl.tasks.holdout import Holdout
 from scripts.bench.common.figures import progress
 from scripts.bench.subjects.fleets.cloud import cloud_errors
+from scripts.bench.subjects.fleets.rival import rival_errors
 
 # Errors that differ by less are equal: 2 points for classes, and 2 % for values.
 MARGIN: Final = 0.02
@@ -104,7 +105,10 @@ def error_ratio(errors: Exact, others: Exact, *, is_share: bool) -> float:
 
 @frozen
 class Errors:
-    """f64[devices] each.  lone: of a node without any neighbour.  cloud: see cloud.py."""
+    """f64[devices] each.  lone: of a node without any neighbour.  cloud: see cloud.py.
+
+    rival, ridge, trees: see rival.py.
+    """
 
     names: Sequence[str]
     is_share: bool
@@ -113,6 +117,14 @@ class Errors:
     pooled: Exact
     lone: Exact
     cloud: Exact
+    rival: Exact
+    ridge: Exact
+    trees: Exact
+
+    @property
+    def beside_rival(self) -> "Errors":
+        """The same, with the stronger rival in the place of `gossipfl train`."""
+        return evolve(self, alone=self.rival)
 
     def ratio(self, errors: Exact) -> float:
         """These errors divided by those alone."""
@@ -126,7 +138,7 @@ class Errors:
     def of(self, names: Sequence[str]) -> "Errors":
         """Those of some devices."""
         kept = [self.names.index(name) for name in names]
-        columns = self.alone, self.together, self.pooled, self.lone, self.cloud
+        _, _, *columns = astuple(self, recurse=False)
         return Errors(names, self.is_share, *(each[kept] for each in columns))
 
 
@@ -135,21 +147,24 @@ class Measurer:
     """Trains each holdout alone only once, for all cases.
 
     has_controls: whether to measure pooled rows and lone nodes. Otherwise their errors are NaN.
-    cloud: the Python that fits the trees. Without it, their errors are NaN.
+    cloud, rival: the Python that fits these models. Without it, their errors are NaN.
     """
 
     fleet: Fleet
     rounds: int
     has_controls: bool = True
     cloud: Path | None = None
-    _apart: dict[Holdout, tuple[float, float]] = Factory(dict)
+    rival: Path | None = None
+    _apart: dict[Holdout, tuple[float, ...]] = Factory(dict)
 
     def everyone(self, holdouts: Holdouts) -> Errors:
         """All devices have these rows."""
+        self._measure_apart(holdouts)
         return self._collect(dict(self._run(holdouts, [*holdouts])))
 
     def every_second(self, short: Holdouts) -> Errors:
         """Every second device has these rows and is judged. Two runs judge all."""
+        self._measure_apart(short)
         found = dict[str, tuple[float, ...]]()
         for judged in ([*short][::2], [*short][1::2]):
             holdouts = {**self.fleet.holdouts, **{name: short[name] for name in judged}}
@@ -163,22 +178,26 @@ class Measurer:
         progress(f"together and pooled, {sum(each.rows for each in parts):,} rows")
         together = train_together(self.fleet, parts, self.rounds)
         pooled = train_pooled(self.fleet, parts) if self.has_controls else [None] * len(parts)
-        progress(f"{len(judged)} devices alone")
         cloud = cloud_errors(self.cloud, parts) if self.cloud else [np.nan] * len(parts)
         for place, (name, holdout) in enumerate(holdouts.items()):
             if name in judged:
-                alone, lone = self._by_itself(holdout)
+                alone, lone, *rivals = self._apart[holdout]
                 errors = (self._error(holdout, each[place]) for each in (together, pooled))
-                yield name, (alone, *errors, lone, cloud[place])
+                yield name, (alone, *errors, lone, cloud[place], *rivals)
 
-    def _by_itself(self, holdout: Holdout) -> tuple[float, float]:
-        if holdout not in self._apart:
-            alone = train_alone(self.fleet, holdout)
+    def _measure_apart(self, holdouts: Holdouts) -> None:
+        new = [holdout for holdout in holdouts.values() if holdout not in self._apart]
+        if not new:
+            return
+        progress(f"{len(new)} devices alone")
+        trained = {holdout: train_alone(self.fleet, holdout) for holdout in new}
+        rivals = rival_errors(self.rival, self.fleet, trained) if self.rival else {}
+        for holdout, alone in trained.items():
             lone = None
             if self.has_controls:
                 (lone,) = train_together(self.fleet, [holdout], self.rounds)
-            self._apart[holdout] = self._error(holdout, alone), self._error(holdout, lone)
-        return self._apart[holdout]
+            errors = self._error(holdout, alone), self._error(holdout, lone)
+            self._apart[holdout] = *errors, *rivals.get(holdout, [np.nan] * 3)
 
     def _error(self, holdout: Holdout, model: TrainedModel | None) -> float:
         if model is None:

@@ -13,14 +13,20 @@ Errors of classes count as at least 5 %. A device is worse off if its error is 2
 2 points for classes. Forecasts, the cloud and the controls take long, so they have only the first
 random seed.
 
+"rival" is the error of the best of `gossipfl train`, ridge regression and extra trees on the
+device's own rows, chosen on its validation rows. "beside" divides the cluster's error by that.
+
 The untouched fleets run only if --only names them. Never choose a setting by their results.
 """
 
+import argparse
 import math
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice
+from pathlib import Path
 from statistics import fmean, geometric_mean
 from typing import Final
 
@@ -33,8 +39,16 @@ from gossipfl.lab.gains.fleet import Fleet, read_fleet
 from gossipfl.runtime.kernels import prepare_model
 from gossipfl.standalone.spec import TrainSpec
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, small
-from scripts.bench.subjects.fleets.cases import Errors, Measurer, always_young, shortened, with_gap
+from scripts.bench.subjects.fleets.cases import (
+    Errors,
+    Holdouts,
+    Measurer,
+    always_young,
+    shortened,
+    with_gap,
+)
 from scripts.bench.subjects.fleets.cloud import cloud_python
+from scripts.bench.subjects.fleets.marked import Marked, find_marked
 from scripts.bench.subjects.fleets.sources import (
     FLEETS,
     GROUPS,
@@ -52,37 +66,79 @@ YOUNG: Final = "three days"
 # A case -> the highest mean ratio, and the highest percentage of devices that are worse off.
 TARGETS: Final = {"all": (0.97, 25), "few": (0.96, 30), "newcomer": (0.91, 15), "unmet": (0.91, 15)}
 WORST_MAX: Final = 1.10
-HEADINGS: Final = "train", "together", "ratio", "cloud", "pooled", "lone", "worse"
+# Beside the stronger rival, in each case.
+RIVAL_MAX: Final = 1.0
+# The group of the fleets of all folders of --marked.
+MARKED: Final = "marked"
+HEADINGS: Final = (
+    *("train", "rival", "together", "ratio", "beside"),
+    *("ridge", "trees", "cloud", "pooled", "lone", "worse"),
+)
 # A fleet -> its errors for each random seed. The first ones have the controls.
 Runs = Mapping[str, Sequence[Errors]]
 
 
-def main() -> None:
-    fleets = small(FLEETS, MADE_UP)
-    groups: Mapping[str, Sequence[str]] = small(GROUPS, {"tuning": ("classes",)})
+def _read_options(names: Sequence[str]) -> argparse.Namespace:
     parser = make_parser(__doc__, f"{QUICK_DEVICES} devices of three fleets, in fewer rounds")
     parser.add_argument(
-        "--only", action="append", choices=[*groups, *fleets], help="a group or a fleet; repeatable"
+        "--only", action="append", default=[], choices=names, help="a group or a fleet; repeatable"
+    )
+    parser.add_argument(
+        "--marked",
+        action="append",
+        default=[],
+        type=Path,
+        metavar="FOLDER",
+        help="a group of other fleets, as marked.py describes them; repeatable",
     )
     parser.add_argument("--seeds", type=int, default=1, help="number of random seeds")
     parser.add_argument(
         "--controls", action="store_true", help="also train on pooled rows, and run lone nodes"
     )
+    parser.add_argument("--no-cloud", action="store_true", help="leave out the cloud")
     asked = parser.parse_args()
+    if not all(map(find_marked, asked.marked)):
+        parser.error("a folder of --marked has no FLEET/set.json")
+    return asked
+
+
+def _measure(
+    name: str, source: Source | Path, seed: int, asked: argparse.Namespace
+) -> Iterator[tuple[str, Errors]]:
+    devices = QUICK_DEVICES if asked.quick else None
+    python = cloud_python() if isinstance(source, Path) or source.is_table else None
+    make_measurer = partial(
+        Measurer,
+        rounds=QUICK_ROUNDS if asked.quick else ROUNDS,
+        has_controls=(asked.controls or SMOKE) and not seed,
+        cloud=None if seed or asked.no_cloud else python,
+        rival=python,
+    )
+    if isinstance(source, Path):
+        fleet, few = Marked.read(source, devices).prepare(seed)
+        yield from _measure_with(make_measurer(fleet), few)
+    elif not (source.is_forecast and seed):
+        yield from measure_cases(make_measurer(read_source(name, source, seed, devices)), source)
+
+
+def main() -> None:
+    fleets = dict[str, Source | Path](small(FLEETS, MADE_UP))
+    groups = dict[str, Sequence[str]](small(GROUPS, {"tuning": ("classes",)}))
+    asked = _read_options([*groups, *fleets])
     usual = [name for name in fleets if name not in UNTOUCHED]
-    chosen = asked.only or (small(QUICK_FLEETS, usual) if asked.quick else usual)
+    for folder in asked.marked:
+        marked = find_marked(folder)
+        fleets.update(marked)
+        groups[folder.name] = [*marked]
+        groups[MARKED] = [*groups.get(MARKED, ()), *marked]
+    named = [*asked.only, *groups.get(MARKED, ())]
+    chosen = named or (small(QUICK_FLEETS, usual) if asked.quick else usual)
     names = dict.fromkeys(name for each in chosen for name in groups.get(each, [each]))
     results = defaultdict[str, dict[str, list[Errors]]](lambda: defaultdict(list))
     lines = [_line("fleet", "rows", *HEADINGS)]
     for name in names:
-        source = fleets[name]
-        for seed in range(1 if source.is_forecast else asked.seeds):
-            fleet = read_source(name, source, seed, QUICK_DEVICES if asked.quick else None)
-            rounds = QUICK_ROUNDS if asked.quick else ROUNDS
-            cloud = cloud_python() if source.is_table and not seed else None
-            has_controls = (asked.controls or SMOKE) and not seed
-            measurer = Measurer(fleet, rounds, has_controls=has_controls, cloud=cloud)
-            for case, errors in measure_cases(measurer, source):
+        for seed in range(asked.seeds):
+            for case, errors in _measure(name, fleets[name], seed, asked):
                 results[case][name].append(errors)
                 lines.append(_line(name, case, *_cells(errors)))
                 progress(lines[-1])
@@ -115,10 +171,17 @@ def measure_cases(measurer: Measurer, source: Source) -> Iterator[tuple[str, Err
         name: shortened(each, source.few, is_by_class=source.is_by_class)
         for name, each in whole.items()
     }
+    return _measure_with(measurer, few, is_forecast=source.is_forecast)
+
+
+def _measure_with(
+    measurer: Measurer, few: Holdouts, *, is_forecast: bool = False
+) -> Iterator[tuple[str, Errors]]:
+    whole = measurer.fleet.holdouts
     yield "all", measurer.everyone(whole)
     yield "few", measurer.everyone(few)
     yield "newcomer", measurer.every_second(few)
-    if source.is_forecast:
+    if is_forecast:
         yield YOUNG, measurer.every_second({name: always_young(x, 3) for name, x in whole.items()})
     else:
         gaps = {name: with_gap(whole[name], place) for place, name in enumerate(whole)}
@@ -126,17 +189,19 @@ def measure_cases(measurer: Measurer, source: Source) -> Iterator[tuple[str, Err
 
 
 def _line(fleet: str, case: str, *cells: str) -> str:
-    return f"{fleet:10} {case:10} " + " ".join(f"{cell:>8}" for cell in cells)
+    return f"{fleet:16} {case:10} " + " ".join(f"{cell:>8}" for cell in cells)
 
 
 def _cells(errors: Errors) -> list[str]:
-    means = errors.alone.mean(), errors.together.mean()
-    ratios = map(errors.ratio, (errors.together, errors.cloud, errors.pooled, errors.lone))
-    return [
+    means = errors.alone.mean(), errors.rival.mean(), errors.together.mean()
+    others = errors.ridge, errors.trees, errors.cloud, errors.pooled, errors.lone
+    ratios = _mean_ratio([errors]), _mean_ratio([errors.beside_rival]), *map(errors.ratio, others)
+    cells = [
         *(f"{mean:.1%}" if errors.is_share else f"{mean:.4g}" for mean in means),
-        *("-" if math.isnan(ratio) else f"{ratio:.3f}" for ratio in ratios),
+        *(f"{ratio:.3f}" for ratio in ratios),
         f"{errors.worse(errors.together)} of {len(errors.names)}",
     ]
+    return ["-" if cell.startswith("nan") else cell for cell in cells]
 
 
 def _mean_ratio(runs: Sequence[Errors]) -> float:
@@ -150,6 +215,9 @@ def _percent_worse(errors: Errors, of: Exact) -> float:
 def _add_fleets(figures: Figures, case: str, runs: Runs) -> None:
     for name, seeds in runs.items():
         figures.note(f"{name}_{case}_ratio", [each.ratio(each.together) for each in seeds], "x")
+        beside = [each.beside_rival.ratio(each.together) for each in seeds]
+        if not math.isnan(beside[0]):
+            figures.note(f"{name}_{case}_beside_rival", beside, "x")
         cloud = seeds[0].ratio(seeds[0].cloud)
         if not math.isnan(cloud):
             figures.note(f"{name}_{case}_ratio_cloud", [cloud], "x")
@@ -175,6 +243,18 @@ def _add_group(figures: Figures, group: str, case: str, runs: Runs) -> None:
     ratio_max, worse_max = TARGETS[case]
     figures.add(f"{prefix}_ratio", ratio, "x", "<=", ratio_max, runs=seed_count)
     figures.add(f"{prefix}_worse_devices", worse, "%", "<=", worse_max, runs=seed_count)
+    if not math.isnan(firsts[0].rival[0]):
+        _add_rival(figures, prefix, everyone, seed_count)
+
+
+def _add_rival(figures: Figures, prefix: str, runs: Sequence[Errors], seeds: int) -> None:
+    for name in ("rival", "ridge", "trees"):
+        ratio = geometric_mean(each.ratio(getattr(each, name)) for each in runs)
+        figures.note(f"{prefix}_ratio_{name}", [ratio], "x", runs=seeds)
+    worse = fmean(_percent_worse(each.beside_rival, each.together) for each in runs)
+    figures.note(f"{prefix}_worse_than_rival", [worse], "%", runs=seeds)
+    beside = geometric_mean(each.beside_rival.ratio(each.together) for each in runs)
+    figures.add(f"{prefix}_beside_rival", beside, "x", "<=", RIVAL_MAX, runs=seeds)
 
 
 def _add_young(figures: Figures, errors: Errors) -> None:

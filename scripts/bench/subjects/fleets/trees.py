@@ -6,21 +6,25 @@ as JSON. Targets that are whole numbers are classes.
 
 import json
 import sys
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 from sklearn.ensemble import ExtraTreesClassifier, ExtraTreesRegressor
 
 TREES = 100
 # Larger tables get larger leaves, which bounds the memory and the time.
 ROWS_PER_LEAF_ROW = 8000
 
-if __name__ == "__main__":
-    arrays = np.load(sys.argv[1])
-    targets = arrays["targets"]
+
+def make_trees(targets: NDArray[Any]) -> Any:
     leaf = max(1, len(targets) // ROWS_PER_LEAF_ROW)
     if targets.dtype.kind == "i":
-        trees = ExtraTreesClassifier(TREES, min_samples_leaf=leaf, random_state=0)
-    else:
-        trees = ExtraTreesRegressor(TREES, min_samples_leaf=2 * leaf, random_state=0)
-    answers = trees.fit(arrays["known"], targets).predict(arrays["asked"])
-    print(json.dumps(answers.tolist()))
+        return ExtraTreesClassifier(TREES, min_samples_leaf=leaf, random_state=0)
+    return ExtraTreesRegressor(TREES, min_samples_leaf=2 * leaf, random_state=0)
+
+
+if __name__ == "__main__":
+    arrays = np.load(sys.argv[1])
+    trees = make_trees(arrays["targets"]).fit(arrays["known"], arrays["targets"])
+    print(json.dumps(trees.predict(arrays["asked"]).tolist()))
