@@ -356,7 +356,8 @@ def test_a_label_teaches_its_class_to_an_open_pipe_and_ids_outlast_a_restart(tmp
         assert node.ask(row, id="kept", explain=True)["class"] == "clogged"
     with node:
         with pytest.raises(DataError, match="none of the classes"):
-            node.learn("rusty", id="kept")
+            node.learn("rusty", time=at(5))
+        assert "is a new class" in node.learn("rusty", id="kept")["note"]
         assert node.learn("clogged", id="kept")["rows"] == 1
 
 

@@ -19,8 +19,9 @@ QUEUED_MAX: Final = 32
 # Ids that wait for a result, and their readings together, for each machine and model.
 WAITING_MAX: Final = 10_000
 WAITING_READINGS_MAX: Final = 100_000
-# Lessons for a first model. Under a protection, its scales cannot be measured again.
-LESSONS_MIN: Final = 5
+# Lessons for a first model. Its input statistics need ten training rows.
+# Under a protection, its scales cannot be measured again.
+LESSONS_MIN: Final = 12
 PROTECTED_LESSONS_MIN: Final = 60
 Document = dict[str, Any]
 

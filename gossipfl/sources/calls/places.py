@@ -26,7 +26,7 @@ def lessons_path(state: Path, machine: str, targets: Sequence[str], horizon: int
 def with_calls(config: NodeConfig) -> NodeConfig:
     """Makes calls the data of a node that has none, if it has a target or a cluster."""
     has_source = any(getattr(config, key) is not None for key in SOURCES)
-    if has_source or config.anomalies or config.ahead:
+    if has_source or config.task_options.keys() - {"target"}:
         return config
     home = Home(config.state)
     if not (config.target or home.admission.exists()):

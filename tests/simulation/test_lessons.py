@@ -1,0 +1,140 @@
+"""Devices whose rows come from calls."""
+
+import json
+
+import numpy as np
+import pytest
+import trio
+from attrs import evolve
+
+from gossipfl.config import NodeConfig
+from gossipfl.jobs.calls.limits import LESSONS_MIN
+from gossipfl.sources.calls.places import with_calls
+from tests.simulation.cluster import until
+from tests.simulation.drafted import Drafted
+
+COLD = {"outdoor": -4, "pressure": 1010}
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    return Drafted(tmp_path, monkeypatch)
+
+
+def only_calls(cluster, name):
+    return {"data": str(with_calls(NodeConfig(state=cluster.folder / name, target="y")).data)}
+
+
+@pytest.fixture
+def hall(cluster):
+    return cluster.found_by("hall", target="setpoint", **only_calls(cluster, "hall"))
+
+
+async def call(machine, name, document):
+    return await machine.agent.call(name, json.dumps(document).encode())
+
+
+async def ask(machine, readings=COLD, **more):
+    return await call(machine, "predict", {"readings": readings, **more})
+
+
+async def teach(machine, lessons):
+    replies = await call(machine, "learn", lessons)
+    assert [reply.get("rows") for reply in replies] == [1] * len(lessons), replies
+    return replies
+
+
+def rooms(rng, count, low=-5, high=15, **more):
+    readings = zip(rng.uniform(low, high, count), rng.uniform(990, 1030, count), strict=True)
+    return [
+        {"value": 22 - outdoor / 4, "readings": {"outdoor": outdoor, "pressure": pressure, **more}}
+        for outdoor, pressure in readings
+    ]
+
+
+def schema_of(machine):
+    manifest = machine.agent.context.job.manifest
+    return manifest and manifest.schema
+
+
+def kept(machine):
+    (rows,) = machine.agent.context.job.rows.values()
+    parts = [np.column_stack([x.features, x.targets]) for x in rows.readings.kept_once()]
+    return np.array(sorted(np.concatenate(parts).tolist()))
+
+
+async def test_lessons_and_ids_count_from_the_first_second(autojump_clock, cluster, hall, rng):
+    async with cluster.open():
+        await teach(hall, rooms(rng, 2))
+        answer = await ask(hall, id="early")
+        assert (answer["value"], answer["lessons_missing"]) == (None, LESSONS_MIN - 2)
+        assert (await call(hall, "learn", {"id": "early", "value": "warm"}))["field"] == "value"
+        repeated = [rooms(rng, 1)[0] | {"id": 7}]
+        await teach(hall, repeated)
+        await teach(hall, repeated + rooms(rng, LESSONS_MIN - 3))
+        await until(lambda: schema_of(hall), within_s=5)
+        await teach(hall, [{"id": "early", "value": 23}, *repeated])
+        await trio.sleep(60)
+        assert len(kept(hall)) == LESSONS_MIN + 1
+        assert (await ask(hall))["value"] == pytest.approx(23, abs=0.4)
+        assert not hall.status()["problems"]
+        curves = await hall.agent.machines.first.curves()
+        assert "outdoor" in repr(curves)
+
+
+@pytest.mark.parametrize("has_company", [False, True])
+async def test_the_first_scales_do_not_last(autojump_clock, cluster, hall, rng, has_company):
+    if has_company:
+        cluster.admit("attic", **only_calls(cluster, "attic"))
+    async with cluster.open():
+        await teach(hall, rooms(rng, LESSONS_MIN, 5, 5.5, pressure=1000))
+        await trio.sleep(40)
+        await ask(cluster.machines[-1])
+        await teach(hall, rooms(rng, 100))
+        await trio.sleep(150)
+        assert schema_of(hall).row_columns == ("outdoor", "pressure")
+        assert schema_of(hall).target_scale[0][1] > 1
+        await ask(cluster.machines[-1])
+        await trio.sleep(20)
+        for machine in cluster.machines:
+            assert (await ask(machine))["value"] == pytest.approx(23, abs=0.4)
+
+
+async def test_lessons_keep_their_names_and_units(autojump_clock, cluster, hall, rng):
+    async with cluster.open():
+        await teach(hall, rooms(rng, 20))
+        await until(lambda: schema_of(hall), within_s=5)
+        await ask(hall, {"outdoor": 20, "pressure": 1000}, id="before")
+        before = kept(hall)
+        await cluster.stop(hall)
+        units = ("outdoor", "°F:°C"), ("setpoint", "°F:°C")
+        hall.config = evolve(hall.config, columns=(("outdoor", "yard"),), unit=units)
+        cluster.start(hall)
+        later = {"value": 59, "readings": {"yard": 77, "pressure": 1001}}
+        await teach(hall, [{"id": "before", "value": 68}, later])
+        wanted = np.vstack([before, [20, 1000, 20], [25, 1001, 15]])
+        assert kept(hall) == pytest.approx(wanted)
+        assert hall.device.offering.read_table("").column("outdoor").values[-2:] == pytest.approx(
+            [20, 25]
+        )
+
+
+async def test_lessons_beside_a_file_add_classes_and_texts_and_end_a_silence(
+    autojump_clock, cluster, rng
+):
+    path = cluster.folder / "log.csv"
+    lines = (
+        f"{x},{rng.choice(['rye', 'oat'])},{'left' if x < 0 else 'right'}\n"
+        for x in rng.normal(size=60)
+    )
+    path.write_text("x,grain,side\n" + "".join(lines))
+    mill = cluster.found_by("mill", target="side", data=str(path), silence="30 s")
+    async with cluster.open():
+        await until(lambda: "new rows" in str(mill.status()["problems"]), within_s=90)
+        for x in rng.normal(3, 0.1, 5):
+            (reply,) = await teach(mill, [{"value": "up", "readings": {"x": x, "grain": "rice"}}])
+            assert "waits" in reply["note"]
+            await trio.sleep(5)
+            is_silent = "new rows" in str(mill.status()["problems"])
+        assert not is_silent
+        await until(lambda: len(kept(mill)) == 65, within_s=120)
