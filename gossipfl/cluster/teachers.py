@@ -72,4 +72,5 @@ def _in_units(model: TrainedModel, standardised: Floats) -> Floats:
         return np.asarray(mean + deviation * standardised / manifest.pieces().size, np.float32)
     assert model.scale is not None
     inverse = model.scale.inverse_deviation
-    return model.scale.mean + standardised / np.where(inverse > 0, inverse, np.float32(np.inf))
+    distances = standardised / np.where(inverse > 0, inverse, np.inf)
+    return np.asarray(model.scale.mean + distances, np.float32)

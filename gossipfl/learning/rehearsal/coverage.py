@@ -128,7 +128,7 @@ def are_inside(summary: Summary, features: Floats, blur: Exact) -> Flags:
     """bool[n]: the readings that could be the summary's, judged on all inputs together."""
     inputs = features.shape[1]
     limit = inputs + REACH * math.sqrt(2 * inputs)  # the distances are chi-squared
-    return summary.squared_distances(features, blur) <= limit
+    return np.asarray(summary.squared_distances(features, blur) <= limit)
 
 
 def _is_beyond(level: Floats, values: Floats | Indices, margin: Exact | float = 0.0) -> bool:
