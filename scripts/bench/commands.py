@@ -90,6 +90,7 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "fleets": {
         "fleets": "fleets.gains:main",
         "months": "fleets.months:main",
+        "nodes": "fleets.nodes:main",
         "trust": "fleets.trust:main",
     },
     "forecasting": {"forecasting": "forecasting.clusters:main"},
@@ -219,6 +220,7 @@ ONE_THREAD: Final = (
     "gossip",
     "membership",
     "months",
+    "nodes",
     "pretrained",
     "reinforcement",
     "scale",

@@ -2,8 +2,8 @@
 
 python candidates.py FILE.npz... reads the arrays `known`, `targets` and `asked`, and the places
 `kept` and `held` of the known rows. Targets that are whole numbers are among `classes` classes.
-For each file and candidate, it prints JSON: the outputs for the held rows after a fit of the kept
-ones, and for the asked rows after a fit of all. Outputs are values, or probabilities of classes.
+For each file and candidate, it prints JSON: the outputs for the held and for the asked rows.
+Outputs are values, or probabilities of classes.
 """
 
 import json
@@ -18,6 +18,10 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 from trees import make_trees  # type: ignore[import-not-found]  # beside this file
 
+# Up to this number of rows, a second fit also learns the held ones. `gossipfl train` makes none.
+REFITTED_MAX = 1000
+Make = Callable[[NDArray[Any]], Any]
+
 
 def make_ridge(targets: NDArray[Any]) -> Any:
     if targets.dtype.kind == "i":
@@ -26,7 +30,7 @@ def make_ridge(targets: NDArray[Any]) -> Any:
 
 
 def outputs(
-    make: Callable[[NDArray[Any]], Any],
+    make: Make,
     arrays: Mapping[str, NDArray[Any]],
     learnt: NDArray[Any] | slice,
     asked: NDArray[Any],
@@ -44,15 +48,16 @@ def outputs(
     return shares.tolist()
 
 
-def answer(arrays: Mapping[str, NDArray[Any]]) -> list[dict[str, Any]]:
-    return [
-        {
-            "held": outputs(make, arrays, arrays["kept"], arrays["known"][arrays["held"]]),
-            "asked": outputs(make, arrays, slice(None), arrays["asked"]),
-        }
-        for make in (make_ridge, make_trees)
-    ]
+def answer(make: Make, arrays: Mapping[str, NDArray[Any]]) -> dict[str, Any]:
+    held = arrays["known"][arrays["held"]]
+    both = outputs(make, arrays, arrays["kept"], np.vstack([held, arrays["asked"]]))
+    asked = both[len(held) :]
+    if len(arrays["targets"]) <= REFITTED_MAX:
+        asked = outputs(make, arrays, slice(None), arrays["asked"])
+    return {"held": both[: len(held)], "asked": asked}
 
 
 if __name__ == "__main__":
-    print(json.dumps([answer(np.load(path)) for path in sys.argv[1:]]))
+    devices = map(np.load, sys.argv[1:])
+    makers = make_ridge, make_trees
+    print(json.dumps([[answer(make, arrays) for make in makers] for arrays in devices]))

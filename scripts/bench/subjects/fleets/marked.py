@@ -23,7 +23,7 @@ from gossipfl.runtime.kernels import prepare_model
 from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.holdout import LATER, Holdout
 from gossipfl.tasks.registry import task_of
-from gossipfl.tasks.sound_rows import screen_file
+from gossipfl.tasks.sound_rows import rows_for_scales
 
 EARLIER: Final = "old", "new"
 FEW: Final = ("new",)
@@ -92,8 +92,8 @@ class Marked:
                 new = table.write(folder / f"{name}.new.csv", FEW)
                 for holdouts, path in ((whole, folder / f"{name}.csv"), (few, new)):
                     rows = builder.read(path, spec.format)
-                    sound = screen_file(rows, schema, is_supervised=True).sound
-                    holdouts[name] = Holdout(schema, sound or rows, later, "the marked rows")
+                    usable = rows_for_scales(rows, schema, is_supervised=True)
+                    holdouts[name] = Holdout(schema, usable, later, "the marked rows")
         prepare_model(manifest)
         return Fleet(manifest, spec, whole, {}), few
 
