@@ -128,6 +128,13 @@ def test_an_export_is_taken_as_it_comes(data, way, header, line):
     assert "in UTC, from 07 Jun 2026 10:00 to 14 Jun 2026 10:00" in text
 
 
+def test_an_export_of_only_another_quantity_teaches_nothing(data, way):
+    write_lab(data / "lab.csv", "time,parameter,result", "{at},Ash,{value}")
+    results, text = way(data)
+    assert not results
+    assert "is Ash the same as moisture?" in text
+
+
 def test_a_file_of_results_can_be_larger_than_each_log(data, way):
     write_log(data / "log.csv", rows=range(100))
     write_log(data / "next.csv", rows=range(100, 200))

@@ -21,6 +21,7 @@ _NO_MACHINES: Final = any_word(
     "lot|batch|charge|shift|schicht|operator|analyst|user|instrument|method|rep|replicate|run|lab"
 )
 _QUANTITIES: Final = any_word("parameter|analyte|analysis|test|property|quantity|component")
+_MEASURED: Final = any_word("parameter|analyte|property")
 _DATE: Final = regex(r"(?:19|20)\d\d(?:[-_.]?\d\d)+")
 _SHOWN: Final = 4
 # More texts are the names of samples.
@@ -43,9 +44,14 @@ def choose_quantity(columns: Sequence[Column], target: str) -> tuple[Column, lis
 def check_one_quantity(columns: Sequence[Column], target: str) -> None:
     """For a column of values that does not name the target. Raises DataError."""
     for column in columns:
-        if _QUANTITIES.fullmatch(name_words(column.name)) and len(column.words) > 1:
-            names = first_names(column.words, _SHOWN)
+        heading = name_words(column.name)
+        names = first_names(column.words, _SHOWN)
+        if _QUANTITIES.fullmatch(heading) and len(column.words) > 1:
             raise DataError(f"which of {names} is {target}? Call it so in {column.name!r}")
+        # A laboratory can export a file for each quantity. A single test may be the method.
+        is_named = any(belongs(word, target) for word in column.words)
+        if _MEASURED.fullmatch(heading) and column.words and not is_named:
+            raise DataError(f"is {names} the same as {target}? Then call it so in {column.name!r}")
 
 
 def choose_machine(
