@@ -33,10 +33,12 @@ class Gate:
 
     async def serve(self, request: Callable[[], Awaitable[T]], refusal: T) -> T:
         """The result of the request, or the refusal if the gate stays closed or cancels it."""
-        with trio.move_on_after(WAIT_S) as scope:
-            while not self._opened.is_set():
-                await self._opened.wait()
-            scope.deadline = float("inf")
+        with trio.CancelScope() as scope:
+            if not self._opened.is_set():  # most requests are spared the timer
+                scope.deadline = trio.current_time() + WAIT_S
+                while not self._opened.is_set():
+                    await self._opened.wait()
+                scope.deadline = float("inf")
             self._served[scope] = trio.Event()
             try:
                 return await request()

@@ -11,7 +11,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.jobs.calls.limits import LESSONS_MIN
 from gossipfl.sources.calls.places import with_calls
 from tests.simulation.cluster import until
-from tests.simulation.drafted import Drafted
+from tests.simulation.drafted import NOW_S, Drafted
 
 COLD = {"outdoor": -4, "pressure": 1010}
 
@@ -98,6 +98,40 @@ async def test_the_first_scales_do_not_last(autojump_clock, cluster, hall, rng, 
         await trio.sleep(20)
         for machine in cluster.machines:
             assert (await ask(machine))["value"] == pytest.approx(23, abs=0.4)
+
+
+async def test_numbers_in_texts_are_values_and_similar_names_stay_apart(
+    autojump_clock, cluster, hall, rng
+):
+    lessons = [
+        {"value": f"{20 + p:.1f}", "readings": {"p": f"{p:.2f}", "P": power, " ": 1}}
+        for p, power in rng.uniform((0, 500), (4, 900), (20, 2))
+    ]
+    async with cluster.open():
+        await teach(hall, [*lessons, lessons[0] | {"value": "unavailable"}])
+        await trio.sleep(30)
+        assert schema_of(hall).row_columns == ("p", "P")
+        assert (await ask(hall, {"p": 3, "P": 600}))["value"] == pytest.approx(23, abs=0.4)
+
+
+@pytest.mark.parametrize("count", [2, LESSONS_MIN], ids=["without a model", "with one"])
+async def test_a_whole_lot_and_a_lesson_without_an_id_can_be_withdrawn(
+    autojump_clock, cluster, hall, rng, monkeypatch, count
+):
+    monkeypatch.setattr("time.time", lambda: NOW_S + autojump_clock.current_time())
+    async with cluster.open():
+        await teach(hall, rooms(rng, count))
+        await trio.sleep(5)
+        now_s = hall.agent.context.environment.wall_clock()
+        lot = [lesson | {"id": "lot"} for lesson in rooms(rng, 3)]
+        await teach(hall, lot)
+        await teach(hall, lot + rooms(rng, 1))
+        stretch = {"withdraw": True, "since": now_s - 1, "until": now_s + 1}
+        replies = await call(hall, "learn", [stretch, {"withdraw": True, "id": "lot"}])
+        assert [reply.get("withdrawn") for reply in replies] == [1, 3]
+        await teach(hall, rooms(rng, LESSONS_MIN))
+        await until(lambda: schema_of(hall), within_s=5)
+        assert len(kept(hall)) == count + LESSONS_MIN
 
 
 async def test_lessons_keep_their_names_and_units(autojump_clock, cluster, hall, rng):

@@ -99,6 +99,7 @@ class EarlyEndpoint:
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         waiting = await self._open()
+        waiting.begin_call()
         lessons: list[Result] = []
         replies = []
         for request in requests:
@@ -118,7 +119,10 @@ class EarlyEndpoint:
 
     async def _withdraw(self, request: Any, waiting: WaitingIds) -> Document:
         truth = read_truth(request, self._given.zone)
-        lot = [] if truth.id is None else waiting.find_learnt(str(truth.id))
+        if truth.id is None:
+            lot = waiting.find_nameless(truth.since_s, truth.until_s)
+        else:
+            lot = waiting.find_learnt(str(truth.id))
         if truth.value is not None:
             values = tuple(map(read_cell, name_values(truth.value, self._targets).values()))
             lot = [lesson for lesson in lot if lesson.values == values]

@@ -123,9 +123,7 @@ class Endpoint:
             if example is not None and "id" in reply and self._late is not None:
                 waiting = self._waiting or await self._open_waiting()
                 rows = self._rows_to_keep(request, example.rows)
-                is_reused |= waiting.add(
-                    str(reply["id"]), rows, now_s, write_spelling(answerer.reader.given)
-                )
+                is_reused |= waiting.add(str(reply["id"]), rows, now_s, answerer.reader.spelling)
         if is_reused:  # after a power cut, its result would go to the former readings
             await self.save()
         return [reply for reply, _ in answers]
@@ -140,7 +138,7 @@ class Endpoint:
             try:
                 question = read_question(request, reader.zone)
                 rows = self._rows_to_keep(request, reader.check(question, now_s))
-                spelling = write_spelling(reader.given)
+                spelling = reader.spelling
                 if question.id is not None and waiting.add(str(question.id), rows, now_s, spelling):
                     await self.save()
                 if self._source.has_log:
@@ -195,6 +193,7 @@ class Endpoint:
     ) -> list[Document]:
         replies: dict[int, Document] = {}
         lots: dict[int, list[Result]] = {}
+        waiting.begin_call()
         for place, request in enumerate(requests):
             try:
                 lots[place] = self._read_results(request, waiting)
@@ -247,6 +246,7 @@ class Endpoint:
         else:
             later = (result for result in timed if result.since_s >= truth.since_s)
             meant = [result for result in later if result.until_s <= truth.until_s]
+            meant += waiting.find_nameless(truth.since_s, truth.until_s)
         if truth.value is None:
             return meant
         values = self._read_values(truth.value, may_be_new=True)
@@ -267,7 +267,7 @@ class Endpoint:
             reader = self._present_reader()
             question, value = read_lesson(request, self._source.own_targets, reader.zone)
             rows = self._rows_to_keep(request, reader.check(question, now_s))
-            asked = waiting.take(question.id, rows, now_s, write_spelling(reader.given))
+            asked = waiting.take(question.id, rows, now_s, reader.spelling)
             return self._as_lessons([asked], value, "readings")
         truth = read_truth(request, self._source.format.zone)
         if truth.id is not None:

@@ -29,6 +29,7 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
 from gossipfl.jobs.calls.limits import TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.requests import Question, read_time
+from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.tasks.registry import task_of
 
 # Sets of names whose meaning is remembered, and further names that a row can have.
@@ -74,6 +75,7 @@ class Reader:
         self.schema = schema
         self.given = given
         self.zone = given.zone
+        self.spelling = write_spelling(given)
         self.inputs = own_inputs(schema, given)
         self.own_names = {name: own for name, own in given.own_names(schema).items() if own}
         self.written_names = given.written_names(schema)

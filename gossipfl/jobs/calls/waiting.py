@@ -15,6 +15,8 @@ APART_S: Final = 1e-5
 LOT_MAX: Final = 100
 # Release 0.8 has stored this for an id that was asked with different readings.
 _AMBIGUOUS: Final[tuple[Row, ...]] = ({},)
+# Begins the id of a lesson that came without one.
+_NAMELESS: Final = "\t"
 Lot = list[Result]
 
 
@@ -30,6 +32,7 @@ class WaitingIds:
         self._waiting = OrderedDict[str, Lot]()
         self._unsaved: dict[Key, Result] = {}
         self._superseded: set[tuple[str, float]] = set()  # learnt lots whose id was used again
+        self._taken: dict[str, Lot] = {}  # in the present call
         self._readings = 0
         self._last_s = max((result.since_s for result in learnt), default=0.0)
         for request in stored:
@@ -54,8 +57,12 @@ class WaitingIds:
         time_s = self._last_s = max(now_s, self._last_s) + APART_S
         spellings = (spelling,) if spelling else ()
         return Result(
-            time_s, time_s, (), id=f"\t{time_s}", readings=tuple(rows), spellings=spellings
+            time_s, time_s, (), id=f"{_NAMELESS}{time_s}", readings=tuple(rows), spellings=spellings
         )
+
+    def begin_call(self) -> None:
+        """The lessons of one call that share an id form a lot."""
+        self._taken = {}
 
     def take(
         self, name: str | int | None, rows: Sequence[Row], now_s: float, spelling: str
@@ -64,7 +71,19 @@ class WaitingIds:
         request = self.make_request(rows, now_s, spelling)
         if name is None:
             return request
-        return _find_equal(self._meaning(str(name)), rows) or request._replace(id=str(name))
+        name = str(name)
+        lot = self._taken.setdefault(name, [])
+        if len(lot) == LOT_MAX:
+            lot.clear()
+        lot_s = lot[0].lot_s if lot else request.lot_s
+        repeated = _find_equal(self._meaning(name) + lot, rows)
+        lot.append(repeated or request._replace(id=name, until_s=lot_s))
+        return lot[-1]
+
+    def find_nameless(self, since_s: float, until_s: float) -> list[Result]:
+        """The lessons without an id that were given in this stretch."""
+        nameless = (lot[0] for name, lot in self._learnt.items() if name.startswith(_NAMELESS))
+        return [lesson for lesson in nameless if since_s <= lesson.since_s <= until_s]
 
     def _meaning(self, name: str) -> Lot:
         return self._waiting.get(name) or self.find_learnt(name)
@@ -100,7 +119,8 @@ class WaitingIds:
     def reopen(self, withdrawn: Iterable[Result]) -> None:
         """Their requests wait again, so that their ids do not fall back to earlier lots."""
         for result in withdrawn:
-            self._put(result._replace(values=(), spellings=result.spellings[:1]))
+            if not result.id.startswith(_NAMELESS):
+                self._put(result._replace(values=(), spellings=result.spellings[:1]))
 
     def take_unsaved(self) -> list[Result]:
         """The requests that are new or changed since the last call."""

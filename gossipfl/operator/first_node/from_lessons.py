@@ -22,7 +22,15 @@ from gossipfl.node.offering import Offering
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.task_list import Task
 from gossipfl.sources.calls.places import lessons_path
-from gossipfl.sources.calls.rows import ROWS_MAX, SOURCE, Cells, LessonRows, as_csv, headings_of
+from gossipfl.sources.calls.rows import (
+    NUMBERS_SHARE,
+    ROWS_MAX,
+    SOURCE,
+    Cells,
+    LessonRows,
+    as_csv,
+    headings_of,
+)
 from gossipfl.sources.calls.store import read_lessons
 
 # Scales are measured again when the lessons have grown by this factor, until there are this many.
@@ -130,15 +138,13 @@ class LessonModels:
         # A reading that has not changed in the first lessons will do so later.
         kept = [name for name in headings if _is_constant_number(rows, name)]
         kept = [name for name in kept if not find_name(name, targets)]
-        has_classes = any(isinstance(lesson.values[0], str) for lesson in lessons)
+        predict = _choose_prediction(lessons)
         if isinstance(task.manifest, Manifest):
             kept = [name for name in task.manifest.schema.row_columns if find_name(name, headings)]
-            has_classes = bool(task.manifest.schema.classes)
-        options = {
-            "predict": "class" if has_classes else "value",
-            "column": tuple(kept),
-            **task.options,
-        }
+            predict = "class" if task.manifest.schema.classes else "value"
+        options = {"column": tuple(kept), **task.options}
+        if predict is not None:
+            options.setdefault("predict", predict)
         options["without"] = tuple(
             x for x in task.options.get("without", ()) if find_name(x, headings)
         )
@@ -165,6 +171,22 @@ class LessonModels:
 
 def _encode(task: Task) -> str:
     return json.dumps(task.options, sort_keys=True)
+
+
+def _choose_prediction(lessons: Sequence[Result]) -> str | None:
+    """None leaves numbers that came as texts, as from `csv.DictReader`, to the rule for files."""
+    texts = [cell for lesson in lessons if isinstance(cell := lesson.values[0], str)]
+    if not texts:
+        return "value"
+    return None if sum(map(_is_number, texts)) >= NUMBERS_SHARE * len(texts) else "class"
+
+
+def _is_number(text: str) -> bool:
+    try:
+        float(text)
+    except ValueError:
+        return False
+    return True
 
 
 def _is_constant_number(rows: Sequence[Cells], name: str) -> bool:

@@ -3,6 +3,7 @@
 import csv
 import io
 import math
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
@@ -57,7 +58,13 @@ class LessonRows:
     ) -> None:
         self._today = today
         self._targets = targets
-        self._headings = {_identity(heading): heading for heading in headings}
+        headings = [*headings]
+        self._twins = _find_twins(headings)
+        self._headings = {self._identify(heading): heading for heading in headings}
+
+    def _identify(self, name: str) -> str:
+        identity = _identity(name)
+        return f"={name}" if identity in self._twins else identity
 
     def convert(self, lessons: Sequence[Result]) -> list[Cells]:
         """The newest row of each lesson with its values, by the headings."""
@@ -73,22 +80,24 @@ class LessonRows:
         return rows
 
     def _plan(self, lesson: Result) -> list[_Lane | None]:
+        self._twins |= _find_twins(lesson.readings[-1])
         given, written = format_of_values(lesson, self._today, self._targets)
         targets = [self._lane(key, given, dict(given.labels)) for key in written]
         given = format_of_readings(lesson, self._today)
         return [*(self._lane(key, given, {}) for key in lesson.readings[-1]), *targets]
 
     def _lane(self, key: str, given: FileFormat, labels: dict[str, str]) -> _Lane | None:
-        if not key or any(find_name(name, [key]) for name in given.left_out):
+        if not key.strip() or any(find_name(name, [key]) for name in given.left_out):
             return None
         name = next((name for name, own in given.columns if find_name(own, [key])), key)
         (column,) = with_units([number_column(key, np.zeros(1))], given)
-        if _identity(name) not in self._headings:
+        identity = self._identify(name)
+        if identity not in self._headings:
             if len(self._headings) >= COLUMNS_MAX:
                 return None
             unit = "" if given.converts(name) else column.measured_in
-            self._headings[_identity(name)] = heading_of(name, unit)
-        heading = self._headings[_identity(name)]
+            self._headings[identity] = heading_of(name, unit)
+        heading = self._headings[identity]
         try:
             (factor, shift), _ = change_to(column, heading, "", given, SOURCE)
         except DataError:  # it is of another quantity
@@ -98,6 +107,12 @@ class LessonRows:
 
 def _identity(name: str) -> str:
     return name_key(without_unit(name) if unit_of_name(name) else name)
+
+
+def _find_twins(names: Iterable[str]) -> set[str]:
+    """The identities that several of one row's names have, such as a pressure p and a power P."""
+    counts = Counter(map(_identity, names))
+    return {identity for identity, count in counts.items() if count > 1}
 
 
 def heading_of(name: str, unit: str) -> str:
