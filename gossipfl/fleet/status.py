@@ -217,6 +217,7 @@ class BatchStatus:
 
     used_rows: those whose budget is spent.  learning_rows: those of the present steps.
     until: what the waiting rows wait for, as words that follow "until".
+    skipped_rows: those that count as used only because their log has changed since the last batch.
     """
 
     task: str
@@ -224,11 +225,18 @@ class BatchStatus:
     learning_rows: int
     waiting_rows: int
     until: str
+    skipped_rows: int = 0
 
     def describe(self) -> str:
         learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
         waiting = f"{self.waiting_rows:,} new ones" if self.waiting_rows else "new ones"
-        return f"{self.used_rows:,} rows are used up{learning}; {waiting} wait until {self.until}"
+        text = f"{self.used_rows:,} rows are used up{learning}; {waiting} wait until {self.until}"
+        if self.skipped_rows:
+            text += (
+                f"; {self.skipped_rows:,} were skipped, because they could be changed old rows: "
+                "give the log dates, or only append to it"
+            )
+        return text
 
 
 @frozen(kw_only=True)

@@ -130,10 +130,12 @@ class Batches:
 
     def _look(self, *, may_begin: bool) -> None:
         """Count the rows that have a budget, and begin or resume a batch. It blocks."""
-        machines = self._inputs.rows_by_machine()
+        logs = {name: source.readings for name, source in self._inputs.machines.items()}
+        machines = {name: rows for name, log in logs.items() if (rows := log.train)}
         if not machines:
             return
-        present = Present.of(machines)
+        held = {name: rows for name, log in logs.items() if (rows := log.held_back)}
+        present = Present.of(machines, held)
         if self._removed is None:
             self._resume(machines, present)
         with self._records.book.lock:
@@ -192,6 +194,7 @@ class Batches:
             used_rows=max(0, self._used - learning),
             learning_rows=learning,
             waiting_rows=self._waiting,
+            skipped_rows=self._new_rows.skipped,
             until=until or "the next round",
         )
 

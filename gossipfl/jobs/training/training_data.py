@@ -296,11 +296,6 @@ class TrainingData(Inputs):
         keys = keys_of(raw)
         return prepare(self._basis, raw, self.present_scale(), is_copy=True), keys
 
-    def rows_by_machine(self) -> dict[str, Dataset]:
-        """The training rows in their own units, for a function of `hold`."""
-        readings = self._readings.items()
-        return {name: rows for name, machine in readings if (rows := machine.train) is not None}
-
     def present_scale(self) -> Scale | None:
         """The scale of the inputs: given by a trained start, or agreed by the cluster."""
         return None if self._sharing is None else self._sharing.moments.scale()

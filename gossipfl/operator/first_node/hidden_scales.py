@@ -42,6 +42,8 @@ ReadRows = Callable[[Schema], Exact]
 SCALES: Final = "scales"
 # Secure aggregation promises no epsilon. Its scales get this one, or less noise with few rows.
 WITHOUT_PRIVACY: Final = Privacy(epsilon=3)
+# Of the budget. The rest has to suffice for a batch, or the device would hold up its group.
+SHARE_MAX: Final = 0.65
 # Stands for a missing reading, because the median would let one row change many others.
 MISSING: Final = 2.0**100
 OF_STATE: Final[Pair] = 0.5, 0.5
@@ -102,11 +104,11 @@ class ScaleHider:
         cost = cost_of_scales(len(rows), len(places), budget)
         if not manifest.privacy:
             cost = max(4 * cost, budget)  # nothing else needs the budget
-        elif cost > budget:
-            needed = rows_for_scales(len(places), budget)
+        elif cost > SHARE_MAX * budget:
+            needed = rows_for_scales(len(places), SHARE_MAX * budget)
             raise TooFewRows(
-                f"noise hides the ranges of the columns until there are {needed:,} rows. To begin "
-                f"sooner, {_STATE_RANGES}"
+                f"noise hides the ranges of the columns until there are {needed:,} labelled rows. "
+                f"To begin sooner, {_STATE_RANGES}"
             )
         else:
             self._pay(cost, budget)
@@ -135,15 +137,22 @@ def rows_of_file(config: NodeConfig, schema: Schema) -> Exact:
 
 
 def rows_of_tables(tables: Sequence[Table | None], schema: Schema) -> Exact:
-    """A `ReadRows` for the outlined rows of each machine, whose settings are applied."""
+    """A `ReadRows` for the outlined rows of each machine, whose settings are applied.
+
+    It leaves out rows without a label. With a later one, they would get a whole budget.
+    """
     parts = []
     for table in filter(None, tables):
         with suppress(DataError):  # this machine lacks a column
             timeline = order(table)
             features = make_features(timeline, schema, PLAIN).values
             values = [] if schema.classes else [read_values(timeline.table, schema, PLAIN)[0]]
-            parts.append(np.hstack([features, *values], dtype=np.float64))
-    if not parts:
+            labels = [*filter(None, map(timeline.table.find, schema.target))]
+            if not labels:
+                continue
+            is_labelled = ~np.any([column.missing for column in labels], axis=0)
+            parts.append(np.hstack([features, *values], dtype=np.float64)[is_labelled])
+    if not any(map(len, parts)):
         raise TooFewRows(f"no rows show the ranges of all columns, so {_STATE_RANGES}")
     return np.concatenate(parts)
 

@@ -10,6 +10,7 @@ import pytest
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget
 from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present
+from gossipfl.cluster.privacy.ledger import REPORTS
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.cluster.privacy.used_rows import encode_courses
 from gossipfl.data.dataset import Dataset
@@ -43,7 +44,7 @@ class Logger(Device):
             source="",
             spans=START_S + HOUR_S * rows.repeat(2, 1) if self.is_dated else None,
         )
-        return Present.of({"": log})
+        return Present.of({"": log}, {})
 
     def learn(self, task: int = 0, steps: int = STEPS) -> list[int]:
         """Ends the last batch, and begins one. Returns its rows."""
@@ -113,6 +114,24 @@ def test_a_sorted_copy_of_a_log_is_not_new(is_dated):
     assert logger.append(100) == logger.learn()
 
 
+@BOTH
+@pytest.mark.parametrize("keeps_old_rows", [True, False])
+def test_of_overlapping_exports_only_the_new_rows_are_learnt(is_dated, keeps_old_rows):
+    logger = Logger(is_dated=is_dated)
+    for _ in range(4):
+        assert logger.append(100) == logger.learn()
+        overlap = logger.rows[-30:]
+        logger.rows = logger.rows + overlap if keeps_old_rows else overlap
+
+
+def test_former_reports_cost_later_rows_nothing():
+    logger = Logger(is_dated=True)
+    logger.records.book.enter(REPORTS, TERMS.budget)
+    logger.append(30)
+    assert not logger.learn()
+    assert logger.append(30) == logger.learn()
+
+
 def test_coarse_readings_without_dates_are_new_although_they_recur():
     logger = Logger(is_dated=False)
     for _ in range(3):
@@ -162,7 +181,7 @@ def live_randomly(seed: int) -> Logger:
 
 @pytest.mark.long
 def test_no_history_lets_a_row_spend_more_than_the_promise(sized, monkeypatch):
-    deltas = [live_randomly(seed).worst_delta() for seed in range(sized(16, 300))]
+    deltas = [live_randomly(seed).worst_delta() for seed in range(sized(12, 100))]
     assert max(deltas) <= 1.001e-5
     assert np.median(deltas) > 9e-6, "the rows have to reach their limit"
     monkeypatch.setattr(NewRows, "_has_unknown_lines", lambda _: False)

@@ -26,10 +26,12 @@ from gossipfl.data.schema import Schema
 
 # A row with less of its task's budget would make the whole batch noisy.
 LEFT_SHARE_MIN: Final = 1 / 3
-# Rows without dates are a copy if this many of them, and half, repeat known readings. That shows
-# only if this share of the known readings is distinct.
-COPIED_ROWS_MIN: Final = 10
+# Rows without dates are copies if they repeat known readings this many times as often as those
+# repeat each other. That shows only if this share of the known readings is distinct.
+BEYOND_CHANCE: Final = 5.0
 DISTINCT_SHARE: Final = 0.9
+# A log that has lost only its oldest rows is recognised by this many remaining ones.
+REMAINING_MIN: Final = 10
 _NO_KEYS: Final = np.zeros(0, np.uint64)
 
 
@@ -45,16 +47,20 @@ class Present:
 
     keys: u64[n]. Equal readings are numbered, so an appended row is new whatever it says.
     unnumbered: u64[n], without these numbers.  spans: see `Dataset`.
+    held: the keys of the validation rows. An edit can make them training rows.
     """
 
     keys: Keys
     unnumbered: Keys
     spans: Exact
+    held: Keys
 
     @classmethod
-    def of(cls, machines: Mapping[str, Dataset]) -> "Present":
+    def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> "Present":
         parts = [_identify(name, rows) for name, rows in machines.items()]
-        return cls(*(np.concatenate(arrays) for arrays in zip(*parts, strict=True)))
+        keys, unnumbered, spans = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
+        of_held = [_identify(name, rows)[0] for name, rows in held.items()]
+        return cls(keys, unnumbered, spans, np.concatenate([_NO_KEYS, *of_held]))
 
     @property
     def is_dated(self) -> Flags:
@@ -78,9 +84,12 @@ def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Exact]:
 class NewRows:
     """Call its methods under the lock of the ledger. They can raise StateError.
 
+    skipped: the number of rows without dates that an edit of their log has made known.
+
     It keeps these arrays in `privacy.rows`:
 
     known, witnesses: the keys of all known rows, and of those that were present last.
+    copies: the keys of the known rows that were taken for copies.
     first, lines: the number of the ledger's lines when it first saw rows, and last.
     batch, line: the keys of the newest batch, and its place in the ledger.
     """
@@ -88,6 +97,7 @@ class NewRows:
     def __init__(self, records: PrivacyRecords, reader: str, budget: float, tasks: int) -> None:
         """budget: of a row in all these tasks together, as mu squared."""
         self.share = budget / tasks
+        self.skipped = 0
         self._records = records
         self._reader = reader
         self._budget = budget
@@ -98,11 +108,13 @@ class NewRows:
 
         may_be_edited: False if rows were only appended or sampled since the last call.
         """
-        has_lost_rows = may_be_edited and not np.isin(self._read("witnesses"), rows.keys).all()
-        if has_lost_rows or self._has_unknown_lines():
-            self._note_known(rows)
+        if self._has_unknown_lines():
+            self._note_known(rows, rows.held)
+        elif may_be_edited:
+            self._follow_edit(rows)
         if (copies := self._find_copies(rows)).size:
-            self._write(known=np.union1d(self._read("known"), copies))
+            known = np.union1d(self._read("known"), copies)
+            self._write(known=known, copies=np.union1d(self._read("copies"), copies))
         of_task, of_others = self._spent(rows)
         left = np.minimum(self.share, self._budget - of_others)
         return np.where((of_task == 0) & (left >= LEFT_SHARE_MIN * self.share), left, 0.0)
@@ -111,7 +123,7 @@ class NewRows:
         """Like `pay_for_batch`. A crash in between leaves a paid batch without rows."""
         span = Traces(rows.spans).span_of(chosen)
         line = pay_for_batch(self._records.book, cost, of_sums, self._reader, span)
-        self._note_known(rows, batch=rows.keys[chosen], line=_as_array(line))
+        self._note_known(rows, _NO_KEYS, batch=rows.keys[chosen], line=_as_array(line))
         return line
 
     def newest(self, rows: Present) -> tuple[int, Flags] | None:
@@ -127,23 +139,38 @@ class NewRows:
         later = self._records.book.account.entries[lines:]
         return lines is None or any(entry.course != REPORTS for entry in later)
 
-    def _note_known(self, rows: Present, **more: Keys) -> None:
+    def _note_known(self, rows: Present, held: Keys, **more: Keys) -> None:
         lines = _as_array(len(self._records.book.account.entries))
         if self._number("first") is None:
             more["first"] = lines
-        known = np.union1d(self._read("known"), rows.keys)
+        known = np.union1d(self._read("known"), np.concatenate([rows.keys, held]))
         self._write(known=known, witnesses=rows.keys, lines=lines, **more)
+
+    def _follow_edit(self, rows: Present) -> None:
+        """If a known row is gone, any other one can be its corrected form."""
+        witnesses = self._read("witnesses")
+        remains = np.isin(witnesses, np.concatenate([rows.keys, rows.held]))
+        if remains.all():
+            return
+        places = np.flatnonzero(np.isin(rows.keys, witnesses))
+        is_rolling = len(places) >= REMAINING_MIN and remains[remains.argmax() :].all()
+        doubtful = rows.keys[: places[-1] + 1] if is_rolling else rows.keys
+        known = self._read("known")
+        self._write(known=np.union1d(known, np.append(doubtful, rows.held)), witnesses=doubtful)
+        if self._records.book.account.entries and not is_rolling:
+            self.skipped += int(np.count_nonzero(~np.isin(rows.keys, known) & ~rows.is_dated))
 
     def _find_copies(self, rows: Present) -> Keys:
         """A sorted or copied file looks like the next log."""
         known = self._read("known")
         is_known = np.isin(rows.keys, known)
         repeats = ~is_known & np.isin(rows.unnumbered, known)
-        count = len(np.unique(rows.unnumbered[repeats]))
-        distinct = np.count_nonzero(is_known & (rows.keys == rows.unnumbered))
-        is_telling = distinct >= DISTINCT_SHARE * is_known.sum()
-        half = min(distinct, np.count_nonzero(~is_known)) / 2
-        is_copy = is_telling and count >= max(COPIED_ROWS_MIN, half)
+        is_original = is_known & ~np.isin(rows.keys, self._read("copies"))
+        is_first = (rows.keys == rows.unnumbered)[is_original]
+        distinct = is_first.mean() if is_first.size else 1.0
+        fewer = min(is_known.sum(), np.count_nonzero(~is_known))
+        by_chance = BEYOND_CHANCE * (1 - distinct) * fewer
+        is_copy = distinct >= DISTINCT_SHARE and repeats.sum() > by_chance
         return rows.keys[repeats] if is_copy else _NO_KEYS
 
     def _spent(self, rows: Present) -> tuple[Exact, Exact]:
@@ -156,9 +183,8 @@ class NewRows:
         of_others = self._cost(others, rows)
         # A row that is not known has arrived after all lines. Another task can read it sooner.
         if self._is_only_task:
-            reports = [entry for entry in others if entry.course == REPORTS]
             dated = [entry for entry in others if entry.span != ALWAYS]
-            of_new = self._cost(reports, rows) + rows.is_dated * self._cost(dated, rows)
+            of_new = rows.is_dated * self._cost(dated, rows)
             of_others = np.where(is_known, of_others, of_new)
         return is_known * self._cost(batches, rows), of_others
 

@@ -96,7 +96,7 @@ class _Device:
     def learn(self, log: Dataset) -> Exact:
         """f64[inputs]: the direction from the first class to the second, as the batch shows it."""
         new_rows = NewRows(self._records, "canaries", MANIFEST.privacy.budget, 1)
-        present = Present.of({"": log})
+        present = Present.of({"": log}, {})
         chosen = new_rows.budgets(present, may_be_edited=True) > 0
         rows = log.take(np.flatnonzero(chosen))
         of_sums = new_rows.share * share_of_sums(len(rows), has_classes=True)
