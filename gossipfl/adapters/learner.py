@@ -3,6 +3,7 @@
 import math
 import traceback
 from collections.abc import Callable, Mapping, Sequence
+from copy import copy, deepcopy
 from typing import Any, Final, Protocol, TypeVar, runtime_checkable
 
 import msgpack
@@ -12,6 +13,7 @@ from attrs import Factory, evolve, frozen
 from gossipfl.adapters.context import MissingSetting
 from gossipfl.adapters.loading import reason
 from gossipfl.adapters.metrics import left_out, training_metrics
+from gossipfl.adapters.pooled_statistics import Pool, Statistics
 from gossipfl.adapters.running_statistics import averaged_statistics
 from gossipfl.adapters.ties import (
     Ties,
@@ -79,6 +81,9 @@ class ForeignLearner:
     starts at a model with a part of h can collapse if its learning rate is high.
     The weighted sum of h over the cluster remains zero, so the mean of all models is not affected.
     h is in units of displacement: the step size is 1, or 0 to disable the correction.
+
+    pool: the running statistics of neighbours. Evaluations and snapshots have their mean with the
+        node's own. Training continues the own ones, so that neighbours get those of its rows.
     """
 
     def __init__(self, layout: Layout, model: ForeignModel, *, corrected: bool) -> None:
@@ -94,6 +99,8 @@ class ForeignLearner:
         self._ties: Ties = {}
         self.samples = 0
         self.statistics_changes = 0
+        self.pool = Pool()
+        self._evaluated_pool = self.pool  # an export must have the scores that were shown
 
     @property
     def size(self) -> int:
@@ -130,20 +137,23 @@ class ForeignLearner:
     def fit(self, parameters: Vector, correction: Vector) -> Fit:
         """One round of the app's training. Raises TrainingFailed."""
         vector, local, trained = self._train(parameters)
+        before = self.statistics()
         self._local = local
-        if trained.samples:
-            self.statistics_changes += 1
         self.samples = trained.samples
         self._trained_metrics = training_metrics(trained.metrics, trained.samples)
         self._trained_left_out = left_out(trained.metrics, trained.samples)
         for place, own in self._statistics.items():
             self._statistics[place] = np.array(trained.arrays[place], own.dtype)
+        # Those of a frozen body need to travel only once.
+        is_news = not self.statistics_changes or not np.array_equal(before, self.statistics())
+        if trained.samples and is_news:
+            self.statistics_changes += 1
         if vector is parameters:
             vector = parameters.copy()
         if self._corrected:
             vector += correction
-        for copy in resting_ranges(self._layout, self._ties):
-            vector[copy] = parameters[copy]
+        for tied in resting_ranges(self._layout, self._ties):
+            vector[tied] = parameters[tied]
         return Fit(parameters=vector, loss=trained.loss, steps=1)
 
     def _train(self, parameters: Vector) -> tuple[Vector, list[Array], Trained]:
@@ -182,7 +192,8 @@ class ForeignLearner:
 
         Raises TrainingFailed.
         """
-        arrays = self._join(parameters)
+        self._evaluated_pool = self.pool
+        arrays = self._pooled()._join(parameters)
         found = guarded("evaluation", self._model.evaluate, arrays)
         if found.samples and not math.isfinite(found.loss):
             raise TrainingFailed("the app's evaluation returned a loss that is not finite")
@@ -190,6 +201,17 @@ class ForeignLearner:
         lost = tuple(dict.fromkeys(self._trained_left_out + found.metrics_left_out))
         found = found if found.samples else NOT_JUDGED
         return evolve(found, metrics=metrics, metrics_left_out=lost)
+
+    def _pooled(self) -> "ForeignLearner":
+        """A copy whose running statistics are the mean with those of the neighbours."""
+        if not (self.samples and self._evaluated_pool.parts):
+            return self
+        own = Statistics(self.statistics(), self.samples, arrival=self.statistics_changes)
+        pooled = copy(self)
+        pooled._local = deepcopy(self._local)
+        pooled._statistics = deepcopy(self._statistics)
+        pooled.adopt_statistics(self._evaluated_pool.mean_with(own))
+        return pooled
 
     def _running(self) -> list[tuple[Array, bool]]:
         """Each running statistic, and whether it is known to be a variance."""
@@ -214,7 +236,7 @@ class ForeignLearner:
         return not len(values)
 
     def adopt_statistics(self, values: Vector) -> None:
-        """The reverse of `statistics`, for a node without rows."""
+        """The reverse of `statistics`."""
         for array, _ in self._running():
             part, values = np.split(values, [array.size])
             array[...] = part.reshape(array.shape)
@@ -229,7 +251,7 @@ class ForeignLearner:
 
         The app's other state ends with its process.
         """
-        local = [array.tobytes() for array in self._local]
+        local = [array.tobytes() for array in self._pooled()._local]
         ties = [list(self._ties.items())] if self._ties else []
         return bytes(msgpack.packb([VERSION, local, *ties]))
 

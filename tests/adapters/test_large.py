@@ -13,6 +13,7 @@ from attrs import evolve
 import gossipfl
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.frameworks import make_learner
+from gossipfl.adapters.learner import read_snapshot
 from gossipfl.adapters.spec import AppSpec
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import decode_manifest
@@ -105,6 +106,9 @@ async def test_a_node_without_rows_gets_the_weighted_statistics(autojump_clock, 
         await cluster.start()
         await trio.sleep(20)
     assert [set(each.statistics()) for each in learners] == [{1, 2}, {5, 2}, {4, 2}]
+    for each in learners:  # those with rows train with their own, but export the mean
+        (mean, *_), _ = read_snapshot(manifest.layout, each.snapshot())
+        assert set(mean) == {4}
     good = learners[0].statistics()
     for values in (-good, good[1:], np.r_[good, 1], good * np.nan):
         assert not learners[2].are_statistics(values)

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from gossipfl.adapters.learner import ForeignLearner, Trained
+from gossipfl.adapters.pooled_statistics import Pool, Statistics
 from gossipfl.adapters.running_statistics import (
     averaged_statistics,
     find_statistics,
@@ -119,3 +120,30 @@ def test_older_clusters_share_statistics_but_apps_receive_their_own(named):
     np.testing.assert_allclose(app.seen, [ONES, ONES, POSITIVE], rtol=1e-6)
     start, stop = manifest.ranges[place]
     np.testing.assert_allclose(fit.parameters[start:stop], POSITIVE, rtol=1e-6)
+
+
+def test_an_evaluation_gets_the_mean_with_the_neighbours_and_training_the_own_statistics():
+    specs = describe({"w": KERNEL, "norm/beta": ZEROS, "norm/moving_variance": ONES})
+    manifest = ForeignManifest(cluster="lab", framework="numpy-client", arrays=specs)
+    app = RecordingApp(2)
+    learner = ForeignLearner(manifest.layout, app, corrected=True)
+    model = manifest.initial()
+    learner.fit(model, 0 * model)
+    learner.pool = Pool([Statistics(5 * learner.statistics(), 3 * learner.samples)])
+    learner.evaluate(model)
+    learner.fit(model, 0 * model)
+    np.testing.assert_allclose(app.seen[1:], [4 * POSITIVE, POSITIVE], rtol=1e-6)
+
+
+@pytest.mark.parametrize(
+    ("others", "is_open", "trainings", "expected"),
+    [
+        pytest.param([3], False, 30, 2, id="recent"),
+        pytest.param([3], False, 60, 1, id="of former weights"),
+        pytest.param([1e9], True, 30, 1, id="a liar alone"),
+        pytest.param([1e9, 3], True, 30, 3, id="a liar and an honest node"),
+    ],
+)
+def test_outdated_and_false_statistics_do_not_count(others, is_open, trainings, expected):
+    pool = Pool([Statistics(value * ONES, 10, arrival=20) for value in others], is_open)
+    assert set(pool.mean_with(Statistics(ONES, 10, arrival=trainings))) == {expected}

@@ -1,20 +1,20 @@
-"""Brings the running statistics of batch normalisation to nodes whose app has no rows.
+"""Exchanges the running statistics of batch normalisation between the nodes of an app.
 
-Such a node sends an empty frame. Neighbours with newer statistics answer with frames of `HEAD` and
-float32 values. Earlier releases ignore both.
+A node sends an empty frame. Neighbours with newer statistics answer with frames of `HEAD` and
+float32 values. Releases up to 0.7 ignore both.
 """
 
 import struct
 from typing import Final
 from weakref import WeakKeyDictionary
 
-import numpy as np
 import trio
 
 from gossipfl.adapters.learner import ForeignLearner
+from gossipfl.adapters.pooled_statistics import Pool, Statistics
 from gossipfl.cluster.pieces import PART_BYTES
-from gossipfl.common.arrays import Vector, pack_floats, unpack_floats
-from gossipfl.common.records import define, frozen
+from gossipfl.common.arrays import pack_floats, unpack_floats
+from gossipfl.common.records import define
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.protocol.wire.definitions import JobFrame
@@ -31,13 +31,6 @@ GAP_MAX: Final = 20
 LOOK_MIN_S: Final = 0.05
 
 
-@frozen(eq=False)
-class _Statistics:
-    values: Vector
-    rows: int
-    hops: int
-
-
 @define
 class _Link:
     """exchanges: at our last request.  sent: the learner's count of changes at our last answer."""
@@ -45,11 +38,11 @@ class _Link:
     exchanges: int = 0
     sent: int = 0
     partial: bytes = b""
-    received: _Statistics | None = None
+    received: Statistics | None = None
 
 
 class StatisticsSharing:
-    """A node without rows uses the mean of the nearest ones with rows, and passes it on."""
+    """Gets those of the nearest nodes with rows. A node without rows passes their mean on."""
 
     job: Final = b"\0run"
 
@@ -59,13 +52,13 @@ class StatisticsSharing:
         self._learner = learner
         self._size = learner.statistics().nbytes
         self._links = WeakKeyDictionary[Neighbour, _Link]()
-        self._borrowed: _Statistics | None = None
+        self._borrowed: Statistics | None = None
 
     async def run(self) -> None:
         """Ask after exchanges, until cancelled."""
         while True:
             await trio.sleep(max(self._context.config.usual_interval_s, LOOK_MIN_S))
-            for neighbour in () if self._learner.samples else self._mesh.peers:
+            for neighbour in self._mesh.peers:
                 link = self._links.setdefault(neighbour, _Link())
                 has_exchanged = neighbour.exchanges > link.exchanges
                 link.exchanges = neighbour.exchanges
@@ -73,8 +66,8 @@ class StatisticsSharing:
                     await self.greet(neighbour)
 
     async def greet(self, neighbour: Neighbour) -> None:
-        """Ask for its statistics, if this node needs them."""
-        if not self._learner.samples and accepts_new_types(neighbour.hello.instance):
+        """Ask for its statistics."""
+        if accepts_new_types(neighbour.hello.instance):
             await neighbour.try_send(JobFrame(self.job, b""))
 
     async def handle(self, neighbour: Neighbour, message: JobFrame) -> None:
@@ -84,7 +77,7 @@ class StatisticsSharing:
         link = self._links.setdefault(neighbour, _Link())
         if not message.frame:
             await self._answer(neighbour, link)
-        elif not self._learner.samples:
+        else:
             try:
                 self._take(link, message.frame)
             except (ValueError, struct.error) as error:
@@ -96,7 +89,7 @@ class StatisticsSharing:
             return
         own = self._borrowed
         if learner.samples:
-            own = _Statistics(learner.statistics(), learner.samples, 0)
+            own = Statistics(learner.statistics(), learner.samples, 0)
         if own is None or own.hops > HOPS_MAX or not learner.are_statistics(own.values):
             return
         if not self._context.allowance.affords_extra(self._size):
@@ -119,20 +112,19 @@ class StatisticsSharing:
         link.partial = b""
         if not rows or not self._learner.are_statistics(values):
             raise ValueError("they do not suit the model")
-        link.received = _Statistics(values, rows, hops)
+        link.received = Statistics(values, rows, hops, self._learner.statistics_changes)
         self._combine(link.received)
 
-    def _combine(self, newest: _Statistics) -> None:
+    def _combine(self, newest: Statistics) -> None:
         links = (self._links.get(neighbour) for neighbour in self._mesh)
         known = [link.received for link in links if link and link.received] or [newest]
         hops = min(each.hops for each in known)
         if newest.hops > hops:  # they can be our own
             return
-        values = [each.values for each in known if each.hops == hops]
-        rows = [each.rows for each in known if each.hops == hops]
-        if self._context.agreement.trust == "open":
-            mean = np.median(values, axis=0)
-        else:
-            mean = np.average(values, axis=0, weights=rows)
-        self._borrowed = _Statistics(mean.astype(np.float32), min(sum(rows), SAMPLES_MAX), hops + 1)
-        self._learner.adopt_statistics(self._borrowed.values)
+        nearest = [each for each in known if each.hops == hops]
+        pool = Pool(nearest, is_open=self._context.agreement.trust == "open")
+        self._learner.pool = pool
+        if not self._learner.samples:
+            rows = min(sum(each.rows for each in nearest), SAMPLES_MAX)
+            self._borrowed = Statistics(pool.mean(), rows, hops + 1)
+            self._learner.adopt_statistics(self._borrowed.values)
