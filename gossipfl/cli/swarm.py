@@ -32,6 +32,9 @@ if TYPE_CHECKING:
 
 # The nodes read the file that starts their course up to 10 s after the start.
 PRIVATE_SWARM_ROUNDS: Final = PRIVATE_ROUNDS + 60
+# On a busy computer, apps start this far apart. With a learning rate that only averaging makes
+# stable, the first node would meanwhile ruin its model alone, and the others would take it over.
+APP_SETTLE_S: Final = 30
 PRINTED: Final = Path("-")
 SECTIONS: Final = {
     "Usual options": (
@@ -152,6 +155,7 @@ def command(
     treat_signals_as_ctrl_c()
     tolerate_lost_readers()
     raise_file_limit()
+    from gossipfl.cluster.foreign import ForeignManifest
     from gossipfl.cluster.groups import divide
     from gossipfl.lab.studies.outputs import check_plot
     from gossipfl.lab.swarm.comparison import Baselines
@@ -204,7 +208,9 @@ def command(
         is_private = work.manifest.promises_privacy  # it has a fixed number of steps
         rounds = options.rounds or (PRIVATE_SWARM_ROUNDS if is_private else ROUNDS)
         convergence = Convergence(rounds if is_private else rounds // 2, rounds)
-        flags = "--interval-s", str(options.interval_s), "--seed", str(spec.seed)
+        flags = ["--interval-s", str(options.interval_s), "--seed", str(spec.seed)]
+        if isinstance(work.manifest, ForeignManifest) and nodes > 1:
+            flags += ["--settle-s", str(APP_SETTLE_S)]
         links = "groups" if cluster.secure_aggregation else options.topology or "random links"
         title = f"{nodes} nodes, {links}{' and a seed' if options.with_seed else ''}"
         result, _, _ = trio.run(

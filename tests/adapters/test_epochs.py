@@ -7,7 +7,7 @@ import trio
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.frameworks import find_arrays, make_learner
 from gossipfl.cluster.foreign import ForeignManifest
-from gossipfl.learning.divergence import has_collapsed, has_lost_all
+from gossipfl.learning.divergence import USELESS, has_collapsed, has_lost_all, is_useless
 from gossipfl.learning.learner import Evaluation
 from gossipfl.protocol.gossip.health import AppHealth
 from gossipfl.protocol.gossip.link import Side
@@ -24,11 +24,13 @@ def contexts(**config) -> list[NodeContext]:
     return [NodeContext(number, {"partition-id": number}, config) for number in range(4)]
 
 
-def make_cluster(path, epochs_s=(1.0, 1.1, 1.2, 0.9), trust="closed", **config) -> Cluster:
+def make_cluster(
+    path, epochs_s=(1.0, 1.1, 1.2, 0.9), trust="closed", settle_s=1.0, **config
+) -> Cluster:
     arrays = find_arrays("numpy-client", SOURCE, None, contexts()[0])
     manifest = ForeignManifest(cluster="lab", framework="numpy-client", arrays=arrays, trust=trust)
     learners = [make_learner(manifest, SOURCE, context) for context in contexts(**config)]
-    cluster = Cluster(path, learners, manifest=manifest)
+    cluster = Cluster(path, learners, manifest=manifest, settle_s=settle_s)
     for device, epoch_s in zip(cluster.devices, epochs_s, strict=True):
         device.fit_s = epoch_s
     return cluster
@@ -85,6 +87,59 @@ async def test_equal_devices_fall_into_step_and_then_lose_no_time(autojump_clock
         for seconds, rounds in (14, 0), (7, 1):
             await trio.sleep(seconds)
             assert [device.status()["rounds"] for device in cluster.devices] == [*before + rounds]
+
+
+async def test_starved_nodes_still_average_each_epoch_with_all_neighbours(autojump_clock, tmp_path):
+    cluster = make_cluster(tmp_path)
+    for device in cluster.devices:
+        device.disk_s = 3  # each answer waits for it
+    async with cluster.open():
+        await cluster.start()
+        await run_rounds(cluster.devices[0], 8)
+        for mixer in (device.agent.mixer for device in cluster.devices):
+            assert mixer.latencies.statistics()["samples"] > 2.5 * mixer.replica.rounds
+        assert worst_loss(cluster.devices) < 1.2 * fedavg_loss(contexts(), 8)
+
+
+async def test_a_new_node_does_not_train_alone_while_it_settles(autojump_clock, tmp_path):
+    async with make_cluster(tmp_path, settle_s=30).open() as cluster:
+        early, late, *_ = cluster.devices
+        await cluster.start(early)
+        await trio.sleep(15)
+        assert not early.status()["rounds"]
+        await cluster.start(late)
+        await trio.sleep(10)
+        assert early.status()["rounds"]
+
+
+async def test_a_model_that_stays_or_ends_untrained_is_reported(autojump_clock, tmp_path):
+    async with make_cluster(tmp_path, rate=0).open() as cluster:
+        first, ending, *_ = cluster.devices
+        await cluster.start(first, ending)
+        await run_rounds(ending, 2)
+        assert not ending.status()["trouble"]
+        ending.agent.answers()["finish"]()
+        await run_rounds(first, 11)
+        assert first.status()["trouble"] == ending.status()["trouble"] == USELESS
+        first.readings._model._client.rate = 0.15
+        await run_rounds(first, 3)
+        assert not first.status()["trouble"]
+        assert first.count("training.useless") == 1
+
+
+@pytest.mark.parametrize(
+    ("initial", "present", "is_chance"),
+    [
+        pytest.param((2.3, 0.1), (2.31, 0.088), True, id="dead"),
+        pytest.param((5.0, 0.07), (2.3, 0.15), True, id="always the most frequent class"),
+        pytest.param((0.7, 0.48), (0.69, 0.55), True, id="two classes"),
+        pytest.param((2.3, 0.1), (2.5, 0.35), False, id="a hard task"),
+        pytest.param((0.2, 0.93), (0.2, 0.93), False, id="pretrained"),
+        pytest.param((-1.0, None), (-1.1, None), False, id="negative"),
+    ],
+)
+def test_only_a_model_that_guesses_is_useless(initial, present, is_chance):
+    assert is_useless(scores(*present), scores(*initial)) == is_chance
 
 
 async def test_weights_that_exchanges_cannot_carry_are_reported(autojump_clock, tmp_path):

@@ -290,6 +290,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "Look for wrong values in the data with `gossipfl data show`.",
         solved_by=(ROUND,),
     ),
+    "training.useless": Sentence("The app's evaluation showed that {error}."),
     "training.slowed": Sentence("The node lowered its learning rate to {learning_rate}: {reason}."),
     "training.restored": Sentence("The node replaced a ruined model with an earlier one."),
     "training.failed": _problem("The training code failed: {error}.", solved_by=(ROUND,)),

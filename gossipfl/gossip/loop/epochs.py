@@ -7,6 +7,7 @@ delays no exchange.
 import math
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import Final
 
 import trio
@@ -22,10 +23,14 @@ from gossipfl.learning.divergence import (
     GROWTH,
     OVERSIZED,
     SETBACK_ROUNDS,
+    USELESS,
+    USELESS_ROUNDS,
     describe_divergence,
     has_collapsed,
     has_lost_all,
     is_setback,
+    is_useless,
+    may_be_chance,
 )
 from gossipfl.learning.learner import Evaluation
 from gossipfl.protocol.compression.scales import SCALE_MAX
@@ -41,6 +46,10 @@ RESTFUL_S: Final = 1.0
 LOOKS: Final = 20
 # A difference that needs this number of exchanges is reported.
 EXCESS: Final = 100
+# An answer is late after this multiple of the median time of the recent ones.
+LATE: Final = 4
+RECENT_ANSWERS: Final = 9
+PATIENCE_MAX_S: Final = 60.0
 
 
 class EpochRounds(Rounds):
@@ -64,10 +73,13 @@ class EpochRounds(Rounds):
         self._setback_loss: float | None = None  # at the first review of the present setback
         self._untrained: Evaluation | None = None
         self._divergence: str | None = None
+        self._useless_rounds = 0
+        self._is_useless = False
 
     async def _settle(self, settle_s: float) -> None:
         """Wait briefly for a first link, so that nodes that start together train together."""
-        with trio.move_on_after(self._patience_s(settle_s)):
+        least_s = 0.0 if self._replica.rounds else settle_s
+        with trio.move_on_after(max(least_s, self._patience_s(settle_s))):
             while not self._mesh:
                 await self._mesh.changed.wait()
 
@@ -91,7 +103,7 @@ class EpochRounds(Rounds):
         if not await super()._train():
             await self._review_failure()
             return False
-        self._progress.trouble = self._divergence or self._describe_excess()
+        self._progress.trouble = self._describe_trouble()
         if not self._learner.samples:
             self._replica.rested()
         elif not self._fallback.replaces_neighbours():
@@ -107,7 +119,6 @@ class EpochRounds(Rounds):
         That is also why a late answer ends the exchanges of this round.
         """
         self._has_spread = True
-        patience_s = max(epoch_s, self._config.membership.probe_timeout_s)
         for neighbour in self._choose_neighbours():
             if neighbour not in self._candidates():  # the link has ended meanwhile
                 continue
@@ -115,10 +126,23 @@ class EpochRounds(Rounds):
             await self._offer(self._nursery, neighbour)
             if is_repeated or not self._mixer.owes_answer(neighbour):
                 continue
-            with trio.move_on_after(patience_s) as waiting:
+            with trio.move_on_after(max(epoch_s, self._answer_patience_s())) as waiting:
                 await neighbour.answered.wait()
             if waiting.cancelled_caught:
                 return
+
+    def _answer_patience_s(self) -> float:
+        """Seconds after which an answer is late. That is relative to the usual ones.
+
+        On an overloaded computer all answers are slow. If no node waited for them, epochs would
+        follow each other without averaging, and a high learning rate would ruin the model.
+        """
+        recent_ms = [*islice(reversed(self._mixer.latencies.newest_ms), RECENT_ANSWERS)]
+        if not recent_ms:
+            return self._config.resend_s
+        usual_s = sorted(recent_ms)[len(recent_ms) // 2] / 1000
+        patience_s = min(LATE * usual_s, PATIENCE_MAX_S)
+        return max(patience_s, self._config.membership.probe_timeout_s)
 
     async def _await_epochs(self, epoch_s: float) -> None:
         """Wait for the epochs of neighbours with a like pace, at most half as long as ours took.
@@ -159,6 +183,40 @@ class EpochRounds(Rounds):
         except TrainingFailed:
             await self._review_failure()
             raise
+        await self._watch_setbacks()
+        await self._watch_chance()
+
+    def _describe_trouble(self) -> str | None:
+        useless = USELESS if self._is_useless else None
+        return self._divergence or self._describe_excess() or useless
+
+    async def _watch_chance(self) -> None:
+        """Report a model that stays as bad as the untrained one, or that ends so.
+
+        A network that dies in its first epochs has no setback, because it never was good.
+        """
+        progress = self._progress
+        rounds = self._replica.rounds
+        is_last = self._until_finished.cancel_called or rounds == self._config.rounds
+        loss = progress.validation_loss
+        if loss is None or not (is_last or rounds > USELESS_ROUNDS):
+            return
+        rows = progress.validation_rows or 0
+        present = Evaluation(loss=loss, accuracy=progress.accuracy, error=None, samples=rows)
+        if self._untrained is None and may_be_chance(present):
+            with suppress(TrainingFailed):
+                self._untrained = await self._run_blocking(self._learner.evaluate, self._initial())
+            await super()._measure()  # some apps store the arrays of their last evaluation
+        is_bad = self._untrained is not None and is_useless(present, self._untrained)
+        self._useless_rounds = self._useless_rounds + 1 if is_bad else 0
+        was_useless = self._is_useless
+        self._is_useless = is_bad and (is_last or self._useless_rounds >= USELESS_ROUNDS)
+        if progress.trouble in (None, USELESS):
+            progress.trouble = USELESS if self._is_useless else None
+        if self._is_useless and not was_useless:
+            self._observer.emit("training.useless", error=USELESS)
+
+    async def _watch_setbacks(self) -> None:
         loss = self._progress.validation_loss
         best = self._best.kept
         if loss is None or best is None:

@@ -15,6 +15,7 @@ from gossipfl.data.dataset import Dataset, split_validation
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.fleet.status import NodeStatus
+from gossipfl.learning.divergence import USELESS
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.report import Report, ValueReport, judge_outputs
 from gossipfl.learning.trainer.rate_control import RateControl
@@ -52,7 +53,8 @@ def view_of(status: dict[str, Any], model: dict[str, Any]) -> View:
 def slowest_rounds(views: Sequence[View]) -> int:
     """A node whose training fails makes no rounds, so it counts only if all do."""
     jobs = [view.status.job for view in views]
-    return min(job.rounds for job in [each for each in jobs if not each.trouble] or jobs)
+    training = [job for job in jobs if not job.trouble or job.trouble == USELESS]
+    return min(job.rounds for job in training or jobs)
 
 
 def distances_from_mean(models: Sequence[NDArray[np.float32]]) -> list[float]:

@@ -15,7 +15,7 @@ from gossipfl.lab.swarm.member import Member
 from gossipfl.lab.swarm.record import Recorder, Result, list_absent
 from gossipfl.lab.swarm.rounds import read_rounds
 from gossipfl.lab.swarm.swarm import Swarm
-from gossipfl.learning.divergence import DIVERGED, OVERSIZED
+from gossipfl.learning.divergence import LASTING
 from gossipfl.transports.fault_scripts.events import (
     Clock,
     Event,
@@ -135,6 +135,9 @@ async def run_swarm(
                 for failure in await swarm.finish():
                     warn(failure)
                 views = await swarm.views() or views
+                lasting, _ = _troubles(views)
+                for text in lasting:
+                    warn(text)
                 for view in (each for each in views if each.status.job.metrics_left_out):
                     recorder.warn(view.status.job.describe_left_out())
                 live.show(views, recorder.note(trio.current_time() - start_s, views))
@@ -156,7 +159,7 @@ def _troubles(views: Sequence[View]) -> tuple[list[str], list[str]]:
     failing = []
     for status in (view.status for view in views):
         job = status.job
-        if job.trouble and job.trouble.startswith((DIVERGED, OVERSIZED)):
+        if job.trouble and job.trouble.startswith(LASTING):
             lasting.append(escaped(f"{status.name}: {job.trouble}"))
         elif job.trouble:
             text = f"{status.name} cannot train in round {job.rounds + 1}: {job.trouble}"

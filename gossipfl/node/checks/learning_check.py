@@ -11,6 +11,7 @@ from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.errors import GossipFLError, StateError
 from gossipfl.fleet.groups import STALLED, explain_status
 from gossipfl.fleet.status import NodeStatus
+from gossipfl.learning.divergence import USELESS
 from gossipfl.node.checks.finding import Finding
 from gossipfl.runtime.state.definition import NO_MODEL, current_agreement
 from gossipfl.runtime.state.home import Home
@@ -61,6 +62,8 @@ def judge_status(status: NodeStatus) -> Verdict:
     rounds = status.job.rounds
     uptime_s = status.uptime_s
     text = f"{rounds:,} rounds"
+    if status.job.trouble == USELESS:
+        return f"{text} without a gain", USELESS
     if status.job.trouble:
         return f"{text}; the latest one could not train", status.job.trouble
     if status.job.state == "recording" and status.definition:
