@@ -6,6 +6,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.preprocessing.inputs import Inputs
 from gossipfl.data.quality.finding import Finding, Reference
@@ -23,12 +24,17 @@ def has_present_labels(schema: Schema, *, is_supervised: bool) -> bool:
 
 
 def screen_file(
-    rows: Dataset, schema: Schema, others: Sequence[Moments] | None = None, *, is_supervised: bool
+    rows: Dataset,
+    schema: Schema,
+    others: Sequence[Moments] | None = None,
+    given: FileFormat = PLAIN,
+    *,
+    is_supervised: bool,
 ) -> Screened:
-    """others: see `Reference`."""
+    """others, given: see `Reference`."""
     if not has_present_labels(schema, is_supervised=is_supervised):
         return Screened.of(rows)
-    return screen(rows, schema, Reference(others=others, stuck=rows.stuck))
+    return screen(rows, schema, Reference(others=others, given=given, stuck=rows.stuck))
 
 
 def rows_for_scales(rows: Dataset, schema: Schema, *, is_supervised: bool) -> Dataset:

@@ -115,6 +115,21 @@ def test_compare_names_another_unit_than_that_of_the_first_device(tmp_path):
     assert "b: outside is 3." in str(read_fleet(tmp_path, None, HEAT).notes)
 
 
+def test_a_device_in_other_units_teaches_nothing_as_on_its_node(tmp_path, capsys):
+    write(tmp_path / "a.csv")
+    write(tmp_path / "b.csv", np.s_[:, 1], lambda x: 1000 * x)
+    write(tmp_path / "c.csv")
+    fleet = read_fleet(tmp_path, None, HEAT)
+    assert [*fleet.holdouts] == ["a", "c"]
+    assert "would pause" in fleet.left_out["b"]
+    for nodes, note in ((2, "b is left out"), (3, "only because 3 devices are needed")):
+        _, rows, _ = prepare(tmp_path, nodes, target="heat", partition="by-group", held_back=0)
+        assert len(rows.train) == nodes * ROWS
+        assert note in capsys.readouterr().err
+    confirmed = read_options(TrainSpec, {"target": "heat", "unit": {"flow": "1"}})
+    assert not read_fleet(tmp_path, None, confirmed).left_out
+
+
 @pytest.mark.parametrize("fault", ["broken meter", "stuck meter", "input unit", "target unit"])
 def test_rows_that_are_left_out_set_no_scale(tmp_path, fault):
     log = Path(write(tmp_path / "b.csv", *FAULTS[fault][:2]))

@@ -20,14 +20,14 @@ from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.schema_inference.fleet_table import PARTIAL
 from gossipfl.data.schema_inference.proposal import Proposal
-from gossipfl.data.transforms.statistics import Moments, moments_of
 from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
+from gossipfl.lab.studies.screening import DEVICES_MIN, FleetScreen
 from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.holdout import Holdout
 from gossipfl.tasks.registry import chosen_task, task_of
-from gossipfl.tasks.sound_rows import describe, has_present_labels, scaled_for, screen_file
+from gossipfl.tasks.sound_rows import describe
 
 if TYPE_CHECKING:
     from gossipfl.data.schema_inference.pictures import PicturesProposal
@@ -68,27 +68,18 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
     holdout = holdout_of(task_of(manifest.schema))
     assert holdout is not None
     holdouts = {}
-    is_supervised = task_of(manifest.schema).is_supervised
     left_out = {each.name: each.problem for each in devices if each.problem}
-    # The devices join in their order, so the first one sets the units.
-    schema = manifest.schema
-    others: list[Moments] = []
+    screen = FleetScreen(manifest.schema)
     for device in devices:
         if device.examples is not None:
-            screened = screen_file(
-                device.examples, schema, others or None, is_supervised=is_supervised
-            )
-            notes += [f"{device.name}: {describe(finding)}" for finding in screened.findings]
+            given = device.format or spec.format
+            screened = screen.join(device.name, device.examples, given)
             rows = screened.usable
             if screened.skipped.all():
                 left_out[device.name] = "; ".join(map(describe, screened.findings))
                 continue
-            if has_present_labels(schema, is_supervised=is_supervised):
-                schema = schema if others else scaled_for(rows, schema)
-                others += filter(None, [moments_of(rows, b"", "feature")])
             sound = evolve(device, examples=rows)
             try:
-                given = device.format or spec.format
                 held = holdout.of(sound, manifest.schema, given)
                 if screened.limited.any():  # limited values would hide the largest errors
                     logged = evolve(device, examples=screened.logged.take(screened.places))
@@ -97,7 +88,11 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
                 holdouts[device.name] = held
             except TooFewRows:
                 left_out[device.name] = TOO_FEW
-    if len(holdouts) < 2:
+    for name, reason in screen.pause([*holdouts]).items():
+        del holdouts[name]
+        left_out[name] = reason
+    notes += screen.notes
+    if len(holdouts) < DEVICES_MIN:
         found = [*holdouts, *(f"{name} ({reason})" for name, reason in left_out.items())]
         raise DataError(
             f"a comparison needs two devices with enough labelled rows, but found "

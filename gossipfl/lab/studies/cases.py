@@ -70,9 +70,9 @@ def make_run(spec: SimulationSpec, nodes: int | None) -> tuple[Experiment, Rows]
         manifest = _manifest(spec)
         rounds = spec.rounds or (PRIVATE_ROUNDS if manifest.privacy else ROUNDS)
         if _are_devices(spec, manifest.schema):
-            manifest, rows = _rows_of_devices(spec, manifest, rounds)
+            manifest, rows = _rows_of_devices(spec, manifest, rounds, nodes)
         else:
-            manifest, rows = _rows(spec, manifest, rounds)
+            manifest, rows = _rows(spec, manifest, rounds, nodes)
         nodes = nodes or (0 if rows.groups is None else len(np.unique(rows.groups)))
     if not nodes:
         raise ConfigError(
@@ -126,7 +126,7 @@ def _are_devices(spec: SimulationSpec, schema: Schema) -> bool:
 
 
 def _rows_of_devices(
-    spec: SimulationSpec, manifest: Manifest, rounds: int
+    spec: SimulationSpec, manifest: Manifest, rounds: int, nodes: int | None
 ) -> tuple[Manifest, Rows]:
     """Also returns the manifest with the scales of all devices' examples."""
     schema = manifest.schema
@@ -145,7 +145,8 @@ def _rows_of_devices(
     newest = joined_devices(reserved)[0] if reserved else None
     test = spec.rows.test
     tested = task.builder.read(test, given) if test else newest
-    usable = _screen(spec, manifest, readings, groups, [device.name for device, _, _ in parts])
+    names = [device.name for device, _, _ in parts]
+    usable = _screen(spec, manifest, readings, groups, nodes, names)
     readings = usable.rows
     rows = _split_devices(usable, tested, spec)
     if spec.cluster.start is None:
@@ -199,16 +200,19 @@ def _screen(
     manifest: Manifest,
     rows: Dataset,
     groups: Groups | None,
+    nodes: int | None,
     names: Sequence[str] = (),
 ) -> Usable:
     if isinstance(spec.rows.source, Arrays):  # they need not be in the order of time
         return Usable(rows, groups)
-    usable = screen_groups(rows, groups, manifest, names)
+    usable = screen_groups(rows, groups, manifest, spec.learning.format, nodes, names)
     _note_once(rows.source, *usable.notes)
     return usable
 
 
-def _rows(spec: SimulationSpec, manifest: Manifest, rounds: int) -> tuple[Manifest, Rows]:
+def _rows(
+    spec: SimulationSpec, manifest: Manifest, rounds: int, nodes: int | None
+) -> tuple[Manifest, Rows]:
     """Also returns the manifest with the scales of the rows that teach."""
     schema = manifest.schema
     data = spec.rows.source
@@ -227,7 +231,7 @@ def _rows(spec: SimulationSpec, manifest: Manifest, rounds: int) -> tuple[Manife
     tested = task.builder.read(test, given) if test else None
     trial = task.trial
     if trial is None:
-        usable = _screen(spec, manifest, readings, groups)
+        usable = _screen(spec, manifest, readings, groups, nodes)
         if usable.notes and spec.cluster.start is None:
             manifest = rescaled(manifest, usable.rows, spec.learning, spec.cluster)
         rows = split_rows(usable.rows, tested, usable.groups, held_back, seed, usable.logged)

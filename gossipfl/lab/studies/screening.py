@@ -1,16 +1,68 @@
-"""Screens the rows of a simulation, as the node of each device would."""
+"""Screens the rows of a simulation or a comparison, as the node of each device would."""
 
 from collections.abc import Sequence
+from typing import Final
 
 import numpy as np
-from attrs import evolve, frozen
+from attrs import Factory, define, evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.arrays import Indices
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.groups import Groups
+from gossipfl.data.format import FileFormat
+from gossipfl.data.quality.policy import POLICY, Action
+from gossipfl.data.quality.screen import Screened
+from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.statistics import Moments, moments_of
 from gossipfl.errors import DataError
 from gossipfl.tasks.registry import task_of
-from gossipfl.tasks.sound_rows import describe, has_present_labels, screen_file
+from gossipfl.tasks.sound_rows import describe, has_present_labels, scaled_for, screen_file
+
+DEVICES_MIN: Final = 2
+# A device is compared with this many earlier ones, or thousands would take quadratic time.
+OTHERS_MAX: Final = 64
+PAUSED: Final = "its node would pause until --unit converts or confirms that column"
+
+
+@define
+class FleetScreen:
+    """Screens devices that join in the order of the calls, so the first one sets the units.
+
+    notes: all findings.  asking: why each device that would ask for a unit teaches nothing.
+    """
+
+    _schema: Schema
+    _others: list[Moments] = Factory(list)
+    notes: list[str] = Factory(list)
+    asking: dict[str, str] = Factory(dict)
+
+    def join(self, name: str, rows: Dataset, given: FileFormat) -> Screened:
+        """name: "" for the only log."""
+        schema = self._schema
+        others = self._others
+        is_supervised = task_of(schema).is_supervised
+        screened = screen_file(rows, schema, others or None, given, is_supervised=is_supervised)
+        prefix = f"{name}: " if name else ""
+        self.notes += [prefix + describe(finding) for finding in screened.findings]
+        if screened.skipped.all() or not has_present_labels(schema, is_supervised=is_supervised):
+            return screened
+        questions = [each.text for each in screened.findings if Action.ASK in POLICY[each.cause]]
+        if questions:
+            self.asking[name] = f"{questions[0]}; {PAUSED}"
+        elif len(others) < OTHERS_MAX:
+            self._schema = schema if others else scaled_for(screened.usable, schema)
+            others += filter(None, [moments_of(screened.usable, b"", "feature")])
+        return screened
+
+    def pause(self, devices: Sequence[str], needed: int = DEVICES_MIN) -> dict[str, str]:
+        """Those of `asking` to leave out. If too few devices would remain, it only notes them."""
+        asking = {name: self.asking[name] for name in devices if name in self.asking}
+        if len(devices) - len(asking) >= needed:
+            return asking
+        excuse = f"it trains here only because {needed} devices are needed"
+        self.notes += [f"{name}: {PAUSED}; {excuse}" for name in asking]
+        return {}
 
 
 @frozen(eq=False)
@@ -24,10 +76,16 @@ class Usable:
 
 
 def screen_groups(
-    rows: Dataset, groups: Groups | None, manifest: Manifest, names: Sequence[str] = ()
+    rows: Dataset,
+    groups: Groups | None,
+    manifest: Manifest,
+    given: FileFormat,
+    nodes: int | None,
+    names: Sequence[str] = (),
 ) -> Usable:
     """Each group is the log of one device. Without groups, all rows are one log.
 
+    nodes: their number, if the user has given one.
     names: of the sorted groups, if these are only numbers. Raises DataError if no row remains.
     """
     schema = manifest.schema
@@ -37,18 +95,23 @@ def screen_groups(
     taught = rows.targets.copy()
     logged = rows.targets.copy()
     skipped = np.zeros(len(rows), np.bool_)
-    notes = list[str]()
+    screen = FleetScreen(schema)
+    devices: dict[str, Indices] = {}
     owners = np.zeros(len(rows)) if groups is None else groups
     order = np.argsort(owners, kind="stable")
     labels, starts = np.unique(owners[order], return_index=True)
     for name, places in zip(names or labels, np.split(order, starts[1:]), strict=True):
         log = rows if groups is None else evolve(rows.take(places), stuck=())
-        screened = screen_file(log, schema, is_supervised=True)
+        screened = screen.join("" if groups is None else str(name), log, given)
         taught[places] = screened.rows.targets
         logged[places] = screened.logged.targets
         skipped[places] = screened.skipped
-        prefix = "" if groups is None else f"{name}: "
-        notes += [prefix + describe(finding) for finding in screened.findings]
+        if not screened.skipped.all():
+            devices[str(name)] = places
+    notes = screen.notes
+    for name in screen.pause([*devices], nodes or DEVICES_MIN):
+        skipped[devices[name]] = True
+        notes.append(f"{name} is left out: {PAUSED}")
     if not notes:
         return Usable(rows, groups)
     if skipped.all():
