@@ -33,7 +33,7 @@ FINISH_S: Final = 10.0
 # Seconds for which calls wait for a model that is about to come, and between two attempts.
 MODEL_S: Final = 30.0
 RETRY_S: Final = 0.2
-UNAVAILABLE: Final = {
+UNAVAILABLE: Final[object] = {
     "error": "the node is stopping, or loading a new model: try again",
     "field": None,
     "status": 503,
@@ -69,7 +69,7 @@ class Listeners:
     async def showing(self, agent: "Agent") -> AsyncIterator[None]:
         """Page and MQTT belong to this agent during the block."""
         assert self._nursery is not None
-        outlets = filter(None, (self._page, self._home_assistant))
+        outlets = [each for each in (self._page, self._home_assistant) if each is not None]
         log = Home(self._state).events
         async with running(
             *(partial(x.run, agent, log, self._nursery, self._call) for x in outlets)

@@ -40,10 +40,14 @@ def home(tmp_path, monkeypatch, rooms):
 
 @pytest.mark.long
 @pytest.mark.usefixtures("home")
-def test_examples_run():
-    blocks = [text for text in BLOCK.findall(PAGE.read_text()) if text.strip()]
+def test_examples_run(tmp_path, monkeypatch):
+    first, *blocks = [text for text in BLOCK.findall(PAGE.read_text()) if text.strip()]
     assert len(blocks) == 13
     names = {}
+    with monkeypatch.context() as patched:  # it is for a device that is in no cluster
+        patched.setattr(gossipfl, "Node", partial(gossipfl.Node, tmp_path / "new"))
+        exec(textwrap.dedent(first), names)
+    names["node"].stop()
     for text in blocks:
         exec(compile(textwrap.dedent(text), str(PAGE), "exec"), names)
     assert names["model"].classes

@@ -43,6 +43,9 @@ from gossipfl.sources.results.store import ResultStore
 FRESH_S: Final = 1.0
 # Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0
+# A first answer waits for this many rounds, if they take at most these seconds.
+FIRST_ROUNDS: Final = 30
+FIRST_ROUNDS_S: Final = 4.0
 UNTRAINED: Final = "the model has learnt nothing yet: ask again soon"
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 
@@ -69,6 +72,7 @@ class Endpoint:
         self._saving = trio.Lock()
         self._version: object = None
         self._until_s = -math.inf
+        self._ready_s = math.inf
         self._waiting: WaitingIds | None = None
         self._store: ResultStore | None = None
 
@@ -80,6 +84,17 @@ class Endpoint:
     @property
     def _has_learnt(self) -> bool:
         return bool(self._answering.rounds) or self._model.has_fetched
+
+    def _is_ready(self) -> bool:
+        """A program without a file asks right after its lessons, when the model is still poor."""
+        if not self._has_learnt:
+            return False
+        now_s = trio.current_time()
+        is_new = self._model.rounds < FIRST_ROUNDS and not self._answering.is_former
+        is_quick = FIRST_ROUNDS * self._model.progress.interval_s <= FIRST_ROUNDS_S
+        waits = is_new and is_quick and not (self._source.has_log or self._model.has_fetched)
+        self._ready_s = min(self._ready_s, now_s + FIRST_ROUNDS_S if waits else now_s)
+        return now_s >= self._ready_s
 
     def answerer(self) -> Answerer:
         """That of the present model."""
@@ -106,7 +121,7 @@ class Endpoint:
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
         warnings = self._check_concerns()
-        if self._late is not None and not self._has_learnt:
+        if self._late is not None and not self._is_ready():
             return await self._keep_ids(requests)
         answerer = self.answerer()
         now_s = self._context.environment.wall_clock()
