@@ -25,6 +25,12 @@ def rng():
     return np.random.default_rng(0)
 
 
+@pytest.fixture(autouse=True)
+def own_home(tmp_path, monkeypatch):
+    """A first node keeps its cluster's key there."""
+    monkeypatch.setenv("HOME", str(tmp_path))
+
+
 class Pump:
     """A program that asks by HTTP on one connection, and teaches by Python."""
 

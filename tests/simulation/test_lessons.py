@@ -18,6 +18,7 @@ COLD = {"outdoor": -4, "pressure": 1010}
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
     return Drafted(tmp_path, monkeypatch)
 
 
