@@ -262,6 +262,11 @@ def _first_releases(
     names = [each.name for each in protected_learners(operator)]
     if len(names) < MEMBERS_MIN:
         subjects.discard(COURSE)
+    elif is_unchecked and new is not None and new.has_courses and not old.has_courses:
+        click.echo(
+            "Devices soon begin to train with their own noise. To let them share it instead, run "
+            f"`gossipfl release course{cluster_flag(operator.path)}` now."
+        )
     silent = [name for name in names if name in absent]
     if subjects and silent:
         click.echo(

@@ -78,6 +78,7 @@ def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:
         groups=groups if manifest.basis == "identity" else 0,
         has_prior=is_private or _has_prior(manifest),
         units=UNITS if is_private and not manifest.layers else 0,
+        has_noised_summaries=manifest.promises_privacy and manifest.shares_summaries,
         first_scale=manifest.first_scale,
         newest=newest,
         start=None if manifest.start is None else manifest.initial_model(),

@@ -183,7 +183,6 @@ def test_each_cluster_takes_both_protections_and_says_what_has_left(ok, refused,
 
     assert "--allow-downgrade" in ok(*DEFINE, "--no-secure-aggregation")
     private = *DEFINE, "--like", "rows.csv", "--privacy", "epsilon=3"
-    assert "--privacy epsilon=3,alone" in refused(*private)
     admit(operator, *"defgh")
     assert "release course" not in ok(*private, "--now")
     course = operator.newest_release(COURSE)

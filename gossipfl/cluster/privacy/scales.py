@@ -84,7 +84,7 @@ class _Column:
 
     def _find_bound(self) -> float:
         """A power above the usual magnitude. Zeros have none."""
-        counts = self._histogram(np.abs(self._readings), BASE**EXPONENTS)
+        counts = self._histogram(np.abs(self._readings), np.power(BASE, EXPONENTS))
         upper = EXPONENTS[1:]
         scores = counts - PER_POWER * np.abs(upper - 2)
         return float(BASE ** upper[_highest(scores)]) if scores.max() > THRESHOLD else BASE
@@ -94,7 +94,9 @@ class _Column:
         pairs = len(self._readings) // 2
         differences = np.abs(self._readings[:pairs] - self._readings[pairs : 2 * pairs])
         powers = np.arange(-NARROWER_MAX - 1, 2)
-        scores = self._histogram(differences, bound * BASE**powers) + PER_POWER * powers[1:]
+        scores = (
+            self._histogram(differences, bound * np.power(BASE, powers)) + PER_POWER * powers[1:]
+        )
         power = powers[1 + _highest(scores)]
         return float(bound * BASE**power) if power < 0 and scores.max() > THRESHOLD / 2 else None
 

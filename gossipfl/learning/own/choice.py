@@ -122,10 +122,6 @@ FOR_RIDGE_CLASSES: Final = Candidates(
 )
 # Logits grow without limit. A correction of their "errors" would undo the shared model.
 FOR_LINEAR_CLASSES: Final = attrs.evolve(FOR_RIDGE_CLASSES, votes=True)
-# A linear shared model below hidden units of the device's own has the candidates of both kinds.
-FOR_WIDENED_CLASSES: Final = attrs.evolve(
-    FOR_LINEAR_CLASSES, mixes=(*FOR_CLASSES.mixes, *FOR_LINEAR_CLASSES.mixes)
-)
 
 
 def candidates_for(spec: Sequential, recipe: Recipe) -> Candidates:
@@ -134,8 +130,6 @@ def candidates_for(spec: Sequential, recipe: Recipe) -> Candidates:
         return FOR_LINEAR_VALUES if is_linear else FOR_VALUES
     if recipe.settings.is_implicit:
         return FOR_RIDGE_CLASSES
-    if recipe.units and len(spec.layers) == 1:
-        return FOR_WIDENED_CLASSES
     if is_linear:
         return FOR_LINEAR_CLASSES
     is_wide = recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX

@@ -21,6 +21,7 @@ class Recipe:
     first_scale: see `Sequential.initial`.
     units: of the hidden layer that the device would have alone, if the shared model has none to
         spare it noise. Otherwise 0.
+    has_noised_summaries: whether the rehearsed rows are drawn from such.
     newest: number of rows at the end to prefer, as the `Trainer` does.
     start: f32[d], the trained model with which the cluster began, if any. A device alone would have
         it too, so it takes the place of the random weights.
@@ -33,6 +34,7 @@ class Recipe:
     has_prior: bool = False
     first_scale: float = 1.0
     units: int = 0
+    has_noised_summaries: bool = False
     newest: int = 0
     start: Vector | None = attrs.field(default=None, eq=False)
 

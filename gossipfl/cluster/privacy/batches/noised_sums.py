@@ -61,7 +61,9 @@ def noised_sums(
         covariances = _plausible(cells, covariances, noise) * cells.products(unit)
         centre = middle + unit * mean
         sums[cell] = count * np.hstack([1, centre, covariances + cells.products(centre)])
-    return sums, counts * (counts > COUNT_THRESHOLD * sigma)
+    # Drawn values are coarse, so a small batch should rather not seem to lack a range.
+    unseen = sigma if cells.has_values else 0.0
+    return sums, np.where(counts > COUNT_THRESHOLD * sigma, counts, unseen)
 
 
 def _frame_of(cells: Cells, cell: int) -> tuple[Exact, Exact]:

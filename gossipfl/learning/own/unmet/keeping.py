@@ -67,10 +67,15 @@ def keep_unmet(
     sample = history.take(places)
     table = recipe.table if recipe.pieces else None
     probes = sample.features[:0]
-    if table is not None and elsewhere.has_gaps:
+    drawn = elsewhere.drawn
+    if recipe.has_noised_summaries and sample.spec.loss in VALUE_LOSSES:
+        # They show where others have rows, but their values are too coarse.
+        probes = _some(drawn).features if drawn else probes
+        drawn = None
+    elif table is not None and elsewhere.has_gaps:
         probes = draw_probes(sample.features, table, quantiles_of(table))
     pupil = _Pupil(sample, is_rare, can_bend=not recipe.is_linear(sample.spec))
-    own = pupil.learn(own, shared, probes, np.ones_like(is_rare), elsewhere.drawn)
+    own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
     for teacher in elsewhere.former:
         if table is not None and _is_as_good(teacher.term, shared, sample):
             probes = draw_probes(sample.features, table, teacher.quantiles)
