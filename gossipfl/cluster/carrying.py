@@ -26,7 +26,10 @@ _MAY_DIFFER: Final = frozenset(
 
 def continues(old: Manifest, new: Manifest) -> bool:
     """Whether the new model can begin where the old one is. The cluster can be another one."""
-    if new.protection.measures:  # protected models begin with agreed values
+    # Protected models begin with agreed values. But rows without a budget cannot teach again, and
+    # a model of private steps reveals nothing more.
+    stays_private = new.has_batches and old.protection.measures == new.protection.measures
+    if new.protection.measures and not stays_private:
         return False
     if not all(each.is_shared_whole and each.quantise == "none" for each in (old, new)):
         return False

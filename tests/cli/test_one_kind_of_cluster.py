@@ -398,6 +398,23 @@ def test_yes_puts_no_silent_device_into_a_group(ok, monkeypatch):
     assert "group 1: " in ok(*said.splitlines()[-1].split()[1:])
 
 
+def test_a_cluster_without_batches_gets_them_only_when_its_owner_repeats_the_terms(ok):
+    terms = "--privacy", "epsilon=3"
+    ok("cluster", "create", "home", "--target", "watts", "--like", write("rows.csv"), *terms)
+    operator = Operator(find_cluster(None))
+    admit(operator, *"abc")
+    ok(*DEFINE, "--hidden", "8")
+    old = operator.manifest
+    assert not (old.has_batches or old.shares_summaries)
+    assert "learn new rows by themselves" in ok(*DEFINE, *terms)
+    new = operator.manifest
+    assert new.has_batches
+    assert new.shares_summaries
+    assert b"continual" not in new.body, "earlier releases refuse an unknown key"
+    parameters = trained(old)
+    np.testing.assert_allclose(carry_over(old, new, parameters), parameters, atol=1e-6)
+
+
 def test_a_script_chooses_how_much_privacy_budget_it_spends(ok):
     operator = begin(ok, "like")
     admit(operator, *"abcdefgh")

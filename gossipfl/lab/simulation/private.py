@@ -5,6 +5,7 @@ from functools import partial
 
 import numpy as np
 
+from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch, share_of_sums
 from gossipfl.cluster.privacy.batches.memory import NoisedMemory
@@ -27,8 +28,8 @@ def private_learners(members: Sequence[Member]) -> list[PrivateLearner]:
     return [member.learner for member in members if isinstance(member.learner, PrivateLearner)]
 
 
-def shares_noise(manifest: Manifest, nodes: int) -> bool:
-    return manifest.has_courses and (nodes >= MEMBERS_MIN or not manifest.continual)
+def shares_noise(manifest: Agreement, nodes: int) -> bool:
+    return manifest.has_courses and (nodes >= MEMBERS_MIN or not manifest.has_batches)
 
 
 def begin_privately(

@@ -13,6 +13,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.store.recent import EXAMPLES_BYTES_MAX, read_recent
+from gossipfl.learning.training_fields import UNITS
 from gossipfl.tasks.anomaly_detection.builder import NextRowBuilder
 from gossipfl.tasks.anomaly_detection.calibration import (
     CALIBRATED_S,
@@ -35,7 +36,7 @@ from gossipfl.tasks.anomaly_detection.fitting import (
 from gossipfl.tasks.anomaly_detection.readings import example_lanes, scored_names
 from gossipfl.tasks.anomaly_detection.roles import named_roles
 from gossipfl.tasks.anomaly_detection.slow_logs import FORECAST_ROWS, forecasts_count, memory_days
-from gossipfl.tasks.fitter import UNITS, Fitter
+from gossipfl.tasks.fitter import Fitter
 from gossipfl.tasks.reports import Assessment
 from gossipfl.tasks.sensitivity import Sensitivity
 
