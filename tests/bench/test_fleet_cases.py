@@ -8,6 +8,8 @@ from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.standalone.spec import TrainSpec
 from scripts.bench.subjects.fleets.cases import with_gap
 from scripts.bench.subjects.fleets.cloud import with_names
+from scripts.bench.subjects.fleets.marked import Marked
+from scripts.bench.subjects.fleets.rival import Outputs, choose
 from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS
 
 
@@ -50,6 +52,24 @@ def test_the_cloud_knows_the_device_of_each_row(holdouts):
     rows = with_names([first, second.newest(3)])
     assert (rows[:50, :-2] == first.features).all()
     assert rows[:, -2:].tolist() == [[1, 0]] * 50 + [[0, 1]] * 3
+
+
+def test_only_the_validation_rows_choose_the_rival(holdouts):
+    device = holdouts("power")[0]
+    held = device.earlier.newest(10)
+    lucky = Outputs(held.targets + 2, device.later.targets)
+    validated = Outputs(held.targets + 1, device.later.targets + 9)
+    assert choose([lucky, validated], held) is validated
+
+
+def test_marks_divide_the_rows_and_are_no_input(tmp_path, rng):
+    parts = ["old"] * 40 + ["new"] * 20 + ["test"] * 10
+    for name in "ab":
+        lines = [f"{rng.normal():.3f},{rng.normal():.3f},{part}" for part in parts]
+        (tmp_path / f"{name}.csv").write_text("\n".join(["load,power,part", *lines]))
+    fleet, few = Marked.read(tmp_path, target="power").prepare(seed=0)
+    assert (fleet.holdouts["a"].rows, few["a"].rows) == (60, 20)
+    assert few["a"].later.features.shape == (10, 1)
 
 
 def test_each_fleet_is_in_one_group():

@@ -65,6 +65,7 @@ class Figure:
 class Figures:
     """Collects figures. They are printed together at the end, where they are easy to find."""
 
+    prefix: str = ""  # of all names
     _found: list[Figure] = field(factory=list)
     _measured: dict[str, Measured] = field(factory=dict)
 
@@ -79,11 +80,13 @@ class Figures:
         runs: int = 1,
     ) -> None:
         """Adds a figure with a target.  runs: how many runs or random seeds are behind it."""
+        name = self.prefix + name
         self._found.append(Figure(name, value, unit, relation, target))
         self._measured[name] = Measured([value], unit, runs)
 
     def note(self, name: str, values: Sequence[float], unit: str, *, runs: int = 0) -> None:
         """Prints and records a figure without a target. By default, each value is of one run."""
+        name = self.prefix + name
         print(name, *(f"{value:.6g}" for value in values), unit, flush=True)
         self._measured[name] = Measured(values, unit, runs or len(values))
 

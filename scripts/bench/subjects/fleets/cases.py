@@ -10,10 +10,12 @@ from attrs import Factory, astuple, define, evolve, frozen
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Flags
 from gossipfl.lab.gains.fleet import Fleet
+from gossipfl.lab.gains.protected import with_protection
 from gossipfl.lab.gains.training import train_alone, train_pooled, train_together
 from gossipfl.tasks.forecasting.forecasts import forecast
 from gossipfl.tasks.forecasting.holdout import ForecastHoldout
 from gossipfl.tasks.holdout import Holdout
+from gossipfl.tasks.spec import ClusterSpec
 from scripts.bench.common.figures import progress
 from scripts.bench.subjects.fleets.cloud import cloud_errors
 from scripts.bench.subjects.fleets.rival import rival_errors
@@ -148,6 +150,7 @@ class Measurer:
 
     has_controls: whether to measure pooled rows and lone nodes. Otherwise their errors are NaN.
     cloud, rival: the Python that fits these models. Without it, their errors are NaN.
+    privacy: the terms of the cluster. The rivals stay unprotected.
     """
 
     fleet: Fleet
@@ -155,6 +158,7 @@ class Measurer:
     has_controls: bool = True
     cloud: Path | None = None
     rival: Path | None = None
+    privacy: str | None = None
     _apart: dict[Holdout, tuple[float, ...]] = Factory(dict)
 
     def everyone(self, holdouts: Holdouts) -> Errors:
@@ -176,7 +180,7 @@ class Measurer:
     ) -> Iterator[tuple[str, tuple[float, ...]]]:
         parts = [*holdouts.values()]
         progress(f"together and pooled, {sum(each.rows for each in parts):,} rows")
-        together = train_together(self.fleet, parts, self.rounds)
+        together = train_together(self._cluster_of(holdouts), parts, self.rounds)
         pooled = train_pooled(self.fleet, parts) if self.has_controls else [None] * len(parts)
         cloud = cloud_errors(self.cloud, parts) if self.cloud else [np.nan] * len(parts)
         for place, (name, holdout) in enumerate(holdouts.items()):
@@ -184,6 +188,12 @@ class Measurer:
                 alone, lone, *rivals = self._apart[holdout]
                 errors = (self._error(holdout, each[place]) for each in (together, pooled))
                 yield name, (alone, *errors, lone, cloud[place], *rivals)
+
+    def _cluster_of(self, holdouts: Holdouts) -> Fleet:
+        if self.privacy is None:
+            return self.fleet
+        fleet = evolve(self.fleet, holdouts=holdouts)
+        return with_protection(fleet, ClusterSpec(privacy=self.privacy))
 
     def _measure_apart(self, holdouts: Holdouts) -> None:
         new = [holdout for holdout in holdouts.values() if holdout not in self._apart]

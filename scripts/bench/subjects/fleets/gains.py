@@ -39,6 +39,7 @@ from gossipfl.lab.gains.fleet import Fleet, read_fleet
 from gossipfl.runtime.kernels import prepare_model
 from gossipfl.standalone.spec import TrainSpec
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, small
+from scripts.bench.common.private import add_privacy, figures_for
 from scripts.bench.subjects.fleets.cases import (
     Errors,
     Holdouts,
@@ -96,6 +97,7 @@ def _read_options(names: Sequence[str]) -> argparse.Namespace:
         "--controls", action="store_true", help="also train on pooled rows, and run lone nodes"
     )
     parser.add_argument("--no-cloud", action="store_true", help="leave out the cloud")
+    add_privacy(parser)
     asked = parser.parse_args()
     if not all(map(find_marked, asked.marked)):
         parser.error("a folder of --marked has no FLEET/set.json")
@@ -113,6 +115,7 @@ def _measure(
         has_controls=(asked.controls or SMOKE) and not seed,
         cloud=None if seed or asked.no_cloud else python,
         rival=python,
+        privacy=asked.privacy,
     )
     if isinstance(source, Path):
         fleet, few = Marked.read(source, devices).prepare(seed)
@@ -143,7 +146,7 @@ def main() -> None:
                 lines.append(_line(name, case, *_cells(errors)))
                 progress(lines[-1])
     print(*lines, sep="\n")
-    figures = Figures()
+    figures = figures_for(asked.privacy)
     for (errors,) in results.pop(YOUNG, {}).values():
         _add_young(figures, errors)
     for case, runs in results.items():

@@ -6,6 +6,7 @@ day by day. The figures are geometric means over all looks at all devices:
 
 twin      the error beside that of the lone twin, as `gossipfl status` shows both
 cloud     the error beside that of extra trees on the rows of all devices, refitted for each look
+shared    the same for the shared model
 problems  the share of the looks in which `gossipfl status` has a problem
 """
 
@@ -13,7 +14,7 @@ import csv
 import json
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from itertools import pairwise
 from pathlib import Path
@@ -25,7 +26,8 @@ from attrs import frozen
 
 import gossipfl
 from gossipfl.common.arrays import Exact
-from scripts.bench.common.figures import Figures, make_parser, progress, small
+from scripts.bench.common.figures import make_parser, progress, small
+from scripts.bench.common.private import add_privacy, figures_for, privacy_flags
 from scripts.bench.subjects.fleets.cloud import cloud_answers, cloud_python
 from scripts.bench.subjects.fleets.sources import FLEETS, MADE_UP, data_of
 from scripts.bench.subjects.rehearsal.absence import NODE, PACE, Cells, append_rows, learn
@@ -36,9 +38,15 @@ NAMES: Final = "heating", "turbines", "air", "inverters", "seoul"
 DEVICES: Final = small(3, 2)
 EXPORTS: Final = small(8, 2)
 DAYS: Final = 10
+# The highest ratios: of the answers, of those of a private cluster, and of the shared model.
+OWN_MAX: Final = 1.03
+PRIVATE_MAX: Final = 1.07
+SHARED_MAX: Final = 1.35
 ROUNDS: Final = small(120, 15)
 # Rounds pay for fits. A node gets this many times ROUNDS to learn new rows.
 PATIENCE: Final = small(3, 1)
+# The steps of a private batch take these.
+BATCH_ROUNDS: Final = small(200, 1)
 
 
 @frozen
@@ -79,25 +87,33 @@ def _divide_log(rows: Cells, *, is_daily: bool) -> list[Cells]:
     return [rows[(first <= dates) & (dates < end)] for first, end in pairwise(["", *cuts])]
 
 
-def _ask(computer: Computer, header: list[str], rows: Cells) -> Exact:
+def _ask(computer: Computer, header: list[str], rows: Cells, *, shared: bool = False) -> Exact:
     path = computer.home / "asked.csv"
     path.unlink(missing_ok=True)
     append_rows(path, np.vstack([header, rows]))
-    return np.asarray(gossipfl.load(state=computer.home / "state").predict(path), np.float64)
+    model = gossipfl.load(state=computer.home / "state", shared=shared)
+    return np.asarray(model.predict(path), np.float64)
 
 
 def _beside_cloud(
-    python: Path, logs: Logs, past: Sequence[Cells], new: Sequence[Cells], answers: Sequence[Exact]
-) -> Iterator[float]:
+    python: Path,
+    logs: Logs,
+    past: Sequence[Cells],
+    new: Sequence[Cells],
+    answers: Mapping[str, Sequence[Exact]],
+) -> Iterator[tuple[str, float]]:
     targets = logs.targets(np.vstack(past))
     of_trees = cloud_answers(python, logs.named_inputs(past), targets, logs.named_inputs(new))
     ends = np.cumsum([*map(len, new)])
-    for rows, own, rival in zip(new, answers, np.split(of_trees, ends[:-1]), strict=True):
-        truth = logs.targets(rows)
-        yield float(np.linalg.norm(own - truth) / np.linalg.norm(rival - truth))
+    for figure, of_devices in answers.items():
+        for rows, own, rival in zip(new, of_devices, np.split(of_trees, ends[:-1]), strict=True):
+            truth = logs.targets(rows)
+            yield figure, float(np.linalg.norm(own - truth) / np.linalg.norm(rival - truth))
 
 
-def measure(logs: Logs, python: Path | None, *, is_daily: bool) -> dict[str, float]:
+def measure(
+    logs: Logs, python: Path | None, privacy: str | None, *, is_daily: bool
+) -> dict[str, float]:
     """python: see `cloud_python`."""
     past, *arrivals = logs.divide(is_daily=is_daily)
     ratios = defaultdict[str, list[float]](list)
@@ -108,7 +124,8 @@ def measure(logs: Logs, python: Path | None, *, is_daily: bool) -> dict[str, flo
         first, *others = computers = [Computer(folder / name) for name in "abc"[:DEVICES]]
         for computer, rows in zip(computers, past, strict=True):
             append_rows(computer.home / "rows.csv", np.vstack([logs.header, rows]))
-        wait = stack.enter_context(first.serving(*NODE, *PACE, "--target", logs.target))
+        task = "--target", logs.target, *privacy_flags(privacy)
+        wait = stack.enter_context(first.serving(*NODE, *PACE, *task))
         wait("training.started")
         invitation = first.run("cluster", "invite", "--devices", "2", "--no-mdns").strip()
         for computer in others:
@@ -117,10 +134,13 @@ def measure(logs: Logs, python: Path | None, *, is_daily: bool) -> dict[str, flo
         for new in arrivals:
             pairs = [*zip(computers, new, strict=True)]
             answers = [_ask(computer, logs.header, rows) for computer, rows in pairs]
+            shared = [_ask(computer, logs.header, rows, shared=True) for computer, rows in pairs]
             for computer, rows in pairs:
                 append_rows(computer.home / "rows.csv", rows)
-            looks.append((past, new, answers))
+            looks.append((past, new, {"cloud": answers, "shared": shared}))
             past = [np.vstack(both) for both in zip(past, new, strict=True)]
+            if privacy:
+                learn(others[-1], wait, BATCH_ROUNDS)
             for _ in range(PATIENCE):
                 learn(others[-1], wait, ROUNDS)
                 later = (_ask(computer, logs.header, rows) for computer, rows in pairs)
@@ -133,7 +153,9 @@ def measure(logs: Logs, python: Path | None, *, is_daily: bool) -> dict[str, flo
                 if gain.get("basis") in ("last", "recent") and gain["alone"]:
                     ratios["twin"].append(gain["together"] / gain["alone"])
     if python is not None:  # afterwards, or the nodes would make more rounds meanwhile
-        ratios["cloud"] = [ratio for look in looks for ratio in _beside_cloud(python, logs, *look)]
+        for look in looks:
+            for figure, ratio in _beside_cloud(python, logs, *look):
+                ratios[figure].append(ratio)
     means = {rival: geometric_mean(values) for rival, values in ratios.items()}
     return means | {"problems": 100 * fmean(has_problem)}
 
@@ -142,18 +164,21 @@ def main() -> None:
     parser = make_parser(__doc__, "one fleet, only in exports")
     parser.add_argument("--only", action="append", choices=NAMES, help="a fleet; repeatable")
     parser.add_argument("--rows", choices=("exports", "daily"), help="only this way to arrive")
+    add_privacy(parser)
     asked = parser.parse_args()
     names = small(asked.only or (NAMES[:1] if asked.quick else NAMES), ["forecasts"])
     paces = ["exports"] if asked.quick else ["exports", "daily"]
     python = small(cloud_python, lambda: None)()
-    figures = Figures()
+    figures = figures_for(asked.privacy)
+    own_max = PRIVATE_MAX if asked.privacy else OWN_MAX
     for name in names:
         source = small(FLEETS, MADE_UP)[name]
         logs = Logs.read(Path(data_of(name, source)), source.options["target"])
         for pace in [asked.rows] if asked.rows else paces:
             progress(f"{name}, {pace}")
-            results = measure(logs, python, is_daily=pace == "daily")
+            results = measure(logs, python, asked.privacy, is_daily=pace == "daily")
             figures.add(f"{name}_{pace}_problems", results.pop("problems"), "%", "<=", 10)
             for rival, ratio in results.items():
-                figures.add(f"{name}_{pace}_{rival}", ratio, "x", "<=", 1.03)
+                most = SHARED_MAX if rival == "shared" else own_max
+                figures.add(f"{name}_{pace}_{rival}", ratio, "x", "<=", most)
     figures.finish()

@@ -6,6 +6,8 @@ same cluster with --no-share-summaries. Scores are those of the first node's own
 
 The third subject has six nodes and pen digits: 0 to 3 are `ok`, and 4 to 6 are `fault`. Only the
 last node has sevens, as a second kind of `fault`.
+
+With --privacy, the few rows of --smoke need epsilon=8 for their noised scales.
 """
 
 import csv
@@ -26,7 +28,8 @@ from numpy.typing import NDArray
 import gossipfl
 from gossipfl.common.arrays import Flags
 from scripts.bench.common.datasets import pen_digits_files, table_file
-from scripts.bench.common.figures import Figures, make_parser, progress, small
+from scripts.bench.common.figures import make_parser, progress, small
+from scripts.bench.common.private import add_privacy, figures_for, privacy_flags
 from tests.loopback.computers import Computer
 
 ROWS: Final = small(600, 80)
@@ -112,7 +115,9 @@ def learn(computer: Computer, wait: Callable[[str], object], rounds: int) -> Non
         time.sleep(0.5)
 
 
-def measure(subject: Subject, seed: int, rounds: int, *options: str) -> dict[str, float]:
+def measure(
+    subject: Subject, seed: int, rounds: int, privacy: str | None, *options: str
+) -> dict[str, float]:
     """The scores on the taught rows and on the rest, before and after the last device goes."""
     header, *lines = subject.read()
     cells = np.random.default_rng(seed).permutation(lines)
@@ -139,8 +144,12 @@ def measure(subject: Subject, seed: int, rounds: int, *options: str) -> dict[str
                 scores[f"{name}-{when}"] = subject.score(answers[rows], test[rows, -1])
 
         node = *NODE, *PACE, *options
-        wait = stack.enter_context(first.serving(*node, "--target", "target"))
+        task = "--target", "target", *privacy_flags(privacy)
+        wait = stack.enter_context(first.serving(*node, *task))
         wait("training.started")
+        if privacy and subject.has_classes and {*cells[:, -1]} != {*starts[0][:, -1]}:
+            classes = "target=" + ",".join(np.unique(cells[:, -1]))  # no device discloses a class
+            first.run("cluster", "define", "--categories", classes, "--yes", "--now", "--no-mdns")
         joining = str(subject.devices - 1)
         invitation = first.run("cluster", "invite", "--devices", joining, "--no-mdns").strip()
         for computer in computers[1:-1]:
@@ -160,18 +169,19 @@ def measure(subject: Subject, seed: int, rounds: int, *options: str) -> dict[str
 def main() -> None:
     parser = make_parser(__doc__, f"one run of {QUICK_ROUNDS_AFTER} rounds")
     parser.add_argument("--subject", choices=SUBJECTS, help="measure only this one")
+    add_privacy(parser)
     asked = parser.parse_args()
     seeds = range(1 if asked.quick else RUNS)
     rounds = QUICK_ROUNDS_AFTER if asked.quick else ROUNDS_AFTER
-    figures = Figures()
+    figures = figures_for(asked.privacy)
     for name in [asked.subject] if asked.subject else small([*SUBJECTS], ["class"]):
         subject = SUBJECTS[name]
         runs = []
         for seed in seeds:
             progress(f"{name}, run {seed + 1} of {len(seeds)}")
-            runs.append(measure(subject, seed, rounds))
+            runs.append(measure(subject, seed, rounds, asked.privacy))
         progress(f"{name}, control")
-        control = measure(subject, 0, rounds, "--no-share-summaries")
+        control = measure(subject, 0, rounds, asked.privacy, "--no-share-summaries")
         unit = "%" if subject.has_classes else "points"
         for key, score in control.items():
             figures.note(f"{name}-{key}", [run[key] for run in runs], unit)
