@@ -1,5 +1,6 @@
 """`gossipfl status`: shows the state of a running node."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -32,6 +33,7 @@ from gossipfl.microcontrollers.gateway.status import GatewayStatus
 from gossipfl.runtime.state.home import GATEWAY
 from gossipfl.runtime.status_socket import read_answer
 
+CLASS_COMMAND: Final = re.compile(r"`(gossipfl cluster define --categories [^`]+)`")
 FAULTS: Final = ("silent", "alarm")
 # What happens to a release, as the page says it (words.js).
 PHASES: Final = {
@@ -133,6 +135,9 @@ def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
         text = "\n".join(map(clean_text, value.split("\n")))
         facts.add_row(Text(label, "bold red" if label in FAULTS else "bold"), text)
     console.print(facts)
+    for problem in status.problems:
+        for command in CLASS_COMMAND.findall(problem.advice):  # the table can break its line
+            click.echo(f"\nTo add the classes:\n    {clean_text(command)}")
     rows = status.neighbours
     if not rows:
         return

@@ -405,7 +405,8 @@ def test_a_cluster_without_batches_gets_them_only_when_its_owner_repeats_the_ter
     admit(operator, *"abc")
     ok(*DEFINE, "--hidden", "8")
     old = operator.manifest
-    assert not (old.has_batches or old.shares_summaries)
+    assert not old.has_batches
+    assert not old.shares_summaries
     assert "learn new rows by themselves" in ok(*DEFINE, *terms)
     new = operator.manifest
     assert new.has_batches
