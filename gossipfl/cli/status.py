@@ -135,8 +135,8 @@ def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
         text = "\n".join(map(clean_text, value.split("\n")))
         facts.add_row(Text(label, "bold red" if label in FAULTS else "bold"), text)
     console.print(facts)
-    for problem in status.problems:
-        for command in CLASS_COMMAND.findall(problem.advice):  # the table can break its line
+    for entry in status.watched.problems:
+        for command in CLASS_COMMAND.findall(entry.value.advice):  # the table can break its line
             click.echo(f"\nTo add the classes:\n    {clean_text(command)}")
     rows = status.neighbours
     if not rows:
