@@ -62,7 +62,8 @@ def test_only_the_validation_rows_choose_the_rival(holdouts):
     assert choose([lucky, validated], held) is validated
 
 
-def test_marks_divide_the_rows_and_are_no_input(tmp_path, rng):
+def test_marks_divide_the_rows_and_are_no_input(tmp_path):
+    rng = np.random.default_rng(0)
     parts = ["old"] * 40 + ["new"] * 20 + ["test"] * 10
     for name in "ab":
         lines = [f"{rng.normal():.3f},{rng.normal():.3f},{part}" for part in parts]
