@@ -35,6 +35,7 @@ from gossipfl.runtime.state.definition import find_task
 from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.status_socket import answer_with, ask
 from gossipfl.sources.calls.places import with_calls
+from gossipfl.sources.program.merging import MergeWatch
 from gossipfl.tasks.teaching.labels import Label
 
 if TYPE_CHECKING:
@@ -95,6 +96,7 @@ class Node:
         self._config = given_config(path, given, "gossipfl.Node")
         warn_caller(f"{key}= {sentence}" for key, sentence in replaced_lists(path, given).items())
         self._inbox = None
+        self._merges = MergeWatch()
         if isinstance(self._config.data, Addresses):
             from gossipfl.sources.program.inbox import with_inbox
 
@@ -217,17 +219,28 @@ class Node:
             raise ConfigError(
                 'this node takes no readings: create it with data="python://", or use learn'
             )
-        self._inbox.put(readings, units or {})
+        taken = self._inbox.put(readings, units or {})
         device = self._device
         recorder = None if device is None else next(iter(device.recorders.values()), None)
-        row_s = self._config.row_s if recorder is None else recorder.row_s
-        warn_caller(self._inbox.note_pace(readings, row_s))
+        row_s = None if recorder is None else recorder.row_s
+        warn_caller(self._merges.note(taken, time.time(), row_s, self._own_targets))
+
+    def _own_targets(self) -> list[str]:
+        """The program's names of the columns that lessons can teach."""
+        device = self._device
+        if device is None:
+            targets = self._config.task_options.get("target") or ()
+        else:
+            targets = [name for task in device.definitions.targets() for name in task]
+        return [dict(self._config.columns).get(name) or name for name in targets]
 
     def status(self) -> dict[str, Any]:
         """The values of `gossipfl status --json`. Raises StateError unless the node runs."""
         status = self._ask("status")
         if status.keys() == {"error"}:
             raise StateError(status["error"])
+        if self._inbox is not None:
+            status["merged_puts"] = self._merges.merged
         return status
 
     def model(

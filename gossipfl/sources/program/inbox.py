@@ -3,7 +3,6 @@
 import itertools
 import numbers
 import threading
-import time
 from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
@@ -23,13 +22,6 @@ SCHEME: Final = "python"
 WAITING_MAX: Final = 20_000
 # Readings between two turns of the node's other tasks.
 BATCH: Final = 500
-# This many calls for one sensor within these seconds are probably stored rows.
-BURST: Final = 10
-BURST_S: Final = 1.0
-MERGED: Final = (
-    "put takes present readings, and all calls within row_s seconds become one row. "
-    "To keep each row, give it to learn(value, readings=...)"
-)
 # Settings hold only addresses, so a driver finds its inbox by the host of its address.
 _INBOXES: Final[WeakValueDictionary[str, "Inbox"]] = WeakValueDictionary()
 _NUMBERS: Final = itertools.count(1)
@@ -41,12 +33,10 @@ class Inbox:
         self._waiting: deque[tuple[Sensor, Value | LeftOut]] = deque(maxlen=WAITING_MAX)
         self._lock = threading.Lock()
         self._has_overflowed = False
-        self._recent: deque[tuple[float, str]] = deque(maxlen=BURST)
-        self._has_warned = False
         self._sleeper: tuple[trio.lowlevel.TrioToken, trio.Event] | None = None
 
-    def put(self, readings: Mapping[str, object], units: Mapping[str, str]) -> None:
-        """Never blocks. Raises DataError, and then takes none of the readings."""
+    def put(self, readings: Mapping[str, object], units: Mapping[str, str]) -> dict[str, object]:
+        """Never blocks. Returns the readings as taken. Raises DataError, and then takes none."""
         if not hasattr(readings, "items") or not hasattr(units, "get"):
             raise DataError('give readings and units by name, as in put({"air": 3.1})')
         checked = [_checked(name, value, units.get(name, "")) for name, value in readings.items()]
@@ -58,18 +48,7 @@ class Inbox:
         if sleeper is not None:
             with suppress(trio.RunFinishedError):
                 sleeper[0].run_sync_soon(sleeper[1].set)
-
-    def note_pace(self, readings: Mapping[str, object], row_s: float | None) -> list[str]:
-        """Once, a warning if a program seems to put the rows of a table one after the other."""
-        now_s = time.monotonic()
-        with self._lock:
-            self._recent.append((now_s, next(iter(readings.keys()), "")))
-            times, names = zip(*self._recent, strict=True)
-            is_quick = len(times) == BURST and now_s - times[0] < min(row_s or BURST_S, BURST_S)
-            if self._has_warned or not is_quick or len({*names}) > 1:
-                return []
-            self._has_warned = True
-        return [MERGED]
+        return {sensor.name: value for sensor, value in checked}
 
     async def deliver(self, sink: Sink) -> None:
         """Until cancelled. The readings that wait by then are delivered too."""

@@ -15,6 +15,7 @@ from gossipfl.errors import ConfigError, DataError
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.program import driver
 from gossipfl.sources.program.inbox import WAITING_MAX, with_inbox
+from gossipfl.sources.program.merging import MERGED, MergeWatch
 from tests.data.recordings.files import tone, wav_bytes
 from tests.sources.live.sink import ListSink, connected
 
@@ -125,3 +126,25 @@ def test_put_needs_the_address_and_the_address_needs_a_program(tmp_path):
         gossipfl.Node(tmp_path, data="readings.csv").put({"air": 1})
     with pytest.raises(ConfigError, match="--data -"):
         open_driver(parse_source_address("python://absent"))
+
+
+@pytest.mark.parametrize(
+    ("name", "pause_s", "merged", "warnings"),
+    [("Setpoint", 30, 6, [MERGED]), ("Setpoint", 60, 0, []), ("air", 30, 6, [])],
+)
+def test_merged_calls_are_counted_and_a_lost_label_is_a_warning(name, pause_s, merged, warnings):
+    watch = MergeWatch()
+    texts = []
+    for number in range(12):
+        texts += watch.note({name: number}, number * pause_s, 60, lambda: ["setpoint"])
+    assert (watch.merged, texts) == (merged, warnings)
+
+
+def test_put_knows_the_target_by_the_name_that_the_program_uses(tmp_path, monkeypatch):
+    node = gossipfl.Node(tmp_path, data="python://", target="setpoint", columns=["setpoint=wish"])
+    monkeypatch.setattr(node, "_ask", lambda _: {})
+    node.put({"air": 3, "wish": 21})
+    node.put({"air": 3, "wish": 21})
+    with pytest.warns(UserWarning, match="become one row"):
+        node.put({"air": 4, "wish": 21})
+    assert node.status()["merged_puts"] == 1
