@@ -128,6 +128,18 @@ def test_an_export_is_taken_as_it_comes(data, way, header, line):
     assert "in UTC, from 07 Jun 2026 10:00 to 14 Jun 2026 10:00" in text
 
 
+@pytest.mark.parametrize(
+    ("heading", "good", "bad"),
+    [("Result Status", "failed", "Cancelled by QA"), ("valid", "true", "false")],
+)
+def test_invalid_lines_are_left_out_and_counted(data, way, heading, good, bad):
+    lines = f"{{at}},{{value}},rejected,{good}\n{{at}},7,ok,{bad}\n{{later}},8,ok,{bad}"
+    write_lab(data / "lab.csv", f"time,moisture,lot status,{heading}", lines)
+    results, text = way(data)
+    assert results == RIGHT, text
+    assert f"16 rows left out where '{heading}' is '{bad}'" in text
+
+
 def test_an_export_of_only_another_quantity_teaches_nothing(data, way):
     write_lab(data / "lab.csv", "time,parameter,result", "{at},Ash,{value}")
     results, text = way(data)

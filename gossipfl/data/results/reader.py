@@ -1,6 +1,6 @@
 """The one reader of files of results: for `train`, a node's folder, and `label --import`."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags
-from gossipfl.common.listing import join_names
+from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.units import stated_unit
 from gossipfl.data.cells.words import MISSING_NUMBERS, find_name
@@ -25,6 +25,7 @@ from gossipfl.data.results.lines import (
 )
 from gossipfl.data.results.matching import PAUSE_STEPS, Result
 from gossipfl.data.results.times import read_times
+from gossipfl.data.results.validity import find_invalid
 from gossipfl.data.sources import load_one
 from gossipfl.data.table import Column, Table, count_rows
 from gossipfl.errors import DataError
@@ -124,7 +125,7 @@ class ResultFile:
         times = read_times(table, written, log, self._given)
         others = [written.column(each.name) for each in table.columns if self._describes(each)]
         is_own, choices = self._choose_lines(others, times.unix, machines)
-        is_used = is_own.copy()
+        is_used, omissions = self._keep_valid(written, is_own)
         questions = []
         for question, is_meant in times.ambiguous.items():
             if (rows := np.flatnonzero(is_meant & is_used)).size:
@@ -157,10 +158,25 @@ class ResultFile:
                 del lines[row]
         parts = [join_names([*map(repr, self.names)]), *choices, f"by {times.described}"]
         summary = f"{self.path}: took {len(lines):,} of {len(table):,} lines: {', '.join(parts)}"
-        summary += self._span(times.unix[[*lines]])
+        summary += self._span(times.unix[[*lines]]) + omissions
         if empty := int((is_used & is_empty).sum()):
             summary += f"; {count_rows(empty)} without a time or a value left out"
         return Reading([*lines.values()], summary, questions)
+
+    def _keep_valid(self, written: Table, is_own: Flags) -> tuple[Flags, str]:
+        """These lines without the invalid ones, and the clauses of the summary about those."""
+        is_used = is_own.copy()
+        counts = Counter[str]()
+        for column, word in find_invalid(x for x in written.columns if x.name not in self.names):
+            is_invalid = is_used & lines_with(column, [word])
+            is_used &= ~is_invalid
+            counts[f"{column.name!r} is {word!r:.40}"] += int(is_invalid.sum())
+        if not counts.total():
+            return is_used, ""
+        return (
+            is_used,
+            f"; {count_rows(counts.total())} left out where {first_names([*+counts], 3)}",
+        )
 
     def _describes(self, column: Column) -> bool:
         """Whether a column can name a machine or a quantity."""

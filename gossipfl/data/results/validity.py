@@ -1,0 +1,33 @@
+"""Finds the lines of an export that the laboratory itself calls invalid."""
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from gossipfl.data.cells.words import any_word, name_words
+from gossipfl.data.table import Column
+
+_STATUS: Final = any_word(r"\w*status|state|flag|qualifier|qc|validity|validation|approval")
+# A rejected lot has a true result, and one that a model needs most. So has one that has "failed".
+_OF_PRODUCT: Final = any_word(r"lot|batch|charge\w*|product|part|order|spec")
+_INVALID: Final = any_word(
+    "reject(?:ed)?|invalid(?:ated)?|not valid|cancell?ed|void(?:ed)?|withdrawn|retracted|deleted"
+    "|discarded|superseded|ung(?:ü|ue?)ltig|storniert|verworfen|abgelehnt"
+)
+_IS_VALID: Final = any_word("(?:is )?valid|g(?:ü|ue?)ltig")
+_YES: Final = any_word("yes|y|true|1|x|ja")
+_NO: Final = any_word("no|n|false|0|nein")
+
+
+def find_invalid(columns: Iterable[Column]) -> Iterator[tuple[Column, str]]:
+    """Each text that marks its lines as invalid, with its column."""
+    for column in columns:
+        heading = name_words(column.name)
+        if _IS_VALID.fullmatch(heading):
+            marks = _NO.fullmatch
+        elif _INVALID.fullmatch(heading.removeprefix("is ")):
+            marks = _YES.fullmatch
+        elif _STATUS.search(heading) and not _OF_PRODUCT.search(heading):
+            marks = _INVALID.match
+        else:
+            continue
+        yield from ((column, word) for word in column.words if marks(name_words(word)))
