@@ -227,6 +227,19 @@ def test_only_a_dense_layer_makes_up_for_another_scale() -> None:
         fit(((0.5, 2), (0, 1)), GRU(3))
 
 
+def test_a_model_of_single_rows_fits_a_cluster_of_live_sensors_at_any_step(tmp_path):
+    path = write(tmp_path / "a", 0, 0.0)
+    own = manifest_for(path, Choices(), target="flow")
+    live = attrs.evolve(own, schema=attrs.evolve(own.schema, step_s=0.25))
+    assert not [*find_differences(own, live)]
+    fitted(trained(own, path), live)
+
+    windows = Schema(columns=("a",), target="b", classes=("x", "y"), windowing=Windowing(length=3))
+    slow, fast = (Manifest(cluster="home", schema=attrs.evolve(windows, step_s=x)) for x in (60, 1))
+    (difference,) = find_differences(slow, fast)
+    assert "it takes a row every" in difference
+
+
 def test_models_that_judge_levels_do_not_fit_clusters_that_judge_changes():
     windowing = Windowing(length=3, horizon=1)
     schema = Schema(columns=("a",), target="a", windowing=windowing, anomalies="levels")

@@ -173,3 +173,28 @@ async def test_lessons_beside_a_file_add_classes_and_texts_and_end_a_silence(
             is_silent = "new rows" in str(mill.status()["problems"])
         assert not is_silent
         await until(lambda: len(kept(mill)) == 65, within_s=120)
+
+
+async def test_lessons_do_not_hide_that_the_log_of_an_alarm_has_ended(autojump_clock, cluster, rng):
+    path = cluster.folder / "log.csv"
+    path.write_text("x,y\n" + "".join(f"{x},{2 * x}\n" for x in rng.normal(size=60)))
+    mill = cluster.found_by("mill", target="y", data=str(path), silence="30 s", alarm=["x > 8"])
+    async with cluster.open():
+        await until(lambda: "new rows" in str(mill.status()["problems"]), within_s=90)
+        for x in rng.normal(size=5):
+            await teach(mill, [{"value": 2 * x, "readings": {"x": x}}])
+            await trio.sleep(5)
+        assert "new rows" in str(mill.status()["problems"])
+
+
+async def test_a_joined_device_says_where_the_first_lessons_belong(
+    autojump_clock, cluster, hall, rng
+):
+    attic = cluster.admit("attic", **only_calls(cluster, "attic"))
+    async with cluster.open():
+        await teach(attic, rooms(rng, 20))
+        await trio.sleep(15)
+        assert f"give {LESSONS_MIN} lessons to `learn` there" in (await ask(attic))["note"]
+        await teach(hall, rooms(rng, LESSONS_MIN))
+        await until(lambda: schema_of(attic), within_s=60)
+        assert len(kept(attic)) == 20

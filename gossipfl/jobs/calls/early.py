@@ -86,8 +86,9 @@ class EarlyEndpoint:
         if definitions.obstacle:
             return None, f"this device has no model yet: {definitions.obstacle}"
         lessons = self._lessons.values()
+        needed = lessons_needed(definitions.joined.protection)
         if self._is_definer and definitions.newest is None:
-            missing = lessons_needed(definitions.joined.protection) - len(lessons)
+            missing = needed - len(lessons)
             if missing > 0:
                 count = "1 more lesson" if missing == 1 else f"{missing} more lessons"
                 return missing, f"this device has no model yet: it needs {count}"
@@ -95,7 +96,13 @@ class EarlyEndpoint:
             if len(values) == 1 and isinstance(values.pop(), str):
                 return 1, "this device has no model yet: it needs a lesson with another class"
         is_near = definitions.newest is not None or trio.current_time() < self._expected_s
-        return 0 if is_near else None, f"this device has no model yet. {definitions.next_step}"
+        note = f"this device has no model yet. {definitions.next_step}"
+        if definitions.newest is None and definitions.definer and not self._is_definer:
+            note += (
+                " Lessons here are stored, but only the first device's rows define the model. "
+                f"If it has none, give {needed} lessons to `learn` there."
+            )
+        return 0 if is_near else None, note
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         waiting = await self._open()
