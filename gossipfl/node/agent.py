@@ -22,6 +22,7 @@ from gossipfl.jobs.running import RunningJob
 from gossipfl.jobs.topics.certificates import CertificateTopic
 from gossipfl.jobs.topics.definitions import DefinitionTopic
 from gossipfl.jobs.topics.revocations import RevocationTopic
+from gossipfl.learning.divergence import USELESS
 from gossipfl.monitoring.machines.alarm_queries import alarm_queries
 from gossipfl.monitoring.machines.choice import choose_machine
 from gossipfl.monitoring.machines.machines import Machines
@@ -169,7 +170,7 @@ class Agent:
         return {
             "rounds": self.model.rounds,
             "samples": self.model.training.learner.samples,
-            "fails": self.model.progress.trouble is not None,
+            "fails": self.model.progress.trouble not in (None, USELESS),
         }
 
     def _finish(self) -> Answer:

@@ -121,6 +121,7 @@ async def test_a_model_that_stays_or_ends_untrained_is_reported(autojump_clock, 
         ending.agent.answers()["finish"]()
         await run_rounds(first, 11)
         assert first.status()["trouble"] == ending.status()["trouble"] == USELESS
+        assert not first.agent.answers()["rounds"]()["fails"]
         first.readings._model._client.rate = 0.15
         await run_rounds(first, 3)
         assert not first.status()["trouble"]

@@ -21,6 +21,7 @@ from gossipfl.gossip.loop.news import News
 from gossipfl.gossip.loop.rest import pace_probes
 from gossipfl.gossip.loop.seed_fallback import SeedFallback
 from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.learning.divergence import USELESS
 from gossipfl.learning.learner import Learner
 from gossipfl.learning.plateau import Plateau
 from gossipfl.learning.quality import CONVERGED, IMPROVES, is_useless
@@ -117,7 +118,7 @@ class LearningPace:
     def _choose(self) -> tuple[float, str]:
         """The mean pause, and its reason."""
         pause_s = self._trickle.pause_s
-        if self._progress.trouble is not None:
+        if self._progress.trouble not in (None, USELESS):
             return self._usual_s, "training has failed"
         if pause_s > self._usual_s:
             if self._progress.trials:
@@ -133,7 +134,7 @@ class LearningPace:
     def note_round(self) -> None:
         """Judge the progress after a round in which the node was free to train."""
         progress = self._progress
-        if progress.trouble is not None:
+        if progress.trouble not in (None, USELESS):
             return
         if self._inputs.has_labels and math.isfinite(progress.loss):
             plateau = self._losses
