@@ -35,7 +35,7 @@ NOT_PRODUCED: Final = {
     "guides/microcontrollers.md#an-esp32-with-the-arduino-ide": "a board's serial monitor",
     "guides/microcontrollers.md#check-your-board": "a board's serial monitor",
     "guides/models.md#own-models": "a node of a cluster, after minutes of learning",
-    "guides/privacy.md#private-training-runs": "a moment in the run of 16 devices",
+    "guides/privacy.md#new-rows-bring-new-budget": "a device after several batches",
     "tutorial.md#1-start-the-rooms": "live readings from a broker",
 }
 # The first words of indented blocks, which have only commands.
