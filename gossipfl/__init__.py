@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Any
 
-from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError
 from gossipfl.moved import install
 
 if TYPE_CHECKING:
@@ -17,6 +16,7 @@ if TYPE_CHECKING:
     from gossipfl.api.simulation import Simulation
     from gossipfl.api.table import Table, read
     from gossipfl.api.trials import Gains, Replay, compare_devices, replay
+    from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError
     from gossipfl.learning.models.layers import (
         GRU,
         AveragePool1D,
@@ -88,14 +88,18 @@ __all__ = [
 # Modules of the names above; all others are layers.
 _PLACES = {
     "Comparison": "gossipfl.api.comparison",
+    "ConfigError": "gossipfl.errors",
+    "DataError": "gossipfl.errors",
     "Gains": "gossipfl.api.trials",
     "GossipClassifier": "gossipfl.api.estimators",
+    "GossipFLError": "gossipfl.errors",
     "GossipRegressor": "gossipfl.api.estimators",
     "Model": "gossipfl.api.model",
     "Node": "gossipfl.api.node",
     "Replay": "gossipfl.api.trials",
     "Sequential": "gossipfl.api.layers",
     "Simulation": "gossipfl.api.simulation",
+    "StateError": "gossipfl.errors",
     "Table": "gossipfl.api.table",
     "compare": "gossipfl.api.comparison",
     "compare_devices": "gossipfl.api.trials",

@@ -1,7 +1,6 @@
 """Loads data files of all formats as tables."""
 
-from collections.abc import Callable, Sequence
-from importlib import import_module
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -11,14 +10,14 @@ from attrs import evolve
 from gossipfl.common.arrays import Exact
 from gossipfl.common.paths import natural_order
 from gossipfl.common.patterns import regex
-from gossipfl.data.cleaning.late_lines import fold_late_lines
 from gossipfl.data.cleaning.timeline import order_all
 from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.cursors.days import DayReader
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.common_format import with_common_format
-from gossipfl.data.readers.endings import AUDIO, EXPORTS, PICTURES, SUFFIXES, kind_of
+from gossipfl.data.readers.endings import EXPORTS, SUFFIXES
 from gossipfl.data.readers.faults import check_text, file_errors
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.renamed_columns import advise_renaming
 from gossipfl.data.readers.selection import Selection
@@ -30,6 +29,7 @@ from gossipfl.data.resampling.scattered import (
     latest_readings,
     needs_changes,
 )
+from gossipfl.data.results.late_lines import fold_late_lines
 from gossipfl.data.table import Table, joined
 from gossipfl.errors import DataError
 
@@ -124,26 +124,6 @@ def merged(table: Table, selection: Selection, grid: Grid | None) -> tuple[Table
     return widen(
         table, roles, grid, is_known=is_known, totals=selection.exact, how=selection.resampling
     )
-
-
-def load_one(path: Path, selection: Selection, given: FileFormat) -> Table:
-    """The rows of one file as they are written. Raises DataError."""
-    kind = kind_of(path)
-    if kind in (AUDIO, PICTURES):
-        what = "a recording" if kind is AUDIO else "a picture"
-        raise DataError(f"{path}: is {what}, but the rows of a table are needed here")
-    if not kind.reader:
-        raise DataError(f"{path}: an NPZ file has no named columns; give it on its own")
-    try:
-        import_module(kind.package or "gossipfl")
-    except ImportError:
-        raise DataError(
-            f"{kind.endings[0]} files need {kind.package}: pip install 'gossipfl[{kind.extra}]', "
-            "or save the table as CSV"
-        ) from None
-    module, _, name = kind.reader.partition(":")
-    read_table: Callable[..., Table] = getattr(import_module(module), name)
-    return read_table(path, selection, given)
 
 
 def is_log(table: Table, selection: Selection, grid: Grid | None) -> bool:

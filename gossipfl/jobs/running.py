@@ -30,8 +30,8 @@ from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.live.predictor import KEPT
 
 if TYPE_CHECKING:
-    from gossipfl.jobs.private.batches import Batches
     from gossipfl.gossip.loop.seed_service import SeedService
+    from gossipfl.jobs.private.batches import Batches
     from gossipfl.jobs.ranges import SummedOffers
     from gossipfl.jobs.training.late_results import LateResults
 

@@ -38,7 +38,7 @@ class LessonColumns:
         if not self.size():
             return None
         from gossipfl.sources.calls.rows import ROWS_MAX, Cells, LessonRows, as_table
-        from gossipfl.sources.calls.store import read_lessons
+        from gossipfl.sources.results.lesson_store import read_lessons
 
         rows: list[Cells] = []
         named = [name for name, own in self._config.columns if own]

@@ -39,7 +39,7 @@ async def run_duties(directory: Path, device: Device) -> None:
 async def _form_groups(operator: Operator, device: Device, sync: DirectorySync) -> None:
     while not (device.agent and device.agent.context.agreement.has_groups):
         await sync.next_look().wait()
-    from gossipfl.operator.releases.forming import GroupForming  # few clusters have groups
+    from gossipfl.operator.group_forming import GroupForming  # few clusters have groups
 
     forming = GroupForming(operator, device)
     while True:

@@ -23,8 +23,8 @@ from gossipfl.data.table import Table
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.fleet.view import Silence
-from gossipfl.sources.calls.taught import Taught
 from gossipfl.sources.folder import Folder
+from gossipfl.sources.taught import Taught
 
 if TYPE_CHECKING:
     from gossipfl.data.results.matching import Result
@@ -120,10 +120,11 @@ class Source(Folder):
     def _take_results(self, name: str) -> bool:
         if self.single is not None or not self.takes_results:
             return False
-        from gossipfl.sources.results.files import open_result_file  # few folders have any
+        from gossipfl.sources.result_finding import open_result_file  # few folders have any
 
         with suppress(DataError):  # the error of the log's reader is reported
-            if (file := open_result_file(self.path / name, self)) is not None:
+            file = open_result_file(self.path / name, self, self.own_targets, self.own_format)
+            if file is not None:
                 self.result_files[name] = file
                 return True
             self.result_files.pop(name, None)

@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.schema import Schema
-from gossipfl.data.sources import load_one
 from gossipfl.errors import DataError
 from gossipfl.tasks.registry import task_of
 

@@ -3,8 +3,8 @@
 import pytest
 import trio
 
+from gossipfl.operator.group_forming import QUIET_MIN_S
 from gossipfl.operator.invitations.book import Book
-from gossipfl.operator.releases import forming
 from gossipfl.operator.releases.grouping import (
     current_groups,
     find_newcomers,
@@ -55,7 +55,7 @@ async def test_new_devices_form_new_groups_and_change_none(cluster, join, autoju
     async with cluster.open():
         await sums_on(cluster.machines)
         cluster.start(*join("de"))
-        await trio.sleep(2 * forming.QUIET_MIN_S)
+        await trio.sleep(2 * QUIET_MIN_S)
         assert names_in(cluster) == ["abc"]
         cluster.start(*join("f"))
         await sums_on(cluster.machines)
@@ -71,7 +71,7 @@ async def test_a_device_without_labels_stops_no_group(cluster, join, autojump_cl
     join("b", has_labels=False)
     join("c")
     async with cluster.open():
-        await trio.sleep(2 * forming.QUIET_MIN_S)
+        await trio.sleep(2 * QUIET_MIN_S)
         assert names_in(cluster) == []
         assert cluster.machines[0].status()["group"]["unlabelled"] == ["b"]
         cluster.start(*join("d"))
@@ -87,7 +87,7 @@ async def test_an_open_invitation_delays_the_groups(cluster, join, autojump_cloc
     book = Book(cluster.operator, lambda: NOW_S)
     issued, _ = book.issue(1, 3600)
     async with cluster.open():
-        await trio.sleep(2 * forming.QUIET_MIN_S)
+        await trio.sleep(2 * QUIET_MIN_S)
         assert names_in(cluster) == []
         book.withdraw(issued.number)
         await sums_on(cluster.machines)

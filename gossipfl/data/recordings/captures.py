@@ -20,6 +20,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.readers.endings import is_audio
 from gossipfl.data.readers.faults import file_errors, unreadable
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.recordings.folder import PROBED, tables_in
 from gossipfl.data.recordings.lists import first_rows
@@ -30,7 +31,6 @@ from gossipfl.data.recordings.wav import CHANNELS_MAX
 from gossipfl.data.recordings.windows import window_shape
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.extractor import ROWS_USUAL
-from gossipfl.data.sources import load_one
 from gossipfl.data.table import Column, Table, missing_columns, number_column
 from gossipfl.errors import DataError
 

@@ -15,6 +15,7 @@ from gossipfl.data.cells.words import MISSING_NUMBERS, find_name
 from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.results.lines import (
     check_one_quantity,
@@ -26,7 +27,6 @@ from gossipfl.data.results.lines import (
 from gossipfl.data.results.matching import PAUSE_STEPS, Result
 from gossipfl.data.results.times import read_times
 from gossipfl.data.results.validity import find_invalid
-from gossipfl.data.sources import load_one
 from gossipfl.data.table import Column, Table, count_rows
 from gossipfl.errors import DataError
 

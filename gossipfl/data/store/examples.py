@@ -13,7 +13,6 @@ from gossipfl.common.arrays import Flags
 from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.zones import unix_time
-from gossipfl.data.cleaning.late_lines import fold_late_lines
 from gossipfl.data.cleaning.log_clock import clock_of_log
 from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.cleaning.wide import lengthen
@@ -28,6 +27,7 @@ from gossipfl.data.readers.text.appended import PART_BYTES
 from gossipfl.data.recipe import Grid
 from gossipfl.data.resampling.changes import Roles, find_roles, needed_changes, widen
 from gossipfl.data.resampling.scattered import as_changes, needs_changes
+from gossipfl.data.results.late_lines import fold_late_lines
 from gossipfl.data.sampling.origin import Arrival, Rewrite, arrival_of
 from gossipfl.data.store.report import FileReport
 from gossipfl.data.table import Table, joined

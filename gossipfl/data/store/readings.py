@@ -27,10 +27,10 @@ from gossipfl.data.cursors.follower import FOLLOWED_MAX, Follower
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.endings import is_npz, is_text
 from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.appended import complete_size
 from gossipfl.data.readers.text.reader import begin_text
-from gossipfl.data.sources import load_one
 from gossipfl.data.streaming.signals import Measure, SignalReader, Signals, measures_of
 from gossipfl.errors import DataError
 

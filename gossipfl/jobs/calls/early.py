@@ -28,7 +28,7 @@ from gossipfl.jobs.calls.waiting import WaitingIds
 from gossipfl.jobs.running import RunningJob
 from gossipfl.sources.calls.places import lessons_path
 from gossipfl.sources.calls.spelling import write_spelling
-from gossipfl.sources.calls.store import read_lessons
+from gossipfl.sources.results.lesson_store import read_lessons
 from gossipfl.sources.results.store import ResultStore
 
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE

@@ -152,7 +152,7 @@ class Batches:
         rows = _chosen_rows(machines, chosen)
         if self._summaries is not None and of_sums:
             self._summaries.add(rows, of_sums)
-        self._begin(BatchBudget(self._records.book, line), rows)
+        self._begin(self._open_budget(line, present, chosen), rows)
 
     def _note_look(self, present: Present, unused: int) -> None:
         self._removed = self._inputs.removed
@@ -166,10 +166,17 @@ class Batches:
         if newest is None:
             return
         line, chosen = newest
-        budget = BatchBudget(self._records.book, line)
+        if not chosen.any():
+            return
+        budget = self._open_budget(line, present, chosen)
         is_allowed = budget.cost <= self._manifest.privacy.budget * (1 + ROUNDING)  # it can fall
-        if is_allowed and chosen.any():
+        if is_allowed:
             self._begin(budget, _chosen_rows(machines, chosen))
+
+    def _open_budget(self, line: int, present: Present, chosen: Flags) -> BatchBudget:
+        budget = BatchBudget(self._records.book, line)
+        budget.elsewhere = self._new_rows.spent_elsewhere(present, chosen)
+        return budget
 
     def _begin(self, budget: BatchBudget, rows: Dataset) -> None:
         inputs = prepare(self._manifest.input_basis(), rows, self._inputs.scale, is_copy=True)

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 
+from gossipfl.cluster.batch_rehearsal import rehearse_batch
+from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import share_of_sums
-from gossipfl.cluster.privacy.batches.memory import NoisedMemory
-from gossipfl.cluster.privacy.batches.rehearsal import rehearse_batch
 from gossipfl.data.dataset import Dataset
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing

@@ -6,7 +6,6 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.learning.trainer.training import Trainer
 from gossipfl.cluster.groups import Group
 from gossipfl.cluster.rehearsal import prepare_rehearsal
 from gossipfl.cluster.summed import summed_summaries
@@ -22,6 +21,7 @@ from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.drawing import mix_rehearsals
 from gossipfl.learning.rehearsal.publishing import choose_published, topic_of, topics_of
 from gossipfl.learning.rehearsal.summary import Summary
+from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.gossip.summaries import CONTENT_MAX, TOPICS_MAX
 from gossipfl.protocol.groups.census import Totals
 from gossipfl.runtime.context import Context

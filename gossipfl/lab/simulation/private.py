@@ -6,10 +6,10 @@ from functools import partial
 import numpy as np
 
 from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.batch_rehearsal import rehearse_batch
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch, share_of_sums
-from gossipfl.cluster.privacy.batches.memory import NoisedMemory
-from gossipfl.cluster.privacy.batches.rehearsal import rehearse_batch
 from gossipfl.cluster.privacy.course import MEMBERS_MIN, SALT_BYTES, plan_course
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.cluster.privacy.ledger import ALWAYS, Account, Book

@@ -4,12 +4,12 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gossipfl.lab.simulation.private import begin_batches, private_learners
 from gossipfl.cluster.rehearsal import prepare_rehearsal
 from gossipfl.cluster.summed import summed_summaries
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
 from gossipfl.lab.simulation.population import Population
+from gossipfl.lab.simulation.private import begin_batches, private_learners
 from gossipfl.lab.simulation.world import Member
 from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.encoding import SummaryCodec

@@ -57,8 +57,6 @@ PAUSE_ROWS: Final = 30
 # Seconds of rows after which readings far outside their range are a fault rather than news. A new
 # model would learn that fault.
 WIDENS_S: Final = 2 * DAY_S
-# A protected cluster keeps its first scales. Those of less than a day get this factor.
-SHORT_WIDENING: Final = 3.0
 RECORDS: Final = "It records, and begins to learn when it has enough rows."
 AWAITS_LESSONS: Final = "It waits for the first lessons from the call `learn`."
 TASK: Final = "task"  # among the decisions
@@ -332,8 +330,8 @@ class Definer:
             return hider.hide(tasks, former, partial(hidden_scales.rows_of_file, self._config))
         assert device.offering is not None
         tables = [*map(device.offering.read_table, self._config.machines)]
-        widening = SHORT_WIDENING if 0 < outline.span_s < DAY_S else 1.0
-        return hider.hide(tasks, former, partial(hidden_scales.rows_of_tables, tables), widening)
+        read_rows = partial(hidden_scales.rows_of_tables, tables)
+        return hider.hide(tasks, former, read_rows, outline.span_s)
 
     async def _sign(self, device: Device, tasks: Sequence[Task]) -> None:
         newest = await define_by_itself(self._operator, device, tasks, run_in_thread)

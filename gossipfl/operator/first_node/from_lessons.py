@@ -31,7 +31,7 @@ from gossipfl.sources.calls.rows import (
     as_csv,
     headings_of,
 )
-from gossipfl.sources.calls.store import read_lessons
+from gossipfl.sources.results.lesson_store import read_lessons
 
 # Scales are measured again when the lessons have grown by this factor, until there are this many.
 GROWTH: Final = 3

@@ -10,6 +10,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.ledger import ROUNDING, Book
 from gossipfl.cluster.privacy.scales import cost_of_scales, noised_scales, rows_for_scales
@@ -44,6 +45,8 @@ SCALES: Final = "scales"
 WITHOUT_PRIVACY: Final = Privacy(epsilon=3)
 # Of the budget. The rest has to suffice for a batch, or the device would hold up its group.
 SHARE_MAX: Final = 0.65
+# The factor of deviations that are from less than a day. The cluster keeps them for good.
+SHORT_WIDENING: Final = 3.0
 # Stands for a missing reading, because the median would let one row change many others.
 MISSING: Final = 2.0**100
 OF_STATE: Final[Pair] = 0.5, 0.5
@@ -72,12 +75,14 @@ class ScaleHider:
         tasks: Sequence[Task],
         former: Sequence[Task],
         read_rows: ReadRows,
-        widening: float = 1.0,
+        span_s: float = 0.0,
     ) -> list[Task]:
         """The tasks with noised scales. Each column is measured once, and keeps a former scale.
 
-        widening: the factor of the deviations, if the rows cover only a short time.
+        span_s: the time that live rows cover. Scales and layers then suit those of a whole day.
         """
+        days = min(span_s / DAY_S, 1.0) or 1.0
+        widening = SHORT_WIDENING if days < 1 else 1.0
         published = [task.manifest for task in former]
         scales: dict[str, Pair] = {}
         for manifest in published:
@@ -92,7 +97,7 @@ class ScaleHider:
                     scales[name] = mean, widening * deviation
                 manifest = evolve(manifest, schema=_with_scales(manifest.schema, scales))
                 if not any(published):
-                    manifest = with_hidden_layer(manifest, len(rows), task.options.keys())
+                    manifest = with_hidden_layer(manifest, int(len(rows) / days), task.options.keys())
             hidden.append(evolve(task, manifest=manifest))
         return hidden
 

@@ -27,8 +27,8 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
 from gossipfl.errors import NoKnownClass
 from gossipfl.sources.calls.spelling import format_of_readings, format_of_values
-from gossipfl.sources.calls.taught import Lack
 from gossipfl.sources.source import Source
+from gossipfl.sources.taught import Lack
 from gossipfl.tasks.registry import task_of
 
 _ADDED: Final = (

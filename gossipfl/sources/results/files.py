@@ -1,53 +1,13 @@
-"""Recognises and follows the files of results in a node's folder."""
+"""Follows the files of results in a node's folder."""
 
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
-from pathlib import Path
-from typing import Final
+from collections.abc import Sequence
 
-from gossipfl.data.cursors.files import scan
-from gossipfl.data.preprocessing.named_rows import own_inputs
-from gossipfl.data.readers.endings import is_text
-from gossipfl.data.readers.faults import file_errors
-from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.text.appended import complete_size
-from gossipfl.data.readers.text.reader import begin_text
 from gossipfl.data.results.lines import names_in
 from gossipfl.data.results.matching import Result
 from gossipfl.data.results.reader import ResultFile, combine
-from gossipfl.data.sources import load_one
-from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 from gossipfl.sources.result_values import check_value
 from gossipfl.sources.source import Source
-
-_HEAD_BYTES: Final = 2**15
-_COMPARED_FILES: Final = 8
-
-
-def open_result_file(path: Path, source: Source) -> ResultFile | None:
-    """None if it has no results. It blocks. Raises DataError."""
-    given = source.own_format
-    rules = own_inputs(source.schema, given)
-    # A laboratory can repeat a text of the log, such as the product.
-    inputs = [name for name, rule in rules.items() if rule.kind != "category"] or [*rules]
-    file = ResultFile(path, source.own_targets, given)
-    return file if file.is_for(inputs, _first_rows(source)) else None
-
-
-def _first_rows(source: Source) -> Iterator[Table]:
-    """Of the largest files, which the source may not have read yet."""
-    with file_errors(source.path):
-        stamps = scan(source.path)
-    selection = Selection(target=source.own_targets[0])
-    for name in sorted(stamps, key=lambda name: -stamps[name].size)[:_COMPARED_FILES]:
-        path = source.path / name
-        with suppress(DataError), file_errors(path):
-            if is_text(path):
-                size = complete_size(path, min(_HEAD_BYTES, stamps[name].size))
-                yield begin_text(path, selection, source.format, size=size)[0]
-            else:
-                yield load_one(path, selection, source.format)
 
 
 def machine_names(source: Source) -> tuple[str, ...]:

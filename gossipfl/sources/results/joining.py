@@ -37,8 +37,8 @@ from gossipfl.data.store.ends import Ends
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.sources.calls.examples import join_lessons
-from gossipfl.sources.calls.taught import Lack
 from gossipfl.sources.source import Source
+from gossipfl.sources.taught import Lack
 from gossipfl.tasks.registry import task_of
 
 # Changes the keys of joined rows. Otherwise the reader of the log would take its own for repeated.

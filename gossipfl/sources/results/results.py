@@ -16,9 +16,9 @@ from gossipfl.data.results.matching import Key, Result
 from gossipfl.errors import StateError
 from gossipfl.fleet.words import moment
 from gossipfl.sources.calls.spelling import has_other_units
-from gossipfl.sources.calls.store import SplitStore
 from gossipfl.sources.results.files import ResultFiles
 from gossipfl.sources.results.joining import Joined, Joiner
+from gossipfl.sources.results.lesson_store import SplitStore
 from gossipfl.sources.source import Source
 
 # Seconds for which a logger can hold rows back. Results of that time wait for their rows.

@@ -50,6 +50,7 @@ class BatchBudget(Budget):
 
     sigma: the noise of each step.  cost: of steps and sums, as mu squared.
     devices: the number of those whose exchanges average the noise.
+    elsewhere: the most that one of its rows has spent before, such as on the scales.
     """
 
     def __init__(self, book: Book, line: int, devices: int = 1) -> None:
@@ -59,6 +60,7 @@ class BatchBudget(Budget):
         self.sigma = 1 / math.sqrt(each)
         self.cost = entry.spent + book.account.spent_in(f"{SUMS}{line}")
         self.devices = devices
+        self.elsewhere = 0.0
         self._line = line
 
     @property
@@ -67,7 +69,8 @@ class BatchBudget(Budget):
 
     @property
     def epsilon(self) -> float:
-        return epsilon_of(math.sqrt(self.cost - (STEPS - self.steps) * self._each))
+        unspent = (STEPS - self.steps) * self._each
+        return epsilon_of(math.sqrt(max(0.0, self.elsewhere + self.cost - unspent)))
 
     @property
     def is_spent(self) -> bool:

@@ -134,6 +134,10 @@ class NewRows:
             return None
         return line, np.isin(rows.keys, self._read("batch"))
 
+    def spent_elsewhere(self, rows: Present, chosen: Flags) -> float:
+        """At most this much has one of the chosen rows spent outside this task's batches."""
+        return float(self._spent(rows)[1][chosen].max())
+
     def _has_unknown_lines(self) -> bool:
         lines = self._number("lines")
         later = self._records.book.account.entries[lines:]

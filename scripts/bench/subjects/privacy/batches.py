@@ -13,10 +13,10 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy import learner as private
 from gossipfl.cluster.privacy.batches import noised_sums
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, share_of_sums
-from gossipfl.cluster.privacy.batches.memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present
 from gossipfl.cluster.privacy.ledger import Account, Book
 from gossipfl.cluster.privacy.noise import blurred

@@ -4,9 +4,9 @@ from typing import Any
 
 import numpy as np
 
+from gossipfl.cluster.batch_rehearsal import cells_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.batches.noised_sums import noised_sums
-from gossipfl.cluster.privacy.batches.rehearsal import cells_of
 from gossipfl.cluster.privacy.noise import RandomBytes
 from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset
