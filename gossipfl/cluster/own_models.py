@@ -14,7 +14,7 @@ from gossipfl.data.transforms.statistics import EXAMPLE, Moments
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.learning.learner import Learner
 from gossipfl.learning.own.recipe import Recipe
-from gossipfl.learning.own.training import OwnTraining, Terms
+from gossipfl.learning.own.training import FIRST_ROUND, OwnTraining, Terms
 from gossipfl.learning.own.twin import Twin
 from gossipfl.learning.own.unmet.keeping import Teacher
 from gossipfl.learning.settings import TrainingSettings
@@ -54,6 +54,8 @@ def open_own_training(
         recipe=recipe_of(manifest, newest),
         adapts=adapts and manifest.is_shared_whole,
         holds_out=holds_out,
+        # A protected model stays untrained for minutes, or until other devices join.
+        first_round=0 if manifest.continual else FIRST_ROUND,
     )
     if isinstance(learner, Trainer | PrivateLearner):
         return OwnTraining(learner.own_rows, terms, learner.drawn_rows, teachers)

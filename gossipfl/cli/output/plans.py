@@ -94,6 +94,8 @@ def _describe_models(former: Sequence[Task], tasks: Sequence[Task]) -> Iterator[
     if before and len(former) == len(tasks) == 1:
         if goes_on(tasks[0].name):
             yield "The devices keep what the model has learnt."
+        elif all(each.promises_privacy for each in (*before.values(), *after.values())):
+            yield "The devices begin a new model. Rows whose budget is spent cannot teach it."
         else:
             yield "The devices begin a new model, and train it on their recordings."
         return

@@ -68,11 +68,13 @@ class Terms:
 
     adapts: whether the device answers with its own model. Otherwise only the twin is fitted.
     holds_out: whether the device holds out a share of its rows. With few, that can be none yet.
+    first_round: that of the first fit.
     """
 
     recipe: Recipe
     adapts: bool = True
     holds_out: bool = True
+    first_round: int = FIRST_ROUND
 
 
 @frozen(kw_only=True)
@@ -228,7 +230,7 @@ class OwnTraining:
         can_build = has_rows and bool(np.isfinite(shared).all())
         if is_replaced or not can_build:
             self._drop()
-        return can_build and now.rounds >= FIRST_ROUND
+        return can_build and now.rounds >= self._terms.first_round
 
     def _drop(self) -> None:
         self.model = self.ensemble = self.twin = self.held_outputs = self.evaluation = None

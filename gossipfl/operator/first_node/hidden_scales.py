@@ -10,13 +10,13 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.ledger import ROUNDING, Book
 from gossipfl.cluster.privacy.scales import cost_of_scales, noised_scales, rows_for_scales
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.common.arrays import Exact
 from gossipfl.config import NodeConfig
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
 from gossipfl.data.preprocessing.examples import read_values
@@ -97,7 +97,9 @@ class ScaleHider:
                     scales[name] = mean, widening * deviation
                 manifest = evolve(manifest, schema=_with_scales(manifest.schema, scales))
                 if not any(published):
-                    manifest = with_hidden_layer(manifest, int(len(rows) / days), task.options.keys())
+                    manifest = with_hidden_layer(
+                        manifest, int(len(rows) / days), task.options.keys()
+                    )
             hidden.append(evolve(task, manifest=manifest))
         return hidden
 

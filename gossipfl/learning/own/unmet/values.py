@@ -47,11 +47,13 @@ def keep_values(
     expected = level + changes * _find_size(changes, at_own, answers, noise)
     second = np.concatenate([drawn.targets, level + changes[len(drawn) :]])
     misses = answers - at_own * _find_size(at_own - at_own.mean(0), at_own, answers, noise)
-    tolerance = np.zeros_like(expected)
-    tolerance[len(drawn) :] = misses.std(0)
+    present = own.outputs(features)
+    # A model that misses how the own values change will also miss how that goes on.
+    missed = np.minimum(misses.var(0) / (answers.var(0) + noise + np.finfo(np.float32).tiny), 1)
+    tolerance = misses.std(0) + missed * np.abs(present - level)
+    tolerance[: len(drawn)] = 0
     lowest = np.minimum(expected, second) - tolerance
     highest = np.maximum(expected, second) + tolerance
-    present = own.outputs(features)
     gaps = np.clip(present, lowest, highest) - present
     gap = np.square(gaps).mean()
     if not gap > noise.mean() > 0:
