@@ -83,7 +83,15 @@ class Endpoint:
 
     @property
     def _has_learnt(self) -> bool:
-        return bool(self._answering.rounds) or self._model.has_fetched
+        has_rounds = bool(self._answering.rounds) or self._model.has_fetched
+        return has_rounds and not self._awaits_private_step()
+
+    def _awaits_private_step(self) -> bool:
+        """Rounds and exchanges go on before the first batch, with the random first weights."""
+        manifest = self._manifest
+        if not manifest.has_batches or manifest.start or self._answering.fixed is not None:
+            return False
+        return bool((self._model.mixer.replica.parameters == manifest.initial()).all())
 
     def _is_ready(self) -> bool:
         """A program without a file asks right after its lessons, when the model is still poor."""
