@@ -65,6 +65,7 @@ class Course:
     validation: share of the rows that are held back.
     models: number of models that are trained from different random numbers and combined. None: as
         many as pay.
+    tries_line: whether a line may replace some of the models, see `with_line`.
     is_solved: whether one ridge regression replaces the steps.
     sensitivity: that of the thresholds which anomaly detection measures after training.
     is_shown: whether a terminal gets a progress bar.
@@ -75,6 +76,7 @@ class Course:
     patience: int = 10
     validation: float = 0.1
     models: int | None = 1
+    tries_line: bool = False
     is_solved: bool = False
     sensitivity: Sensitivity = attrs.Factory(Sensitivity)
     is_shown: bool = True
@@ -264,7 +266,7 @@ def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course
         runs.append((baseline, _watch(baseline, course, f"model {number + 1}, " * (count > 1))))
         models.append(attrs.evolve(first, parameters=baseline.parameters))
     baseline, last = max(runs, key=lambda run: run[1].number)
-    has_line = course.models is None and count > 1
+    has_line = course.tries_line and len(train) <= COMBINED_ROWS
     model = combine(with_line(models, *judge.own_rows()) if has_line else models)
     rate = baseline.rates.rate
     assert rate is not None

@@ -14,11 +14,13 @@ from gossipfl.learning.own.choice import FOR_VALUES, independence_of
 from gossipfl.learning.own.history import PARTS, ROWS_MIN, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
+from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # Fewer validation rows cannot choose by themselves, since they have also stopped the networks.
-# Small networks then stand in for these in a cross-validation.
+# Other networks then stand in for these in a cross-validation.
 HELD_ROWS_MIN: Final = 30
 
 
@@ -46,14 +48,29 @@ def with_line(
     worth = independence_of(sample.features)
     odds = _log_odds(held, worth, line.outputs(held.features), mean.outputs(held.features))
     if len(held) < HELD_ROWS_MIN:
-        lone, _ = train_lone_networks(history, sample, recipe)
+        stand_ins = _train_stand_ins(history, sample, recipe)
         odds += _log_odds(
-            sample, worth, *(_left_out(fits, sample, parts) for fits in (lines, lone))
+            sample, worth, *(_left_out(fits, sample, parts) for fits in (lines, stand_ins))
         )
     if not math.isfinite(odds):
         return models
     kept = round(len(models) * (1 - math.tanh(odds / 2)) / 2)
     return [*models[:kept], *(_as_network(line, model) for model in models[kept:])]
+
+
+def _train_stand_ins(history: History, sample: ModelRows, recipe: Recipe) -> list[Term]:
+    """A network for each part of the rows, which leaves that part out."""
+    if recipe.pieces:
+        return train_lone_networks(history, sample, recipe)[0]
+    # The network of a wide table keeps far more of its random start than a lone one does.
+    spec = sample.spec
+    stand_ins = []
+    for part in range(PARTS):
+        start = spec.initial(part, recipe.first_scale)
+        is_left_out = history.parts == part
+        network = train_network(history, start, recipe.settings, is_left_out=is_left_out, seed=part)
+        stand_ins.append(Term.of(spec, network.parameters))
+    return stand_ins
 
 
 def _left_out(fits: Sequence[Term], sample: ModelRows, parts: Indices) -> Exact:

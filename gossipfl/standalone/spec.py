@@ -11,7 +11,7 @@ from gossipfl.config import FORMAT_KEYS
 from gossipfl.data.format import FileFormat
 from gossipfl.learning.training_fields import TrainingFields
 from gossipfl.tasks.conflicts import refuse
-from gossipfl.tasks.registry import check_sensitivity
+from gossipfl.tasks.registry import check_sensitivity, has_plain_outputs
 from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.spec import ModelSpec
 
@@ -83,7 +83,8 @@ class TrainSpec(ModelSpec):
             refuse("models", "deep model")
         check_sensitivity(self.sensitivity, manifest.schema)
         own = self.rounds or self.hidden or self.model or self.start
-        chosen = own or not manifest.schema.is_tabular
+        is_default = not (own or self.models) and can_combine(manifest)
+        is_ensemble = is_default and manifest.schema.is_tabular
         is_head = manifest.schema.has_features and manifest.is_least_squares
         # One ridge regression would ignore the settings of steps.
         steps = self.chosen(options_of(TrainingFields).keys() - {"class_weights"})
@@ -94,6 +95,17 @@ class TrainSpec(ModelSpec):
             rounds=self.rounds,
             patience=self.patience,
             validation=self.validation,
-            models=self.models or (1 if chosen or not can_combine(manifest) else None),
+            models=None if is_ensemble else self.models or 1,
+            tries_line=is_ensemble or (is_default and _is_wide_regression(manifest)),
             sensitivity=self.sensitivity,
         )
+
+
+def _is_wide_regression(manifest: "Manifest") -> bool:
+    """Whether values are predicted from a table that has too many inputs for pieces."""
+    from gossipfl.tasks.manifests import PIECED
+
+    schema = manifest.schema
+    is_table = len(schema.shape) == 1 and not schema.has_features
+    has_values = has_plain_outputs(schema) and not schema.classes
+    return is_table and has_values and schema.inputs > PIECED

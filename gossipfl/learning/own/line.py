@@ -51,18 +51,20 @@ def _fit_straight(
     """Ridge regressions, all with the penalty that suits the left-out rows best."""
     readings = sample.features
     targets = sample.targets.astype(np.float64)
-    basis = Basis.measure(readings, targets, attrs.evolve(recipe, pieces=()))
-    values = basis.values(readings)
-    regressions = []
+    plain = attrs.evolve(recipe, pieces=())
+    fits = []
     losses = np.zeros(len(PENALTIES))
     for part in range(PARTS):
         is_judged = parts == part
+        # Columns that were preferred for the judged rows would make noise look like a law.
+        basis = Basis.measure(readings[~is_judged], targets[~is_judged], plain)
+        values = basis.values(readings)
         regression = regress(values, targets, weights * ~is_judged, is_old, PENALTIES)
         errors = regression.outputs(values[is_judged]) - targets[is_judged]
         losses += np.square(errors).sum(2) @ weights[is_judged]
-        regressions.append(regression)
+        fits.append((basis, regression))
     best = losses.argmin()
-    return [basis.term(fit.coefficients[best]).plus(fit.offsets[best]) for fit in regressions]
+    return [basis.term(fit.coefficients[best]).plus(fit.offsets[best]) for basis, fit in fits]
 
 
 def _fit_logistic(values: Floats, sample: ModelRows, weights: Exact) -> Exact:
