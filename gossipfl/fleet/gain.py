@@ -9,6 +9,8 @@ from gossipfl.learning.verdicts import Gain, Growth, Helped
 CLASSES_SHOWN: Final = 6
 # A range that reaches below this saving has no useful end.
 OPEN_END: Final = -2.0
+# Below this saving, the error alone is so near zero that a ratio says nothing.
+SAVING_MIN: Final = -10.0
 TOO_FEW: Final = "too few rows to tell"
 
 
@@ -48,6 +50,8 @@ def describe_estimate(gain: Gain) -> str:
         return TOO_FEW if gain.rows < ROWS_MIN else "not known yet, as the difference can be chance"
     if gain.saving is None:
         return ""
+    if gain.saving < SAVING_MIN or (gain.saving < 0 and _is_flawless_alone(gain)):
+        return "more error than alone"
     estimate = f"{_change(gain.saving)} error than alone"
     if gain.least is None or gain.most is None or gain.least <= OPEN_END:
         return estimate
@@ -62,6 +66,11 @@ def describe_growth(growth: Growth) -> str:
     before = write_error(growth.before, growth)
     now = write_error(growth.now, growth)
     return f"Its error has grown from {before} to {now}, on {name_rows(growth.rows, growth.basis)}."
+
+
+def _is_flawless_alone(gain: Gain) -> bool:
+    """Whether the error alone is shown as zero."""
+    return write_error(gain.alone or 0.0, gain) == write_error(0.0, gain)
 
 
 def _change(saving: float) -> str:

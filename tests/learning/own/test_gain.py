@@ -73,6 +73,12 @@ def test_better_usual_rows_are_no_gain_if_a_few_far_worse_ones_outweigh_them():
     assert gain.least < gain.saving < 0
 
 
+@pytest.mark.parametrize(("together", "alone"), [(0.019, 0.00008), (0.002, 0.0004), (0.1, 0.001)])
+def test_an_error_near_zero_gets_no_ratio(together, alone):
+    gain = Gain(verdict="worse", together=together, alone=alone, rows=500, is_share=True)
+    assert describe_gain(gain).startswith("more error than alone, on ")
+
+
 def test_a_few_rows_on_which_two_classifiers_agree_exclude_no_gain():
     errors = np.arange(31) % 4 == 0
     assert measure_gain(errors * 1.0, errors * 1.0, is_share=True).verdict == "too few rows"
