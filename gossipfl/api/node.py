@@ -1,5 +1,6 @@
 """Runs this device's node inside a program."""
 
+import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
@@ -105,6 +106,7 @@ class Node:
         self._join = None if join is None else Path(join)
         self._on_event = on_event
         self._device: Device | None = None
+        self._pid = 0  # of the process that runs the device
         self._rounds = 0  # when it ended
         self._token: trio.lowlevel.TrioToken | None = None
         self._thread: NodeThread | None = None
@@ -135,6 +137,7 @@ class Node:
             device.close()
             raise
         self._token = trio.lowlevel.current_trio_token()
+        self._pid = os.getpid()
         self._device = device
         try:
             await device.serve(agent)
@@ -143,8 +146,13 @@ class Node:
             self._device = None
 
     @property
+    def _own_device(self) -> Device | None:
+        """A forked child has a copy of the device, but not the thread that runs it."""
+        return self._device if self._pid == os.getpid() else None
+
+    @property
     def _agent(self) -> Agent | None:
-        device = self._device
+        device = self._own_device
         return None if device is None else device.agent
 
     def _open(self, report: Callable[[dict[str, Any]], None]) -> Device:
@@ -293,6 +301,7 @@ class Node:
 
         Until a node without data has a model, "value" and "class" are None, and
         "lessons_missing" and "note" say why.
+        A class is a text, also if True or False was taught: test `answer["class"] == "true"`.
         id: lets `learn` find these readings later. A batch takes a list of them.
         time: of the readings, for a model that knows the time of day. Default: now.
         Raises DataError for a wrong request, and StateError if the node cannot answer now.
@@ -322,12 +331,12 @@ class Node:
         Raises DataError if no readings match, and StateError unless the node runs.
         """
         from gossipfl.api.asking import make_lessons, split_requests
-        from gossipfl.jobs.calls.client import call_node, unless_refused
+        from gossipfl.jobs.calls.client import unless_refused
 
         _check_blocking()
         when = {"id": id, "time": time, "since": since, "until": until}
         document = make_lessons(value, readings, **when, task=task, machine=machine)
-        send = partial(call_node, self._config.state, "learn")
+        send = partial(self._send, "learn")
         if not isinstance(document, list):
             return unless_refused(send(document))
         batches = [*split_requests(document)]
@@ -349,16 +358,27 @@ class Node:
 
     def _call(self, name: str, key: str, content: object, **fields: object) -> Any:
         from gossipfl.api.asking import make_requests
-        from gossipfl.jobs.calls.client import call_node, unless_refused
+        from gossipfl.jobs.calls.client import unless_refused
 
         _check_blocking()
         document = make_requests(key, content, **fields)
-        return unless_refused(call_node(self._config.state, name, document))
+        return unless_refused(self._send(name, document))
+
+    def _send(self, name: str, document: object) -> Any:
+        from gossipfl.jobs.calls.client import call_node
+
+        state = self._config.state
+        try:
+            return call_node(state, name, document)
+        except StateError:
+            if is_locked(state):
+                raise
+            raise StateError(f"no node runs in {state}: call `start()` first") from None
 
     @property
     def _is_client(self) -> bool:
         """Whether another program or object runs the node."""
-        return self._device is None and is_locked(self._config.state)
+        return self._own_device is None and is_locked(self._config.state)
 
     def _running(self) -> tuple[Agent, trio.lowlevel.TrioToken]:
         agent = self._agent

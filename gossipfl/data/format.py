@@ -19,7 +19,7 @@ from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
-from gossipfl.data.cells.words import Names
+from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat
 from gossipfl.errors import ConfigError
 
@@ -168,6 +168,13 @@ class FileFormat(FormatFields):
         taken = {find(own) for _, own in self.columns if own}
         renamed = ((find(x), own) for x, own in self.columns if own and not self.has_unit(x))
         return {x: own for x, own in renamed if x and x not in taken and not find(own)}
+
+    def without_foreign_unit(self, name: str) -> str:
+        """A unit that only the cluster's name of a column has must not overrule --unit."""
+        headers = (each for header in self.known.headers for each in header.names)
+        is_own = name in (*headers, *dict(self.known.units), *dict(self.columns).values())
+        is_overruled = not is_own and unit_of_name(name) and self.has_unit(name)
+        return without_unit(name) if is_overruled else name
 
     def has_unit(self, column: str) -> bool:
         """Whether the owner has stated the unit or the factor of a column of the cluster."""

@@ -72,6 +72,7 @@ class Definitions:
         self.requested = trio.Event()
         # On the device that defines a model from its lessons: the number at which it does.
         self.lessons_due: int | None = None
+        self.lessons_for_scales = 0  # under privacy, once an attempt has shown the columns
         self.releases: dict[int, tuple[bytes, bool]] = {}
         self.released = trio.Event()
         self._authority = authority

@@ -94,8 +94,9 @@ class Source(Folder):
     @property
     def written_targets(self) -> tuple[str, ...]:
         """`own_targets` with the units of this device's files, which its results have too."""
-        written = self.own_format.written_names(self.schema)
-        return tuple(written[name] for name in self.schema.target)
+        given = self.own_format
+        written = given.written_names(self.schema)
+        return tuple(given.without_foreign_unit(written[name]) for name in self.schema.target)
 
     @property
     def takes_results(self) -> bool:

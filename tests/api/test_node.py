@@ -1,6 +1,7 @@
 """A node runs inside a program: in a thread, in trio and beside asyncio."""
 
 import asyncio
+import os
 import subprocess
 import sys
 import tempfile
@@ -56,19 +57,26 @@ def device(folder):
     return make
 
 
-def test_a_thread_runs_a_node_that_learns_answers_and_frees_its_directory(device):
+def test_a_thread_runs_a_node_that_learns_answers_and_frees_its_directory(device, monkeypatch):
     settings = device("kitchen")
     with gossipfl.Node(**settings) as node:
         node.wait(rounds=30, timeout_s=PATIENCE_S)
         assert node.status()["name"] == "kitchen"
         assert node.model().classes == ("cold", "warm")
         assert node.predict([[0, 0, 0], [3, 3, 3]]).tolist() == ["cold", "warm"]
+        with monkeypatch.context() as forked:  # a child has another id, and no loop that answers
+            forked.setattr(os, "getpid", os.getppid)
+            forked.setattr(node, "_token", None)
+            assert node.status()["name"] == "kitchen"
+            assert node.model().classes == ("cold", "warm")
         with pytest.raises(StateError, match="another gossipfl runs in"):
             gossipfl.Node(**settings).start()
         with pytest.raises(StateError, match="this node runs already"):
             node.start()
     with pytest.raises(StateError, match="does not run: start it"):
         node.status()
+    with pytest.raises(StateError, match=r"call `start\(\)`"):
+        node.ask({"a": 1})
     with node:
         assert node.status()["rounds"] >= 30
     assert not [each for each in threading.enumerate() if each.name == "gossipfl node"]

@@ -198,3 +198,67 @@ async def test_a_joined_device_says_where_the_first_lessons_belong(
         await teach(hall, rooms(rng, LESSONS_MIN))
         await until(lambda: schema_of(attic), within_s=60)
         assert len(kept(attic)) == 20
+
+
+@pytest.mark.parametrize(
+    ("unit", "columns"), [("°F:°C", ()), ("°F", ()), ("°F:°C", (("setpoint", "wish"),))]
+)
+async def test_a_new_unit_overrules_that_in_the_models_name(
+    autojump_clock, cluster, hall, rng, unit, columns
+):
+    hall.config = evolve(hall.config, unit=(("outdoor", "°C"), ("setpoint", "°C")))
+    async with cluster.open():
+        await teach(hall, rooms(rng, LESSONS_MIN))
+        await until(lambda: schema_of(hall), within_s=5)
+        assert schema_of(hall).target == ("setpoint [°C]",)
+        before = kept(hall)
+        await cluster.stop(hall)
+        units = ("outdoor", unit), ("setpoint", unit)
+        hall.config = evolve(hall.config, columns=columns, unit=units)
+        cluster.start(hall)
+        await teach(hall, [{"value": 59, "readings": {"outdoor": 77, "pressure": 1001}}])
+        assert kept(hall) == pytest.approx(np.vstack([before, [25, 1001, 15]]))
+
+
+async def test_a_constant_value_waits_and_a_reading_may_count_up(autojump_clock, cluster, hall):
+    rows = [{"outdoor": n, "wind": n % 7, "sun": n % 5, "index": n} for n in range(30)]
+    async with cluster.open():
+        await teach(hall, [{"value": 21, "readings": row} for row in rows[:-1]])
+        await until(lambda: "is always 21" in hall.device.definitions.next_step, within_s=5)
+        assert "another value" in (await ask(hall))["note"]
+        await teach(hall, [{"value": 19, "readings": rows[-1]}])
+        await until(lambda: schema_of(hall), within_s=5)
+        assert schema_of(hall).row_columns == ("outdoor", "wind", "sun")
+        (reply,) = await teach(hall, [{"value": 20, "readings": {"wind": 2}}])
+        assert "outdoor" in reply["note"]
+
+
+async def test_the_countdown_under_privacy_ends_with_a_model(autojump_clock, cluster, rng):
+    settings = only_calls(cluster, "hall")
+    hall = cluster.found_by("hall", target="setpoint", privacy="epsilon=2", **settings)
+    async with cluster.open():
+        assert "at least" in (await ask(hall))["note"]
+        await teach(hall, rooms(rng, 60))
+        await trio.sleep(5)
+        await teach(hall, rooms(rng, (await ask(hall))["lessons_missing"] - 1))
+        await trio.sleep(5)
+        assert (await ask(hall))["lessons_missing"] == 1
+        assert not schema_of(hall)
+        await teach(hall, rooms(rng, 1))
+        await until(lambda: schema_of(hall), within_s=5)
+
+
+async def test_withdrawn_lessons_leave_the_interval(autojump_clock, cluster, hall, rng):
+    async with cluster.open():
+        await teach(hall, rooms(rng, 30))
+        await trio.sleep(90)
+        await teach(hall, [lesson | {"id": "lot", "value": 26} for lesson in rooms(rng, 40)])
+        await trio.sleep(90)
+        await ask(hall)
+        await trio.sleep(10)
+        assert np.ptp((await ask(hall))["interval"]) > 4
+        await call(hall, "learn", {"withdraw": True, "id": "lot"})
+        await trio.sleep(90)
+        await ask(hall)
+        await trio.sleep(10)
+        assert (await ask(hall))["interval"] is None  # the other rows are too few

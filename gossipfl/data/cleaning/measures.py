@@ -27,7 +27,8 @@ def with_units(columns: Iterable[Column], given: FileFormat) -> tuple[Column, ..
     units = {find(name): unit for name, unit in given.known.units}
     for name, unit in given.unit:  # in "psi:bar", the first one is that of the file
         if not factor_in(unit):
-            units[find(own.get(name, name))] = stated_unit(unit.partition(":")[0])
+            renamed = own.get(Names(own).find(name) or name, name)  # that name can have a unit
+            units[find(own.get(name, name)) or find(renamed)] = stated_unit(unit.partition(":")[0])
     return tuple(
         _settled(column, units.get(column.name) or unit_of_name(column.name))
         if column.is_duration and column.example

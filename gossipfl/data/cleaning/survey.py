@@ -177,11 +177,16 @@ def _kind(column: Column, *, is_time: bool) -> tuple[Kind, str]:
     return "category", PERSONAL if is_personal(column) else ""
 
 
+def names_row_number(name: str) -> bool:
+    """All of its words have to say so: a heat index does not count rows."""
+    words = re.split(r"[\s_.:-]+", name.casefold())
+    return all(map(_COUNTING.fullmatch, filter(None, words)))
+
+
 def _counts(column: Column) -> bool:
     """Whether numbers only count rows: whole, monotonic, and with a name that says so."""
     values = column.values
-    words = re.split(r"[\s_.:-]+", column.name.casefold())
-    if not all(map(_COUNTING.fullmatch, filter(None, words))):  # a heat index does not count rows
+    if not names_row_number(column.name):
         return False
     if len(values) < 3 or np.isnan(values).any():
         return False

@@ -162,4 +162,10 @@ def find_classes(
             )
         return ()
     labels = {*meant_labels(column, meant), *choices.more_classes}
-    return infer_classes(labels, f"{source}, column {column.name!r}")
+    where = f"{source}, column {column.name!r}"
+    if len(labels) == 1 and column.kind == "numbers":
+        raise DataError(
+            f"{where}: the target is always {labels.pop()}; "
+            "choose another target, or a file in which it changes"
+        )
+    return infer_classes(labels, where)

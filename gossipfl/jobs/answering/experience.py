@@ -44,6 +44,7 @@ class ExperienceKeeper:
         self._model = model
         self._state: tuple[object, ...] = ()
         self._answers: Answers | None = None
+        self._removed_at_start = inputs.removed
 
     async def update(self, rehearsing: Rehearsing | None) -> None:
         """Measure again what has changed."""
@@ -71,6 +72,10 @@ class ExperienceKeeper:
                 experience = evolve(experience, floor=measured.floor, ceiling=measured.ceiling)
             self._state = state
         answers = self._context.progress.answers
+        if answers is not self._answers and self._inputs.removed != self._removed_at_start:
+            # They can be from withdrawn results, and too few answers would not replace them.
+            experience = evolve(experience, intervals=None)
+            self._answers = None
         if answers is not None and answers is not self._answers:
             experience = await self._context.run_blocking(
                 with_errors, self._manifest, experience, answers.together, answers.targets

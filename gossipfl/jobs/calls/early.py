@@ -86,15 +86,21 @@ class EarlyEndpoint:
         if definitions.obstacle:
             return None, f"this device has no model yet: {definitions.obstacle}"
         lessons = self._lessons.values()
-        needed = lessons_needed(definitions.joined.protection)
+        protection = definitions.joined.protection
+        needed = definitions.lessons_for_scales or lessons_needed(protection)
         if self._is_definer and definitions.newest is None:
             missing = needed - len(lessons)
             if missing > 0:
                 count = "1 more lesson" if missing == 1 else f"{missing} more lessons"
+                if definitions.lessons_for_scales:
+                    count += f". {definitions.next_step}"
+                elif protection.privacy:
+                    count += " at least. Under privacy, the number grows with the columns"
                 return missing, f"this device has no model yet: it needs {count}"
             values = {lesson.values[0] for lesson in lessons}
-            if len(values) == 1 and isinstance(values.pop(), str):
-                return 1, "this device has no model yet: it needs a lesson with another class"
+            if len(values) == 1:
+                kind = "class" if isinstance(values.pop(), str) else "value"
+                return 1, f"this device has no model yet: it needs a lesson with another {kind}"
         is_near = definitions.newest is not None or trio.current_time() < self._expected_s
         note = f"this device has no model yet. {definitions.next_step}"
         if definitions.newest is None and definitions.definer and not self._is_definer:

@@ -24,6 +24,7 @@ ONE_CLASS: Final = (
     "{target} has only the class {label!r} so far. Learning begins when this device or an invited "
     "one has another class"
 )
+ONE_VALUE: Final = "{target} is always {label} so far. Learning begins when it has another value"
 
 
 def with_models(
@@ -71,7 +72,8 @@ def _make_manifest(
     if label is not None:
         others = tuple(each for each in classes if label_key(each) != label_key(label))
         if not others:
-            raise TooFewRows(ONE_CLASS.format(target=target, label=label[:60]))
+            reason = ONE_VALUE if options.get("predict") == "value" else ONE_CLASS
+            raise TooFewRows(reason.format(target=target, label=label[:60]))
     if options.get("privacy") or options.get("secure_aggregation"):
         texts = [
             each for each in _text_columns(path, machine, target) if not find_name(each, [target])

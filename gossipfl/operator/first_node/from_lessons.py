@@ -9,9 +9,11 @@ from typing import Final
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.scales import TooFewForScales
 from gossipfl.common.files import read_present, write_private
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.quality.sizes import widened
 from gossipfl.data.results.matching import Result
 from gossipfl.data.transforms.pieces import even_knots, usual_pieces
@@ -137,6 +139,7 @@ class LessonModels:
         headings = headings_of(rows)
         # A reading that has not changed in the first lessons will do so later.
         kept = [name for name in headings if _is_constant_number(rows, name)]
+        kept += [name for name in headings if _is_swept(rows, name)]
         kept = [name for name in kept if not find_name(name, targets)]
         predict = _choose_prediction(lessons)
         if isinstance(task.manifest, Manifest):
@@ -162,6 +165,8 @@ class LessonModels:
                 hider = ScaleHider(self._device.home, self._device)
                 (made,) = hider.hide([made], [task], partial(rows_of_file, sample))
         except DataError as error:
+            if isinstance(error, TooFewForScales):
+                self._definitions.lessons_for_scales = len(lessons) + error.missing
             raise TooFewRows(str(error).replace(str(path), SOURCE)) from None
         finally:
             path.unlink(missing_ok=True)
@@ -192,6 +197,13 @@ def _is_number(text: str) -> bool:
 def _is_constant_number(rows: Sequence[Cells], name: str) -> bool:
     cells = {row.get(name) for row in rows} - {None}
     return len(cells) == 1 and isinstance(cells.pop(), float)
+
+
+def _is_swept(rows: Sequence[Cells], name: str) -> bool:
+    """Whether a reading counts up, as from `range`. In a file, it would be the row's number."""
+    cells = [row.get(name) for row in rows]
+    counts = any(cells == [*range(first, first + len(rows))] for first in (0, 1))
+    return counts and not names_row_number(name)
 
 
 def _with_even_knots(manifest: Manifest) -> Manifest:

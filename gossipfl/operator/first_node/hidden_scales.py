@@ -12,7 +12,12 @@ from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.ledger import ROUNDING, Book
-from gossipfl.cluster.privacy.scales import cost_of_scales, noised_scales, rows_for_scales
+from gossipfl.cluster.privacy.scales import (
+    TooFewForScales,
+    cost_of_scales,
+    noised_scales,
+    rows_for_scales,
+)
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.common.arrays import Exact
 from gossipfl.config import NodeConfig
@@ -113,9 +118,10 @@ class ScaleHider:
             cost = max(4 * cost, budget)  # nothing else needs the budget
         elif cost > SHARE_MAX * budget:
             needed = rows_for_scales(len(places), SHARE_MAX * budget)
-            raise TooFewRows(
+            raise TooFewForScales(
                 f"noise hides the ranges of the columns until there are {needed:,} labelled rows. "
-                f"To begin sooner, {_STATE_RANGES}"
+                f"To begin sooner, {_STATE_RANGES}",
+                needed - len(rows),
             )
         else:
             self._pay(cost, budget)

@@ -5,6 +5,7 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
@@ -35,7 +36,6 @@ _ADDED: Final = (
     f"The cluster adds one that {CLASS_ROWS_MIN} lessons have. Under a protection, only "
     "`gossipfl cluster define --categories` does"
 )
-_INCOMPLETE: Final = Lack("it lacks readings that this model needs")
 
 
 def join_lessons(
@@ -47,7 +47,8 @@ def join_lessons(
     given = format_of_readings(lessons[0], today)
     rules = own_inputs(schema, given)
     keys = [*filter(None, map(Names(lessons[0].readings[-1]).find, rules))]
-    waiting = {each.key: _INCOMPLETE for each in lessons if not _is_complete(each, keys, schema)}
+    incomplete = (lesson for lesson in lessons if not _is_complete(lesson, keys, schema))
+    waiting = {lesson.key: _lacking_readings(lesson, [*rules]) for lesson in incomplete}
     lessons = [lesson for lesson in lessons if lesson.key not in waiting]
     if not lessons:
         return None, waiting
@@ -77,6 +78,13 @@ def join_lessons(
 def _is_complete(lesson: Result, keys: Sequence[str], schema: Schema) -> bool:
     present = sum(lesson.readings[-1][key] is not None for key in keys)
     return len(lesson.readings) >= rows_needed(schema) and present >= readings_needed(schema)
+
+
+def _lacking_readings(lesson: Result, inputs: Sequence[str]) -> Lack:
+    has = Names(key for key, cell in lesson.readings[-1].items() if cell is not None).find
+    absent = [name for name in inputs if not has(name)]
+    which = first_names(absent, 8) if absent else "those of earlier rows"
+    return Lack(f"it lacks readings that this model needs: {which}")
 
 
 def readings_needed(schema: Schema) -> float:

@@ -30,6 +30,7 @@ def test_the_schema_is_inferred_from_a_csv_file(tmp_path, moods, classes):
         (GOOD, None, "name the column to predict"),
         (GOOD, "joy", "no column 'joy'"),
         ("a,b\n", "b", "no rows"),
+        ("a,b\n" + "1,21\n2,21\n" * 20, "b", "the target is always 21"),
         ("a,b\n1,x\n", "b", "1 different labels, not 2 to 1000"),
         ("a,b\n" + "".join(f"1,id{i}\n" for i in range(1001)), "b", "1001 different labels"),
     ],
