@@ -10,6 +10,7 @@ import numpy as np
 from gossipfl.cluster.own_models import recipe_of
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Indices
+from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import FOR_VALUES, independence_of
 from gossipfl.learning.own.history import PARTS, ROWS_MIN, History
 from gossipfl.learning.own.line import fit_lines
@@ -53,6 +54,9 @@ def with_line(
             sample, worth, *(_left_out(fits, sample, parts) for fits in (lines, stand_ins))
         )
     if not math.isfinite(odds):
+        return models
+    # Beyond the known readings, the logits of even one line outvote all networks.
+    if odds < 0 and spec.loss not in VALUE_LOSSES:
         return models
     kept = round(len(models) * (1 - math.tanh(odds / 2)) / 2)
     return [*models[:kept], *(_as_network(line, model) for model in models[kept:])]
