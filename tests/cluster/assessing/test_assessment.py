@@ -76,10 +76,18 @@ def held(assessment, targets):
     return np.mean((assessment.low[:, 0] <= targets) & (targets <= assessment.high[:, 0]))
 
 
-@pytest.mark.parametrize("level", [50, 75, 90])
-def test_an_interval_holds_its_share_of_new_values(model, level):
+def test_an_interval_holds_its_share_of_new_values(model, tmp_path):
+    """The share of one model varies by 0.04 with its 150 validation rows, so four are averaged."""
+    models = [model]
+    for seed in (2, 3, 4):
+        path = tmp_path / f"{seed}.csv"
+        table = np.column_stack(readings(1500, seed))
+        np.savetxt(path, table, "%s", ",", header=",".join([*COLUMNS, "power"]), comments="")
+        models.append(gossipfl.train(path, target="power").trained)
     features, power = readings(2000, 1)
-    assert held(assess(model, features, level=level), power) == pytest.approx(level / 100, abs=0.08)
+    for level in (50, 75, 90):
+        shares = [held(assess(trained, features, level=level), power) for trained in models]
+        assert np.mean(shares) == pytest.approx(level / 100, abs=0.06)
 
 
 def test_other_levels_are_refused(model):
