@@ -1,4 +1,7 @@
-"""README's private cluster learns by itself, batch after batch."""
+"""README's private cluster learns by itself, batch after batch.
+
+Clusters are steady where a test counts the rounds before a training run.
+"""
 
 import shlex
 from functools import partial

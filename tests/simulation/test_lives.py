@@ -198,7 +198,7 @@ async def test_after_any_life_all_members_agree(tmp_path, monkeypatch, autojump_
     async with cluster.open():
         for index in rng.permutation(EVENTS):
             await events[index % len(events)]()
-            await trio.sleep(rng.choice([0.0, 0.3, 8.0, 40.0]))
+            await trio.sleep(float(rng.choice([0.0, 0.3, 8.0, 40.0])))
         await life.restore_oldest()
         cluster.network.heal()
         cluster.start(*life.off)
