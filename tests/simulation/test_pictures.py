@@ -80,8 +80,7 @@ async def test_a_picture_reaches_only_the_page_of_its_device(autojump_clock, tmp
     monkeypatch.setattr(DeviceClock, "__call__", lambda _: start_s + trio.current_time())
     routes, frames, messages, seal = {}, [], [], Session.seal
 
-    async def serve(_, given, __, *, task_status) -> None:
-        routes.update(given)
+    async def serve(*_, task_status) -> None:
         task_status.started("http://page/")
 
     async def post(path: str, **query: str) -> bytes:
@@ -89,6 +88,7 @@ async def test_a_picture_reaches_only_the_page_of_its_device(autojump_clock, tmp
 
     monkeypatch.setattr(trio.to_thread, "run_sync", run_inline)  # virtual time would not wait
     monkeypatch.setattr(PageServer, "serve", serve)
+    monkeypatch.setattr(PageServer, "show", lambda _, given, __: routes.update(given))
     monkeypatch.setattr(Session, "seal", lambda own, x: frames.append(bytes(x)) or seal(own, x))
     monkeypatch.setattr(Hook, "put", lambda _, given: messages.extend(x for _, x in given))
     monkeypatch.setattr(listener, "open_driver", Gate)
