@@ -173,7 +173,7 @@ def create(
             click.echo(f"warning: {hint}", err=True)
     flags: dict[str, Any] = {"continual": is_continual}
     if show_predictions:
-        flags["show_predictions"] = True
+        flags.update(show_predictions=True)
     with explained():
         manifests = [
             attrs.evolve(each, **flags) if isinstance(each, Manifest) else each

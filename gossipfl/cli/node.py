@@ -11,14 +11,14 @@ from gossipfl.cli.options.shared import given_options
 from gossipfl.cli.support.node_settings import load_node, uses_saved
 from gossipfl.cli.support.running import CONFIG, EVENTS, JOIN, run_device
 from gossipfl.cli.support.sections import SectionedCommand
-from gossipfl.config import KEYS, MODEL_KEYS
+from gossipfl.config import KEYS
 
 SECTIONS: Final = {
     "Usual options": (
         *("join", "data", "target", "machine", "alarm", "page", "save", "config", "state"),
-        *("peer", "preset"),
+        *("privacy", "secure_aggregation", "peer", "preset"),
     ),
-    "A new cluster; `gossipfl cluster define` has more": ("anomalies", "ahead", *MODEL_KEYS),
+    "A new cluster; `gossipfl cluster define` has more": ("anomalies", "ahead", "hidden"),
     "Rounds and log": ("interval_s", "train_when", "events"),
     **FORMAT_SECTION,
     "Readings and evaluation": (

@@ -78,7 +78,7 @@ _REASONS_ALONE: Final = _REASONS | {
     "no_budget": (
         _REASONS["no_budget"][0],
         "The group continues by itself when each member has enough new rows. `gossipfl status` on "
-        "{} says whether it will learn any.",
+        f"{{}} says whether it will learn any. {_LEAVE_OUT}",
     )
 }
 

@@ -19,7 +19,9 @@ def test_a_messy_file_is_learnt_and_a_later_one_predicted(run: Run, folder: Path
 
 @pytest.mark.long
 def test_a_node_learns_inside_an_asyncio_program(run: Run) -> None:
-    degrees, _ = after(run("python thermostat_asyncio.py"), "the setpoint is").split()
+    degrees, _ = after(
+        run("python thermostat_asyncio.py"), "At 0 °C outside, the setpoint is"
+    ).split()
     assert 20 <= float(degrees) <= 22
 
 

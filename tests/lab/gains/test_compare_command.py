@@ -70,13 +70,12 @@ def test_a_neighbour_with_random_targets_is_no_gain_over_the_lone_twin(tmp_path)
     assert found["sensor"]["verdict"] != "gain"
 
 
-def test_a_protection_gets_a_column_or_a_refusal_with_the_remedy(tmp_path):
+def test_a_protection_gets_a_column_from_three_devices_on(tmp_path):
     folder = write_folder(tmp_path / "pumps", {name: pump(ord(name), 80) for name in "abc"})
     lines = compare(folder, *STATE, "--secure-aggregation").stdout.splitlines()
     assert lines[2].split()[5:8] == ["together", "protected", "pooled"]
     assert lines[-1].startswith("With the protection, the mean error")
-    with pytest.raises(ConfigError, match="--privacy epsilon=3,alone"):
-        compare(folder, *STATE, "--privacy", "epsilon=3")
+    assert "With the protection" in compare(folder, *STATE, "--privacy", "epsilon=3").stdout
     gains = compare_devices(folder, target="state", rounds=2, secure_aggregation=True)
     assert all(device["protected"] is not None for device in gains.devices)
 

@@ -421,6 +421,7 @@ async def test_the_page_has_the_sensors_and_no_password(node, autojump_clock, tm
         vars(node.context).update(
             credentials=SimpleNamespace(certificate=certificate, is_revoked=False),
             unknown_classes={},
+            class_command="",
             definitions=None,
             job=SimpleNamespace(recorder=node.recorder, task=SimpleNamespace(targets=None)),
         )
