@@ -11,7 +11,7 @@ from attrs import Factory
 from gossipfl.cluster.privacy.noise import RandomBytes
 from gossipfl.common.conditions.values import DeviceValues
 from gossipfl.common.records import frozen
-from gossipfl.runtime.blas import ONE_BLAS_THREAD
+from gossipfl.common.systems.blas import ONE_BLAS_THREAD
 from gossipfl.runtime.conditions.device import DeviceSensors
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.own_knocks import OwnKnocks

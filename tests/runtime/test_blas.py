@@ -2,7 +2,7 @@
 
 import pytest
 
-from gossipfl.runtime.blas import ONE_BLAS_THREAD, find_threads
+from gossipfl.common.systems.blas import ONE_BLAS_THREAD, find_threads
 from gossipfl.runtime.environment import run_in_thread
 
 
