@@ -121,6 +121,8 @@ def __getattr__(name: str) -> Any:
     """Import what a program uses when it is first used: commands start without it."""
     from importlib import import_module
 
+    if name == "errors":
+        return import_module("gossipfl.errors")
     if name not in __all__:
         raise AttributeError(f"module 'gossipfl' has no attribute {name!r}")
     found = getattr(import_module(_PLACES.get(name, "gossipfl.learning.models.layers")), name)

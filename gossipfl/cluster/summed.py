@@ -121,7 +121,8 @@ def summed_summaries(manifest: Manifest) -> SummedSummaries | None:
     """None if the groups of this model make no summaries."""
     schema = manifest.schema
     is_summed = manifest.shares_summaries and "summed" in manifest.protection.rules("summaries")
-    if not (is_summed and schema.target and (schema.input_scale or schema.has_features)):
+    has_labels = bool(schema.classes) or schema.values == len(schema.target)
+    if not (is_summed and has_labels and (schema.input_scale or schema.has_features)):
         return None
     summed = SummedSummaries(manifest)
     return summed if summed.size <= NUMBERS_MAX else None

@@ -9,9 +9,11 @@ import trio
 import trio.testing
 
 from gossipfl.cluster.trained import TrainedModel
+from gossipfl.gossip.links.summaries import FORMS
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import find_cluster
+from gossipfl.protocol.gossip.summaries import job_of_summaries
 from gossipfl.protocol.wire.messages import decode
 from gossipfl.tasks.registry import TASKS
 from tests.simulation.conftest import sent  # noqa: F401
@@ -56,7 +58,9 @@ def test_a_task_learns_in_a_group_and_sends_nothing_of_its_own(name, run, tmp_pa
     _, printed = ok("evaluate", test, "--model", str(model), "--json").split("\n", 1)
     report = json.loads(printed)  # the first line has the random seed of the cluster
     assert sample.is_good(report), report
-    assert {type(decode(each)).__name__ for each in sent} <= HARMLESS
+    summed = job_of_summaries(manifest.task_name + FORMS["summed"])
+    others = [message for message in map(decode, sent) if getattr(message, "job", None) != summed]
+    assert {type(message).__name__ for message in others} <= HARMLESS
 
 
 async def train(folder: Path, manifest, files: tuple[str, ...]) -> TrainedModel:
