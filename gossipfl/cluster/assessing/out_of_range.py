@@ -74,6 +74,8 @@ class RangeCheck:
 
     def _distance(self, features: Floats, low: Exact, high: Exact) -> Exact:
         readings = features.take(self._places, axis=1)
+        if not (np.count_nonzero(readings < low) or np.count_nonzero(readings > high)):
+            return np.zeros(readings.shape)  # the usual call is spared the arithmetic
         beyond = np.maximum(low - readings, readings - high)
         deviations = np.fmax(beyond, 0) / self._deviation
         return np.asarray(deviations / (1 + deviations / REACH))

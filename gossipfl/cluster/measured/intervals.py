@@ -55,11 +55,13 @@ class Intervals:
         weights = _level_weights(level)
         widths = np.empty(values.shape)
         for place, column in enumerate(values.T):
-            factors = self.factors[place]
-            if self.edges is not None and self.range_factors is not None:
-                factors = self.range_factors[place][self.edges[place].searchsorted(column)]
+            if self.edges is None or self.range_factors is None:
+                factors = self.factors[place].dot(weights)
+            else:
+                ranges = self.edges[place].searchsorted(column)
+                factors = self.range_factors[place].dot(weights).take(ranges)
             usual = np.interp(column, self.centres[place], self.errors[place])
-            widths[:, place] = usual * (factors @ weights)
+            widths[:, place] = usual * factors
         return widths
 
 
