@@ -19,12 +19,12 @@ from gossipfl.learning.trainer.rehearsed import Rehearsal
 DRAWN_ROWS: Final = 512
 # A batch lacks a cell if it has less than this part of the cell's usual share.
 LACKING: Final = 0.25
-# The weight of a drawn row beside a real one. Noise has blurred it, so it is easier to give up.
+# The weight of a drawn row beside a real one. With 1, later batches erode a lacking class.
 DRAWN_WEIGHT: Final = 2.0
 
 
 def cells_of(manifest: Manifest) -> Cells:
-    """Noise would drown the products of two inputs."""
+    """The layout of noised sums. It has no products of two inputs, which noise would drown."""
     mean, deviation = np.array(manifest.schema.input_scale).T
     return Cells(manifest.schema, mean, deviation, is_paired=False)
 

@@ -32,7 +32,7 @@ JOINED: Final = "last joined"
 
 
 class Batches:
-    """The batches of one task. Only numbers and times of rows, members and rounds decide when."""
+    """The batches of one task. Numbers of new rows, members and rounds decide when one begins."""
 
     def __init__(
         self,
@@ -169,8 +169,8 @@ class Batches:
         if not chosen.any():
             return
         budget = self._open_budget(line, present, chosen)
-        is_allowed = budget.cost <= self._manifest.privacy.budget * (1 + ROUNDING)  # it can fall
-        if is_allowed:
+        # A definition can have lowered epsilon since the batch began.
+        if budget.cost <= self._manifest.privacy.budget * (1 + ROUNDING):
             self._begin(budget, _chosen_rows(machines, chosen))
 
     def _open_budget(self, line: int, present: Present, chosen: Flags) -> BatchBudget:

@@ -82,7 +82,7 @@ def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Exact]:
 
 
 class NewRows:
-    """Call its methods under the lock of the ledger. They can raise StateError.
+    """Call `budgets` and `enter` under the lock of the ledger. They can raise StateError.
 
     skipped: the number of rows without dates that an edit of their log has made known.
 
@@ -135,7 +135,7 @@ class NewRows:
         return line, np.isin(rows.keys, self._read("batch"))
 
     def spent_elsewhere(self, rows: Present, chosen: Flags) -> float:
-        """At most this much has one of the chosen rows spent outside this task's batches."""
+        """The most that a chosen row has spent outside this task's batches."""
         return float(self._spent(rows)[1][chosen].max())
 
     def _has_unknown_lines(self) -> bool:
@@ -165,7 +165,7 @@ class NewRows:
             self.skipped += int(np.count_nonzero(~np.isin(rows.keys, known) & ~rows.is_dated))
 
     def _find_copies(self, rows: Present) -> Keys:
-        """A sorted or copied file looks like the next log."""
+        """The keys of new rows that repeat known ones, as in a sorted or copied file."""
         known = self._read("known")
         is_known = np.isin(rows.keys, known)
         repeats = ~is_known & np.isin(rows.unnumbered, known)
