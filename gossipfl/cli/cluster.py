@@ -34,9 +34,10 @@ from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
 from gossipfl.config import FORMAT_KEYS
 from gossipfl.errors import ConfigError, GossipFLError
-from gossipfl.fleet.view import PROBLEMS
+from gossipfl.fleet.view import PROBLEMS, DeviceView, FleetView
 from gossipfl.operator.backups.reminder import BACKED_UP
 from gossipfl.operator.directory import CLUSTERS, Operator
+from gossipfl.operator.ledger import Member
 from gossipfl.operator.places import cluster_flag, find_cluster, known_clusters, listed_states
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.runtime.state.home import is_locked
@@ -398,7 +399,7 @@ def show(name: str | None, cluster: str | None) -> None:
     from rich.table import Table
     from rich.text import Text
 
-    from gossipfl.cli.output.fleet_list import WIDTH
+    from gossipfl.cli.output.fleet_list import WIDTH, describe_folded
     from gossipfl.cli.output.models import describe_subject
     from gossipfl.cli.output.terminal import make_console
 
@@ -431,26 +432,53 @@ def show(name: str | None, cluster: str | None) -> None:
     table = Table(box=None, pad_edge=False)
     for heading in ("device", "no.", "roles", "public key", ""):
         table.add_column(heading, overflow="fold", no_wrap=people or heading == "public key")
-    for member in operator.members:
+    view = ask_fleet(watch_state(operator))
+    members = operator.members
+    listed = _fold_members(members, view) if people and view is not None else members
+    for member in listed:
         key = encode_public(bytes.fromhex(member.public_key))
         mark = Text("revoked" if member.revoked else "", "red")
         table.add_row(member.name, str(member.serial), ", ".join(member.roles), key, mark)
     if not people:  # a long name must not break the word "revoked"
         console.width = max(console.width, TABLE_WIDTH)
     console.print(table)
+    if len(listed) < len(members):
+        click.echo(describe_folded(len(members) - len(listed)))
     if manifest.has_groups:
         from gossipfl.operator.releases.grouping import current_groups, describe_groups
 
         for line in describe_groups(operator, current_groups(operator)):
             click.echo(line)
     print_disputes(operator)
-    _print_problems(operator, people=people)
+    _print_problems(operator, view, people=people)
 
 
-def _print_problems(operator: Operator, *, people: bool) -> None:
+def _fold_members(members: Sequence[Member], view: FleetView) -> list[Member]:
+    """Those that `watch` lists, in its order. Viewers and revoked devices come last."""
+    from gossipfl.fleet.folding import fold_devices
+    from gossipfl.fleet.states import NEVER_SEEN
+
+    seen = {machine.device_name for machine in view.devices}
+    active = [member for member in members if not member.revoked and "viewer" not in member.roles]
+    unseen = [
+        DeviceView(
+            name=member.name,
+            serial=member.serial,
+            condition=NEVER_SEEN.condition,
+            problem=NEVER_SEEN.problem,
+        )
+        for member in active
+        if member.name not in seen
+    ]
+    folding = fold_devices([*view.devices, *unseen])
+    listed = [member for name in folding.listed for member in active if member.name == name]
+    if folding.folded:
+        return listed
+    return listed + [member for member in members if member not in listed]
+
+
+def _print_problems(operator: Operator, view: FleetView | None, *, people: bool) -> None:
     """What a running viewer knows about the devices. Programs get only the list on stdout."""
-
-    view = ask_fleet(watch_state(operator))
     if view is None:
         if people:
             click.echo(f"`gossipfl watch{cluster_flag(operator.path)}` shows how they are.")

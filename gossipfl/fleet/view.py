@@ -230,6 +230,10 @@ class DeviceView:
     delivery: Delivery | None = None
 
     @property
+    def device_name(self) -> str:
+        return self.device or self.name
+
+    @property
     def is_current(self) -> bool:
         """Whether the device answers. Otherwise its values are the last known ones."""
         is_awaited = self.condition is Condition.WAITING and bool(self.problem)
@@ -284,7 +288,7 @@ def by_device(machines: Iterable[DeviceView]) -> tuple[DeviceView, ...]:
     """One view for each device, with its name: that of its machine in the worst condition."""
     found: dict[str, DeviceView] = {}
     for each in machines:
-        name = each.device or each.name
+        name = each.device_name
         if name not in found or SEVERITY[each.condition] < SEVERITY[found[name].condition]:
             found[name] = evolve(each, name=name, device="")
     return tuple(found.values())

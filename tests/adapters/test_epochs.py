@@ -7,8 +7,10 @@ import trio
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.frameworks import find_arrays, make_learner
 from gossipfl.cluster.foreign import ForeignManifest
+from gossipfl.fleet.vitals import Trouble
 from gossipfl.learning.divergence import USELESS, has_collapsed, has_lost_all, is_useless
 from gossipfl.learning.learner import Evaluation
+from gossipfl.monitoring.machines.troubles import find_troubles
 from gossipfl.protocol.gossip.health import AppHealth
 from gossipfl.protocol.gossip.link import Side
 from gossipfl.protocol.gossip.replica import Replica
@@ -121,6 +123,7 @@ async def test_a_model_that_stays_or_ends_untrained_is_reported(autojump_clock, 
         ending.agent.answers()["finish"]()
         await run_rounds(first, 11)
         assert first.status()["trouble"] == ending.status()["trouble"] == USELESS
+        assert find_troubles(first.running.context, 0) == Trouble.USELESS
         assert not first.agent.answers()["rounds"]()["fails"]
         first.readings._model._client.rate = 0.15
         await run_rounds(first, 3)

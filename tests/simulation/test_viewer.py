@@ -245,3 +245,16 @@ async def test_a_device_that_is_away_gets_its_new_certificate_later(autojump_clo
             await until(lambda: here.count("certificate.renewed") == 1, within_s=5)
             away.gate.open()
             await until(lambda: away.count("certificate.renewed") == 1, within_s=200)
+
+
+async def test_the_first_list_of_a_large_fleet_has_all_devices(
+    autojump_clock, tmp_path, rng, sized
+):
+    cluster = SteadyCluster(tmp_path, skewed(rng, sized(20, 200)), interval_s=60.0, hints=True)
+    async with cluster.open():
+        await cluster.start()
+        await trio.sleep(20)
+        async with cluster.watch(cluster.devices[0]) as viewer:
+            await viewer.try_all()
+            answering = {each.name for each in viewer.view().devices if each.version}
+            assert answering == {device.name for device in cluster.devices}

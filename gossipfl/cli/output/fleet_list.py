@@ -5,6 +5,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from attrs import evolve
 from rich.table import Table
 from rich.text import Text
 
@@ -12,6 +13,7 @@ from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.machine_list import draw_headline, draw_machines
 from gossipfl.cli.output.terminal import UncutTable, make_console
 from gossipfl.common.listing import NAMES_MAX
+from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.quality import remark_on
 from gossipfl.fleet.view import (
@@ -42,6 +44,9 @@ def print_fleet(view: FleetView) -> None:
     headline = make_headline(view)
     # Advice can have a command to copy.
     console.print(draw_headline(headline), soft_wrap=True)
+    folded = set(fold_devices(view.devices).folded if sys.stdout.isatty() else ())
+    listed = (machine for machine in view.devices if machine.device_name not in folded)
+    view = evolve(view, devices=tuple(listed))
     if any(device.predictions or device.alarms or device.silences for device in view.devices):
         console.print(draw_machines(view, console.width))
         if any(device.alarms or device.silences for device in view.devices):
@@ -50,8 +55,14 @@ def print_fleet(view: FleetView) -> None:
     if devices:
         console.print(_list_devices(devices, view.now_s), "")
     remarks = _list_remarks(view, headline)
-    for text in filter(None, (_describe_links(devices), *remarks, view.unshown, view.notice)):
+    below = describe_folded(len(folded)) if folded else _describe_links(devices)
+    for text in filter(None, (below, *remarks, view.unshown, view.notice)):
         console.print(text, markup=False)
+
+
+def describe_folded(count: int) -> str:
+    """The line below a folded list."""
+    return f"And {count:,} more without a known problem. Add `| more` to list all."
 
 
 def _list_devices(devices: Sequence[DeviceView], now_s: float) -> Table:

@@ -6,6 +6,7 @@ from gossipfl.fleet.groups import group_problem
 from gossipfl.fleet.view import Silent
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.jobs.context import JobContext
+from gossipfl.learning.divergence import USELESS
 from gossipfl.learning.quality import CLASS_ROWS_MIN, is_useless
 
 # Problems that only follow from another one, and whose advice would mislead.
@@ -23,19 +24,20 @@ def find_troubles(context: JobContext, rounds: int) -> Trouble:
     progress = context.progress
     counts = context.observer.counts
     silent = {each.source for each in progress.silences}
+    has_rows = (progress.validation_rows or CLASS_ROWS_MIN) >= CLASS_ROWS_MIN
+    is_at_chance = is_useless(progress.validation_loss, progress.constant_loss, rounds)
     found = {
         Trouble.TWIN: "" in progress.present_twins(),
         Trouble.SOURCE: bool(progress.source_problems),
         Trouble.NO_ROWS: Silent.ROWS in silent,
         Trouble.NO_READINGS: Silent.SENSOR in silent,
-        Trouble.TRAINING: progress.trouble is not None,
+        Trouble.TRAINING: progress.trouble not in (None, USELESS),
         Trouble.DATA_LOST: progress.is_data_lost,
         Trouble.FILE_REFUSED: bool(progress.refused_files),
         Trouble.DISK: context.journal.is_refused or bool(context.store.refused),
         Trouble.UNKNOWN_CLASS: bool(context.unknown_classes),
         Trouble.ERROR_GROWN: progress.growth is not None,
-        Trouble.USELESS: is_useless(progress.validation_loss, progress.constant_loss, rounds)
-        and (progress.validation_rows or CLASS_ROWS_MIN) >= CLASS_ROWS_MIN,
+        Trouble.USELESS: progress.trouble == USELESS or (has_rows and is_at_chance),
         Trouble.DEFINITION: bool(context.definitions and context.definitions.obstacle),
         Trouble.FIRMWARE: progress.needs_firmware,
         Trouble.CHIP: progress.is_chip("silent") and not progress.needs_firmware,

@@ -7,6 +7,7 @@ from typing import Any, Final
 import attrs
 
 from gossipfl.fleet.colours import choose_colours
+from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import (
     describe_estimate,
     describe_gain,
@@ -57,6 +58,7 @@ class Feed:
             "privacy": view.privacy,
             "words": view.words,
             "order": list(self._sent),
+            "folded": fold_devices(view.devices).folded,
             "devices": [_describe(each) for each in changed],
         }
         return json.dumps(news, separators=(",", ":")).replace("<", "\\u003c")

@@ -23,7 +23,7 @@ from gossipfl.jobs.definitions import Definitions
 from gossipfl.operator.viewer.alarms import FleetAlarms
 from gossipfl.operator.viewer.delivery import Delivery
 from gossipfl.operator.viewer.history import History
-from gossipfl.operator.viewer.links import Links
+from gossipfl.operator.viewer.links import DIALS_MAX, Links
 from gossipfl.operator.viewer.offers import Standing
 from gossipfl.protocol.membership.records import Id, id_of
 from gossipfl.protocol.security.revocations import split_lists
@@ -91,10 +91,15 @@ class Viewer:
     async def settle(self) -> None:
         """Wait until all known devices were dialled, and no new ones were found for a moment."""
         revision = -1
+        most_links = DIALS_MAX
         until_s = trio.current_time() + START_S
         while revision != self.roster.revision and trio.current_time() < until_s:
             revision = self.roster.revision
             await trio.sleep(SETTLED_S)
+            links = len([*self.links.mesh])
+            if links > most_links:  # a large fleet is dialled in turns
+                most_links = links
+                until_s = trio.current_time() + START_S
         self._note_unreached()
 
     async def try_all(self) -> None:

@@ -401,3 +401,22 @@ async def test_a_web_server_can_show_the_page_below_any_path() -> None:
         await tab.wait("document.querySelector('#live').textContent === 'live'")
         await tab.wait("document.querySelector('#details').textContent.includes('<b>others</b>')")
         assert tab.complaints == []
+
+
+@pytest.mark.long
+async def test_a_large_fleet_is_folded_until_a_device_is_searched_or_has_a_problem() -> None:
+    says = (make_prediction("ok"),)
+    fleet = StandIn(
+        [make_device(f"pump{x}", Condition.LEARNING, predictions=says) for x in range(200)]
+    )
+    unfold = "document.querySelector('#machines .unfold').click()"
+    search = "document.querySelector('#search')"
+    async with shown(fleet) as (_, port), open_browser() as tab:
+        await tab.open(f"http://127.0.0.1:{port}/")
+        fleet.change("pump150", condition=Condition.TROUBLED, problem="Wet.")
+        await tab.wait(f"{MACHINES}[0].textContent.startsWith('pump150')")
+        assert await tab.run(f"{unfold}, {MACHINES}.length") == 200
+        assert await tab.run(f"{unfold}, {MACHINES}.length") == 20
+        await tab.run(f"{search}.value = 'pump199', {search}.dispatchEvent(new Event('input'))")
+        assert await tab.run(f"{MACHINES}.length") == 1
+        assert tab.complaints == []

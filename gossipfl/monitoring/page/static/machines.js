@@ -17,8 +17,9 @@ let only = null;
  * Shows what the models of these devices say. If none says anything, the list is hidden, and the result is false.
  *
  * fits: whether a device is searched for.  change: is called after another class was selected.
+ * isListed: false for a folded device. A selected class shows those too.
  */
-export function showMachines(devices, selected, fits, change) {
+export function showMachines(devices, selected, fits, change, isListed) {
   const machines = devices.filter(({ condition }) => condition !== "serving");
   const isEmpty = machines.every(({ predictions, alarms, fault, device }) => !predictions.length && !alarms.length && !fault && !device);
   find("machines").hidden = isEmpty;
@@ -28,7 +29,7 @@ export function showMachines(devices, selected, fits, change) {
   showAxis(machines.filter(({ predictions }) => predictions.some(({ day }) => day.length)));
   const names = new Set(machines.map(({ name }) => name));
   for (const name of rows.keys()) if (!names.has(name)) rows.delete(name);
-  const fitting = machines.filter((device) => fits(device) && (only === null || labelsOf(device).has(only)));
+  const fitting = machines.filter((device) => fits(device) && (only === null ? isListed(device) : labelsOf(device).has(only)));
   arrange(find("machine-rows"), fitting.map((device) => {
     if (!rows.has(device.name)) rows.set(device.name, new Row(device.name));
     const row = rows.get(device.name);

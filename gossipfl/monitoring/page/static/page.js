@@ -39,6 +39,9 @@ const CONDITIONS = {
 const devices = new Map();
 let order = [];
 let words = [];
+// The devices that are listed only on request.
+let folded = new Set();
+let isUnfolded = false;
 // The machine that is shown if the address names none. It stays when another one becomes the worst.
 let usual = "";
 // The stretch of the address, until its machine has been shown.
@@ -57,6 +60,7 @@ function receive(news) {
   setColours(news.colours);
   for (const device of news.devices) devices.set(device.name, device);
   ({ order, words } = news);
+  folded = new Set(news.folded);
   const present = new Set(order);
   for (const name of devices.keys()) if (!present.has(name)) devices.delete(name);
   setText(find("cluster"), news.cluster);
@@ -77,13 +81,15 @@ function show(isLater = false) {
   const chosen = choose(all);
   const members = oneForEachDevice(all);
   const member = chosen ? deviceOf(chosen) : "";
-  const fitting = members.filter((device) => fits(device));
+  const isListed = (device) => isUnfolded || wanted !== "" || deviceOf(device) === member || !folded.has(deviceOf(device));
+  const fitting = members.filter((device) => fits(device) && (only !== null || isListed(device)));
   const isOwn = offers("curves") || all.length === 1;
   document.body.classList.toggle("own", isOwn);
   document.body.classList.toggle("single", all.length === 1);
   document.body.classList.toggle("has-device", chosen !== null);
   showConditions(members);
-  const hasMachines = showMachines(all, chosen?.name, isFound, show);
+  const hasMachines = showMachines(all, chosen?.name, isFound, show, isListed);
+  showFolding();
   showList(fitting, member, usualVersion(members), isLater);
   find("nothing").hidden = fitting.length > 0;
   find("search").hidden = all.length < SEARCH_MIN;
@@ -122,6 +128,18 @@ function oneForEachDevice(all) {
     if (!known || rank(each) < rank(known)) found.set(deviceOf(each), each.device ? { ...each, name: each.device } : each);
   }
   return [...found.values()];
+}
+
+function showFolding() {
+  for (const button of document.querySelectorAll(".unfold")) {
+    button.hidden = !folded.size || wanted !== "";
+    button.setAttribute("aria-expanded", String(isUnfolded));
+    setText(button, isUnfolded ? "Show fewer" : `Show ${folded.size} more without a known problem`);
+    button.onclick = () => {
+      isUnfolded = !isUnfolded;
+      show();
+    };
+  }
 }
 
 function fits(device) {
