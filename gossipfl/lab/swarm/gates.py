@@ -17,6 +17,7 @@ from gossipfl.common.addresses import parse_source_address
 from gossipfl.data.cells.machines import front_end_column
 from gossipfl.data.datasets.cameras import OPEN, Camera, draw_gate
 from gossipfl.data.pictures.decoding import Picture, load_pillow
+from gossipfl.fleet.view import DeviceView
 from gossipfl.lab.swarm.swarm import Swarm
 from gossipfl.lab.swarm.watched import Demonstration, Show, ShowSource, record_rows, wait_for
 from gossipfl.operator.definitions.first_file import make_manifests
@@ -152,4 +153,10 @@ class GatesDemonstration(Demonstration):
         await wait_for(viewer, lambda gates: gates[PUPIL].fault is None)
         self._gates[PUPIL].is_open = True
         self._show(viewer.view(), f"{PUPIL} opens {when}.")
-        await wait_for(viewer, lambda gates: (found := gates[PUPIL].fault) and found.is_sure)
+        await wait_for(viewer, _only_pupil_is_open)
+
+
+def _only_pupil_is_open(gates: dict[str, DeviceView]) -> bool:
+    """A busy teacher can still show its gate as open, long after it has closed."""
+    fault = gates[PUPIL].fault
+    return fault is not None and fault.is_sure and gates[TEACHER].fault is None
