@@ -128,7 +128,7 @@ class Pieces:
                 rows.append((start, UNIT / (high - low), *levels))
                 columns.append(column)
         object.__setattr__(self, "columns", np.array(columns, np.int64))
-        object.__setattr__(self, "table", np.array(rows, np.float32).reshape(-1, 5).T)
+        object.__setattr__(self, "table", np.array(rows, np.float32).reshape(-1, 5).T.copy())
 
     def inputs(self, raw: int) -> int:
         return raw + len(self.columns)
@@ -137,6 +137,10 @@ class Pieces:
         return (self.inputs(int(np.prod(raw))),)
 
     def transform(self, features: Floats) -> Floats:
+        if len(features) == 1:  # NumPy is twice as quick for vectors that it need not broadcast
+            row = features[0]
+            shares = _shares(row.take(self.columns), self.table)
+            return np.concatenate((row, shares), dtype=np.float32)[None]
         width = features.shape[1]
         found = np.empty((len(features), self.inputs(width)), np.float32)
         found[:, :width] = features

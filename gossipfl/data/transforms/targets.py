@@ -90,5 +90,5 @@ def deviations_of(scale: TargetScale, values: int) -> Exact:
 
 
 def _columns(scale: TargetScale) -> tuple[Floats, Floats]:
-    means, deviations = np.array(scale, np.float32).T
-    return means, deviations
+    columns = np.array(scale, np.float32).T
+    return columns[0], columns[1]  # to unpack an array costs an exception

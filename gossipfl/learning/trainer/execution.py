@@ -245,6 +245,8 @@ def forward(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
     """The outputs of `predict`, but with values at the scale at which they are learnt."""
     check("parameters", parameters, np.float32, (spec.parameters,))
     check("features", features, np.float32, (None, spec.inputs))
+    if len(features) == 1:
+        return _forward_one(spec.plan(1), parameters, features)
     plan = spec.plan(PREDICT_BATCH)
     out = np.empty((len(features), spec.outputs), np.float32)
     workspace = aligned_zeros(plan.workspace)
@@ -257,6 +259,14 @@ def forward(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
         steps.run_forward(program, parameters, workspace, len(rows))
         out[start : start + PREDICT_BATCH] = outputs[: len(rows)]
     return out
+
+
+def _forward_one(plan: Plan, parameters: Floats, row: Floats) -> Floats:
+    """Calls have one row. To clear the workspace of a batch would take longer than the model."""
+    workspace = aligned_zeros(plan.workspace)
+    workspace[_source(plan, 0, 1)] = row
+    steps.run_forward(kinds.program(plan.table, layout.SGD), parameters, workspace, 1)
+    return workspace[None, _source(plan, -1, 1)].copy()
 
 
 def forward_each(spec: Sequential, parameters: Floats) -> Callable[[Floats], Floats]:

@@ -72,7 +72,7 @@ class Connection:
         self._stream = stream
         self._refuse = refuse
         self._handler = handler
-        self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_BYTES_MAX)
+        self._http = _new_parser()
         self.waits_since_s: float | None = trio.current_time()
         self.answered_path: str | None = None
 
@@ -80,7 +80,7 @@ class Connection:
         """Until the browser closes the connection, breaks the protocol or is too slow."""
         try:
             while await self._answer_one():
-                self._http.start_next_cycle()
+                self._http = _new_parser(self._http.trailing_data[0])
         except* (*_GONE, trio.TooSlowError):  # `except*`, because of the nursery of streams
             pass
 
@@ -104,6 +104,11 @@ class Connection:
             return False
         self.answered_path = request.path
         answer = await self._handler(request)
+        if isinstance(answer, Response) and self._http.their_state is h11.DONE:
+            body = b"" if request.method == "HEAD" else answer.body
+            head = _written_head(answer.status, answer.kind, answer.headers, len(answer.body))
+            await self._write(head + body)
+            return True
         if isinstance(answer, Response):
             await self._respond(answer, has_body=request.method != "HEAD")
         else:
@@ -164,20 +169,33 @@ class Connection:
 
     async def _send(self, *events: h11.Event) -> None:
         if data := b"".join(self._http.send(event) or b"" for event in events):
-            with trio.move_on_after(SEND_S) as patience:  # `fail_after` is slower
-                await self._stream.send_all(data)
-            if patience.cancelled_caught:
-                raise trio.TooSlowError
+            await self._write(data)
+
+    async def _write(self, data: bytes) -> None:
+        with trio.move_on_after(SEND_S) as patience:  # `fail_after` is slower
+            await self._stream.send_all(data)
+        if patience.cancelled_caught:
+            raise trio.TooSlowError
+
+
+def _new_parser(received: bytes = b"") -> h11.Connection:
+    """Each request has its own, since most answers do not pass through it."""
+    parser = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_BYTES_MAX)
+    if received:  # no bytes would mean the end of the connection
+        parser.receive_data(received)
+    return parser
 
 
 def _head(answer: Response | Stream, *more: tuple[str, str]) -> h11.Response:
-    return _checked_head(answer.status, (("Content-Type", answer.kind), *answer.headers, *more))
+    headers = [("Content-Type", answer.kind), *answer.headers, *more, *_SAFE]
+    return h11.Response(status_code=answer.status, reason=answer.status.phrase, headers=headers)
 
 
 @lru_cache(maxsize=64)
-def _checked_head(status: HTTPStatus, headers: Headers) -> h11.Response:
-    """To check the headers takes about as long as a prediction."""
-    return h11.Response(status_code=status, reason=status.phrase, headers=[*headers, *_SAFE])
+def _written_head(status: HTTPStatus, kind: str, headers: Headers, length: int) -> bytes:
+    """For a connection that stays open. To check and write it takes as long as a prediction."""
+    head = _head(Response(b"", kind, status, headers), ("Content-Length", str(length)))
+    return _new_parser().send(head) or b""
 
 
 def _check_size(size: int, most: int) -> None:
@@ -190,7 +208,7 @@ def _parse(head: h11.Request) -> Request:
     """Invalid bytes become replacement characters, which match no route."""
     parts = head.target.decode("ascii", "replace").partition("?")
     try:
-        query = dict(parse_qsl(parts[2], max_num_fields=PARAMETERS_MAX))
+        query = dict(parse_qsl(parts[2], max_num_fields=PARAMETERS_MAX)) if parts[2] else {}
     except ValueError:  # too many
         query = {}
     return Request(
