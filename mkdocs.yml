@@ -92,6 +92,7 @@ nav:
           - guides/life.md
           - guides/join-files.md
           - guides/deployment.md
+          - guides/one-image.md
           - guides/machines.md
           - guides/page.md
           - guides/fleet.md

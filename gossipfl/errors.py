@@ -55,6 +55,10 @@ class DiskRefuses(StateError):
     """The disk is full, read-only or broken. A node continues in memory."""
 
 
+class DirectoryBusy(StateError):
+    """Another process has locked the directory."""
+
+
 class PeerError(GossipFLError):
     """A fault of one peer. The link is closed and the fault is counted, but the node continues."""
 

@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from gossipfl.cli.options.shared import state_option
-from gossipfl.cli.support.systemd import PREFIX, Manager, find_services
+from gossipfl.cli.support.systemd import find_services, how_to_stop
 from gossipfl.cli.support.watching import usual_watch_state
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import read_toml
@@ -51,7 +51,7 @@ def command(state: Path, erase: bool, yes: bool) -> None:
         raise ConfigError(f"there is no device in {path}{_other_places()}")
     home = Home(path)
     if is_locked(path):
-        raise ConfigError(f"gossipfl runs in {path}: {_how_to_stop(path)}, and repeat this command")
+        raise ConfigError(f"gossipfl runs in {path}: {how_to_stop(path)}, and repeat this command")
     home.lock()
     try:
         finish_move(home)
@@ -214,18 +214,7 @@ def _other_places() -> str:
     return f": add {' or '.join(flags)}" if flags else ": name its directory with --state"
 
 
-def _how_to_stop(state: Path) -> str:
-    for manager, name in find_services(state):
-        return f"stop it with `{_systemctl(manager, 'stop', name)}`"
-    return "stop it with Ctrl-C in its terminal, or stop its container"
-
-
 def _name_services(state: Path) -> None:
     for manager, name in find_services(state):
         click.echo(f"The service {name} starts again with the computer. To remove it:")
         click.echo(f"      {'sudo ' if manager.is_system else ''}gossipfl service remove {name}")
-
-
-def _systemctl(manager: Manager, verb: str, name: str) -> str:
-    words = manager.command(verb, f"{PREFIX}{name}.service")
-    return " ".join(["sudo", *words] if manager.is_system else words)

@@ -24,9 +24,11 @@ from gossipfl.common.systems import IS_LINUX, require_linux
 from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.errors import ConfigError
 from gossipfl.microcontrollers.gateway.settings import load_settings as load_gateway
+from gossipfl.node.joining.joining import is_missing_file
 from gossipfl.node.seeding import load_settings as load_seed
 from gossipfl.node.settings import check_data_exists
 from gossipfl.operator.places import is_abandoned, known_clusters
+from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import JOINING, stored_admission
 
@@ -49,7 +51,12 @@ OWN: Final = (
         "that. Default: a service of your own user.",
     ),
     click.Option(["--print", "only_print"], is_flag=True, help="Only print the unit."),
-    click.Option(["--no-start"], is_flag=True, help="Write the unit, but do not start it."),
+    click.Option(
+        ["--no-start"],
+        is_flag=True,
+        help="Write the unit, but do not start it. If the file of --join does not exist yet, the "
+        "service joins at its first start, as an image for many devices needs it.",
+    ),
 )
 
 # Options for a single run.
@@ -121,6 +128,9 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
             warn_of_replaced(config, flags)
         arguments = _typed(program.params, click.get_current_context().params)
         command = [*own_command(), *words, *arguments]
+        joins_later = no_start and join is not None and is_missing_file(join)
+        if joins_later:
+            command.append(f"--join={join}")
         addresses = settings.data if isinstance(settings.data, Addresses) else ()
         runs = settings.alarm_command is not None or any(x.scheme == COMMAND for x in addresses)
         groups = _check_addresses(settings, run_as)
@@ -144,9 +154,12 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
                 raise ConfigError(
                     "leave out --join: the service shows the cluster of this computer"
                 )
+        elif joins_later:
+            _refuse_identity(settings.state, str(join))
+            click.echo(f"The service joins at its first start. Write an invitation into {join}")
         elif kind != "gateway" and (join is not None or not settings.may_be_alone):
             _check_admission(settings, join, user, ROLES[kind])
-        if kind == "node" and user == getpass.getuser():
+        if kind == "node" and user == getpass.getuser() and not joins_later:
             _check_alarms(settings)
         _install(manager, name or kind, text, start=not no_start)
 
@@ -230,6 +243,14 @@ def _check_data(settings: NodeConfig) -> None:
     if all(getattr(settings, key) is None for key in SOURCES) and not settings.expects_calls:
         raise ConfigError("say what to learn from: --data FILE, such as a .csv or .xlsx, or FOLDER")
     check_data_exists(settings)
+
+
+def _refuse_identity(state: Path, join: str) -> None:
+    if (state / "device.key").exists():
+        raise ConfigError(
+            f"{join} does not exist. If this is to become an image, its copies would share the key "
+            f"in {state}: delete that with `gossipfl leave --erase{state_flag(state)}`"
+        )
 
 
 def _check_admission(settings: NodeConfig, join: Path | None, user: str, role: str) -> None:

@@ -6,6 +6,7 @@ own, because earlier releases spread them too.
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import lru_cache
 from typing import Final
 
 import msgpack
@@ -94,12 +95,11 @@ class Archive:
         digest = digest_of(signed)
         if digest in self.items:
             return False
-        try:
-            body = open_signed(signed, kind=certificates.KIND, authority=self._authority)
-        except Untrusted:
-            self._add_lineage(open_lineage(signed, self._authority))
+        item = _open_item(signed, self._authority)
+        if isinstance(item, Admitted):
+            self._add_certificate(item)
         else:
-            self._add_certificate(Admitted(certificates.decode(body), signed))
+            self._add_lineage(item)
         return digest in self.items
 
     def encode(self) -> bytes:
@@ -128,6 +128,16 @@ class Archive:
         self.lost = next(filter(newest.overrules, others), None)
         for each in self.lineages:
             self.items[digest_of(each.signed)] = each.signed
+
+
+@lru_cache(maxsize=2 * CERTIFICATES_MAX)
+def _open_item(signed: bytes, authority: bytes) -> Admitted | Lineage:
+    """Cached, because the node with the signing key reads all items after each admission."""
+    try:
+        body = open_signed(signed, kind=certificates.KIND, authority=authority)
+    except Untrusted:
+        return open_lineage(signed, authority)
+    return Admitted(certificates.decode(body), signed)
 
 
 def _rank(lineage: Lineage) -> tuple[Edition, int, tuple[Edition, ...], bytes]:

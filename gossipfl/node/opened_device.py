@@ -26,6 +26,7 @@ from gossipfl.jobs.job import Job
 from gossipfl.jobs.opening import JobOpener, open_job, open_unread, open_without_model
 from gossipfl.learning.models.sizes import PARAMETERS_ADVISED
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
+from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.clock import DeviceClock
@@ -48,6 +49,7 @@ from gossipfl.runtime.state.moving import (
     Joining,
     finish_move,
     move,
+    noted_inviter,
     take_request,
 )
 from gossipfl.runtime.state.opening import open_store, report_store
@@ -435,7 +437,10 @@ class OpenedDevice:
 
     def _credentials(self, admission: Admission, revocations: Path) -> DeviceCredentials:
         """A member starts also if it is revoked or expired: for its alarms, and to be renewed."""
-        is_member = revocations == self.home.revocations and self.home.database.exists()
+        # An invitation brings a new certificate, which only a wrong clock takes for expired.
+        is_invited = noted_inviter(self.home, cluster_id_of(admission.authority)) is not None
+        has_begun = is_invited or self.home.database.exists()
+        is_member = revocations == self.home.revocations and has_begun
         stored_archive = b""
         with suppress(StateError):  # neighbours send it again
             stored_archive = read_present(self.home.archive, ARCHIVE_MAX)

@@ -5,8 +5,10 @@ revoked.
 import contextlib
 import json
 import math
+import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -291,20 +293,31 @@ class Operator:
         name that commands would take for an option or a folder.
         """
         with self.locked():
-            return self.admit_locked(name, public_key, roles, valid_days)
+            stored = self.ledger
+            ledger, certificate = self.enter(stored, name, public_key, roles, valid_days)
+            join_file = self.join_file(public_key, certificate)
+            if ledger is not stored:
+                write_ledger(self.path, ledger)
+        return join_file
 
-    def admit_locked(
-        self, name: str, public_key: bytes, roles: tuple[str, ...], valid_days: int = VALID_DAYS
-    ) -> bytes:
-        """`admit` for a caller that is in a block of `locked`."""
-        ledger = self.ledger
+    def enter(
+        self,
+        ledger: Ledger,
+        name: str,
+        public_key: bytes,
+        roles: tuple[str, ...],
+        valid_days: int = VALID_DAYS,
+    ) -> tuple[Ledger, bytes]:
+        """The ledger with this device, and its certificate. Raises ConfigError as `admit` does.
+
+        The caller is in a block of `locked`, and writes the ledger unless it is the given one.
+        """
         known = _same_device(ledger.members, name, public_key.hex())
         if known is None and name.startswith(("-", ".")):
             raise ConfigError(f"begin the name with a letter or digit, not {name[0]!r}")
         revoked = self._revocations().serials
         serial = known.serial if known else ledger.next_serial(revoked, public_key, time.time())
         certificate = self._certify(name, public_key, roles, serial, valid_days)
-        join_file = seal_for(public_key, self._admission(certificate))
         member = Member(name, serial, public_key.hex(), list(roles))
         # An invited device can repeat its request without end, which must not wear out the disk.
         if (
@@ -312,8 +325,11 @@ class Operator:
             or ledger.restored
             or not _is_repeated(self.archive(ledger), certificate)
         ):
-            write_ledger(self.path, ledger.replacing(known, member).adding(certificate))
-        return join_file
+            ledger = ledger.replacing(known, member).adding(certificate)
+        return ledger, certificate
+
+    def join_file(self, public_key: bytes, certificate: bytes) -> bytes:
+        return seal_for(public_key, self._admission(certificate))
 
     def prove_inviter(self, public_key: bytes) -> bytes:
         """The proof for invited devices that the owner of this key speaks for the cluster."""
@@ -482,11 +498,12 @@ class Operator:
     def locked(self) -> Iterator[None]:
         """Prevents two processes from using the same serial number."""
         home = Home(self.path)
-        wait_for_lock(home)
-        try:
-            yield
-        finally:
-            home.unlock()
+        with _thread_lock(self.path):
+            wait_for_lock(home)
+            try:
+                yield
+            finally:
+                home.unlock()
 
     def _secret(self, name: str) -> bytes:
         path = self.path / name
@@ -497,8 +514,14 @@ class Operator:
         return secret
 
 
+@cache
+def _thread_lock(_directory: Path) -> contextlib.AbstractContextManager[bool]:
+    """A node admits, merges and defines in threads. On a slow board, each can exceed LOCK_S."""
+    return threading.RLock()
+
+
 def wait_for_lock(home: Home) -> None:
-    """Raises StateError if another command holds the directory for too long."""
+    """Raises DirectoryBusy if another command holds the directory for too long."""
     for _ in range(round(LOCK_S / LOCK_RETRY_S)):
         with contextlib.suppress(StateError):
             home.lock()

@@ -10,8 +10,9 @@ from attrs.validators import deep_iterable, instance_of
 
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.common.records import frozen
+from gossipfl.common.systems import system
 from gossipfl.errors import StateError
-from gossipfl.runtime.state.stamps import read_stamp, write_stamp
+from gossipfl.runtime.state.stamps import STAMP_BYTES, read_stamp, write_stamp
 
 FILE: Final = "members.json"
 BYTES_MAX: Final = 16 * 1024 * 1024
@@ -38,6 +39,7 @@ class Ledger:
     numbers_from: lower serial numbers, versions and releases may have been used after the backup.
     signed: the items of an `Archive`, also outdated ones.
     is_shared: whether the mesh has shown something that another holder of the key has signed.
+    next_stamp: see `_next_stamp`. Empty for a random one.
     """
 
     members: list[Member]
@@ -45,6 +47,7 @@ class Ledger:
     numbers_from: int = 0
     signed: list[bytes] = Factory(list)
     is_shared: bool = False
+    next_stamp: bytes = field(default=b"", eq=False)
 
     @property
     def has_copies(self) -> bool:
@@ -81,8 +84,9 @@ def read_ledger(directory: Path, now_s: float) -> Ledger:
     Raises StateError.
     """
     path = directory / FILE
+    stored = read_bytes(path, BYTES_MAX)
     try:
-        content: dict[str, Any] = json.loads(read_bytes(path, BYTES_MAX))
+        content: dict[str, Any] = json.loads(stored)
         (*rows,) = content["members"]
         members = [Member(**row) for row in rows]
         numbers_from = int(content.get("numbers_from", 0))
@@ -90,16 +94,34 @@ def read_ledger(directory: Path, now_s: float) -> Ledger:
         signed = [bytes.fromhex(each) for each in content.get("signed", ())]
     except (ValueError, TypeError, KeyError):
         raise StateError(f"{path} is damaged: restore a copy") from None
-    restored = bool(stamp) and stamp != _found(directory)
+    present = _found(directory)
+    next_stamp = _next_stamp(path, stored)
+    is_interrupted = bool(next_stamp) and present[:1] == [next_stamp.hex()]
+    restored = bool(stamp) and stamp != present and not is_interrupted
     numbers_from = int(now_s) if restored else numbers_from
-    return Ledger(members, restored, numbers_from, signed, bool(content.get("is_shared")))
+    is_shared = bool(content.get("is_shared"))
+    return Ledger(
+        members, restored, numbers_from, signed, is_shared, b"" if restored else next_stamp
+    )
+
+
+def _next_stamp(path: Path, stored: bytes) -> bytes:
+    """The stamp that the next write begins with. It fits only this file, and no copy of it.
+
+    So a power cut between stamp and ledger is not taken for a restore, which ends all invitations.
+    """
+    try:
+        changed = b"%d" % system.changed_ns(path)
+    except OSError:
+        return b""
+    return hashlib.blake2b(changed + stored, digest_size=STAMP_BYTES).digest()
 
 
 def write_ledger(directory: Path, ledger: Ledger) -> None:
     """Write the ledger, with a new stamp by which a restored copy is detected. Raises
     StateError.
     """
-    write_stamp(directory)
+    write_stamp(directory, ledger.next_stamp)
     content = {
         "members": [asdict(each) for each in sorted(ledger.members, key=lambda each: each.serial)],
         "numbers_from": ledger.numbers_from,

@@ -42,7 +42,7 @@ NOT_PRODUCED: Final = {
 PROGRAMS: Final = {
     "./scripts/demo",
     *("gossipfl", "pip", "python", "python3", "micropython", "flwr", "arecord", "kubectl"),
-    *("cd", "chmod", "curl", "export", "git", "mkdir", "scp", "sudo", "watch"),
+    *("cd", "chmod", "curl", "export", "git", "mkdir", "podman", "scp", "sudo", "watch"),
     *("./scripts/firmware", "./scripts/setup", "scripts/wheel"),
 }
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these

@@ -225,6 +225,17 @@ def find_services(state: Path) -> Iterator[tuple[Manager, str]]:
                     yield manager, name
 
 
+def how_to_stop(state: Path) -> str:
+    for manager, name in find_services(state):
+        return f"stop it with `{_systemctl(manager, 'stop', name)}`"
+    return "stop it with Ctrl-C in its terminal, or stop its container"
+
+
+def _systemctl(manager: Manager, verb: str, name: str) -> str:
+    words = manager.command(verb, f"{PREFIX}{name}.service")
+    return " ".join(["sudo", *words] if manager.is_system else words)
+
+
 def _state_of(unit: Path) -> Path:
     """By the flag, or the default of the program. It can raise for a unit that was edited."""
     lines = unit.read_text("utf-8").replace("%%", "%").replace("$$", "$").splitlines()

@@ -47,8 +47,8 @@ _DISK: Final = (
     "is lost if it restarts."
 )
 _COPY: Final = (
-    "Stop the device that is a copy, move its state directory away, and admit it under a name of "
-    "its own."
+    "On the device that is a copy, run `gossipfl key --replace INVITATION`, with an invitation "
+    "from `gossipfl cluster invite`."
 )
 _LABEL: Final = ("number",)
 _FAULT: Final = ("machine", "word")

@@ -16,6 +16,7 @@ from gossipfl.common.encodings import as_utf8
 from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError, Unreachable, Untrusted
+from gossipfl.node.joining.patience import BRIEF, COMMAND, SERVICE, Patience, is_service
 from gossipfl.protocol.invitations.messages import NAME_MAX, write_knock
 from gossipfl.protocol.invitations.text import (
     JOIN_COMMANDS,
@@ -69,6 +70,12 @@ def read_join(value: Path) -> Invitation | bytes:
     return content
 
 
+def is_missing_file(value: Path) -> bool:
+    """Whether the value of --join is meant as a file, and there is none."""
+    is_text = resembles_invitation(str(value)) or str(value) == "INVITATION"
+    return not is_text and not os.path.exists(value)
+
+
 def join_cluster(
     config: NodeConfig,
     given: Path | Invitation | bytes,
@@ -83,6 +90,14 @@ def join_cluster(
     home = Home(config.state)
     settle_move(home)
     way_back = home.path / FORMER / ADMISSION
+    if (
+        isinstance(given, Path)
+        and is_missing_file(given)
+        and is_service()
+        and home.admission.exists()
+    ):
+        say(f"{given} is missing, so this device stays in its cluster")
+        return
     value = read_join(given) if isinstance(given, Path) else given
     if isinstance(value, bytes):
         cluster = cluster_id_of(open_with(home.device_key(), value).authority).hex()
@@ -98,7 +113,8 @@ def join_cluster(
     terms = f"in {present} after {former}"
     is_way_back = isinstance(given, Path) and os.path.realpath(given) == os.path.realpath(way_back)
     # Without `former`, the device has never moved, and the value repairs a damaged admission.
-    has_moved = bool(former) and cluster != present
+    has_former = bool(former) or (bool(present) and way_back.exists())  # a new key cannot read it
+    has_moved = has_former and cluster != present
     if has_moved and not is_way_back and not may_decide(home, option, terms):
         remedy = shlex.quote(str(way_back)) if cluster == former else "and a new invitation"
         refusal = (
@@ -128,15 +144,19 @@ def _cluster_in(home: Home, join_file: Path) -> str:
 def _take_invitation(
     home: Home, config: NodeConfig, invitation: Invitation, say: Callable[[str], None], role: str
 ) -> None:
-    """A member asks only for its own replacement or after its revocation, and once."""
+    """A member asks only for its own replacement or after its revocation, and once.
+
+    It also asks if its certificate has expired, which can be due to a wrong clock.
+    """
     is_used = _is_used(home, invitation)
     stored = _find_stored(home, invitation.cluster_id)
-    if stored is None or (invitation.replaces and not is_used):
-        _ask(home, config, invitation, say, role)
+    has_expired = stored is not None and _has_expired(home, stored)
+    if stored is None or (not is_used and (invitation.replaces or has_expired)):
+        _ask(home, config, invitation, say, role, SERVICE if is_service() else COMMAND)
         return
-    if not is_used and _is_revoked(home, stored):
+    if has_expired or (not is_used and _is_revoked(home, stored)):
         try:
-            _ask(home, config, invitation, say, role)
+            _ask(home, config, invitation, say, role, BRIEF)
             return
         except (Unreachable, Untrusted) as error:
             # The invitation can be an old one in a service, whose alarms must continue.
@@ -149,21 +169,30 @@ def _is_used(home: Home, invitation: Invitation) -> bool:
     return knock in read_present(home.path / USED, KNOCKS_MAX * len(knock))
 
 
+def note_used(home: Home, invitation: Invitation) -> None:
+    knock = write_knock(invitation.key)
+    size = KNOCKS_MAX * len(knock)
+    earlier = read_present(home.path / USED, size)
+    write_private(home.path / USED, (earlier + knock)[-size:])
+
+
 def _ask(
-    home: Home, config: NodeConfig, invitation: Invitation, say: Callable[[str], None], role: str
+    home: Home,
+    config: NodeConfig,
+    invitation: Invitation,
+    say: Callable[[str], None],
+    role: str,
+    patience: Patience,
 ) -> None:
     # The key is on the disk before the invitation is used for it.
     key = home.device_key()
     name = name_for(role, config)
     if role == "viewer":
         name = proposal_of(name_viewer([NodeConfig().state], invitation.cluster_id) or name)
-    reply = fetch(key, name, config, invitation, say)
+    reply = fetch(key, name, config, invitation, say, patience)
     note_inviter(home, invitation.cluster_id, reply.address)
     take_admission(home, reply.join_file)
-    knock = write_knock(invitation.key)
-    size = KNOCKS_MAX * len(knock)
-    earlier = read_present(home.path / USED, size)
-    write_private(home.path / USED, (earlier + knock)[-size:])
+    note_used(home, invitation)
     say(f"this device is admitted as {open_with(key, reply.join_file).certificate_of(key).name}")
 
 
@@ -200,26 +229,31 @@ def fetch(
     config: NodeConfig,
     invitation: Invitation,
     say: Callable[[str], None],
+    patience: Patience = COMMAND,
 ) -> "Reply":
     """Use the invitation for this key. Raises Unreachable or Untrusted."""
     from gossipfl.node.joining.request import Request, fetch_over_network  # needed only once
 
-    reply = trio.run(fetch_over_network, Request(invitation, key, name), config, say)
+    reply = trio.run(fetch_over_network, Request(invitation, key, name, patience), config, say)
     if cluster_id_of(open_with(key, reply.join_file).authority) != invitation.cluster_id:
         raise Untrusted(f"{reply.address} sent the join file of another cluster")
     return reply
 
 
 def _find_stored(home: Home, cluster_id: bytes) -> Path | None:
-    """This device's join file for the cluster, unless its certificate has expired."""
+    """This device's join file for the cluster, or None."""
     key = home.device_key()
     for path in (home.admission, home.path / JOINING):
         admission = stored_admission(path, key)
-        if admission is None or cluster_id_of(admission.authority) != cluster_id:
-            continue
-        if time.time() <= admission.certificate_of(key).not_after_s:
+        if admission is not None and cluster_id_of(admission.authority) == cluster_id:
             return path
     return None
+
+
+def _has_expired(home: Home, join_file: Path) -> bool:
+    key = home.device_key()
+    admission = open_with(key, read_bytes(join_file, JOIN_FILE_MAX))
+    return time.time() > admission.certificate_of(key).not_after_s
 
 
 def _is_revoked(home: Home, join_file: Path) -> bool:

@@ -1,5 +1,7 @@
 """Finds the inviting node, and asks it for this device's join file."""
 
+import gc
+import random
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -11,6 +13,7 @@ from attrs import evolve, field, frozen
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, PeerError, RemoteProtocolError, Unreachable, Untrusted
 from gossipfl.gossip.links.discovery import SEARCHES_ONLY
+from gossipfl.node.joining.patience import COMMAND, PAUSE_S, SERVICE, Patience, pauses
 from gossipfl.protocol.invitations import messages
 from gossipfl.protocol.invitations.messages import REFUSALS, Verdict
 from gossipfl.protocol.invitations.passing import digest_of, write_greeting
@@ -23,17 +26,23 @@ from gossipfl.transports.secure import Credentials, secure_dial
 from gossipfl.transports.tcp import TcpTransport
 from gossipfl.transports.web.transport import WebTransport
 
-# Seconds after which the search says that it continues, and after which it starts no attempt.
+# Seconds after which the search says what it waits for, and between two such notices.
 NOTICE_S: Final = 5.0
-SEARCH_S: Final = 60.0
-# Seconds between two attempts at one address.
-RETRY_S: Final = 2.0
+REMINDER_S: Final = 60.0
+# Seconds between two attempts at addresses from mDNS. Else each newcomer asks all members at once.
+SPACING_S: Final = 0.2
 # Seconds for which only the given addresses are tried. Most nodes that mDNS finds cannot answer.
 HEAD_START_S: Final = 1.0
 HANDSHAKE_S: Final = 10.0
 FRAME_S: Final = 60.0
 # Any device can announce addresses.
 ADDRESSES_MAX: Final = 512
+# These refusals can end by themselves. Releases up to 0.8 send the first one when they are busy.
+TRANSIENT: Final = (Verdict.NOT_STORED, Verdict.CLOCK_BEHIND)
+
+
+class Busy(Unreachable):
+    """A node has accepted the link and is slow, or has proved the invitation and then hung up."""
 
 
 @frozen
@@ -43,6 +52,7 @@ class Request:
     invitation: Invitation
     key: DeviceKey
     name: str
+    patience: Patience = COMMAND
 
 
 @frozen
@@ -69,7 +79,7 @@ async def fetch_over_network(
 
 
 class Search:
-    """Asks at all known addresses at once, so that a silent or false one delays no other."""
+    """Asks at all known addresses concurrently, so that a silent or false one delays no other."""
 
     def __init__(self, request: Request, transport: Transport, discovery: Discovery | None) -> None:
         self._request = request
@@ -77,7 +87,13 @@ class Search:
         self._discovery = discovery
         self._faults: dict[str, str] = {}  # the latest one of each address
         self._reply: Reply | None = None
-        self._deadline_s = trio.current_time() + SEARCH_S
+        self._busy_address = ""
+        self._open_links = 0
+        self._spacing = trio.Lock()
+        # Copies of one image can agree in all but their keys.
+        self._rng = random.Random(request.key.public)
+        self._began_s = trio.current_time()
+        self._deadline_s = self._began_s + request.patience.least_s
 
     async def run(
         self, peers: Sequence[str], say: Callable[[str], None], listener: Transport | None = None
@@ -93,10 +109,12 @@ class Search:
                 nursery.start_soon(self._discover, nursery, self._discovery)
             if listener is not None:
                 nursery.start_soon(self._await_calls, listener, nursery.cancel_scope)
-            await trio.sleep(NOTICE_S)
-            say(f"waiting for the inviting device, for up to {SEARCH_S:g} s")
+            nursery.start_soon(self._report, say)
+            while not self._is_late() or self._open_links:  # noqa: ASYNC110
+                await trio.sleep(max(self._deadline_s - trio.current_time(), PAUSE_S))
+            nursery.cancel_scope.cancel()
         if self._reply is None:
-            fault = next(iter(self._faults.values()), "no node of its cluster was found")
+            fault = self._obstacle()
             if listener is not None:
                 fault += (
                     ". If the members are behind a router, let them call this seed, with "
@@ -112,23 +130,78 @@ class Search:
             raise Untrusted(f"{reason}: {remedy}")
         return self._reply
 
-    def _try(self, nursery: trio.Nursery, addresses: Sequence[str]) -> None:
+    def _is_late(self) -> bool:
+        return trio.current_time() >= self._deadline_s
+
+    def _allow_absence(self, since_s: float) -> None:
+        patience = self._request.patience
+        end_s = min(since_s + patience.absent_s, self._began_s + patience.most_s)
+        self._deadline_s = max(self._deadline_s, end_s)
+
+    def _obstacle(self) -> str:
+        if self._reply is not None and self._reply.verdict in TRANSIENT:
+            return REFUSALS[self._reply.verdict][0]
+        first = next(iter(self._faults.values()), "no node of its cluster was found")
+        return self._faults.get(self._busy_address, first)
+
+    async def _report(self, say: Callable[[str], None]) -> None:
+        await trio.sleep(NOTICE_S)
+        previous = ""
+        while True:
+            minutes = max(1, round((self._deadline_s - trio.current_time()) / 60))
+            limit = f"for up to {minutes} min"
+            if self._request.patience == SERVICE:
+                limit = "for as long as the invitation is valid"
+            notice = f"waiting for the inviting device, {limit}: {self._obstacle()}"
+            if notice != previous:
+                say(notice)
+            previous = notice
+            await trio.sleep(REMINDER_S)
+            gc.collect(1)  # failed attempts leave cycles, which `undisturbed_start` keeps
+
+    def _try(self, nursery: trio.Nursery, addresses: Sequence[str], spacing_s: float = 0.0) -> None:
         for address in addresses:
             if address not in self._faults and len(self._faults) < ADDRESSES_MAX:
-                self._faults[address] = f"{address} was found too late"
-                nursery.start_soon(self._keep_asking, address, nursery.cancel_scope)
+                self._faults[address] = f"{address} has not answered yet"
+                nursery.start_soon(self._keep_asking, address, spacing_s, nursery.cancel_scope)
 
-    async def _keep_asking(self, address: str, search: trio.CancelScope) -> None:
-        while trio.current_time() < self._deadline_s:
+    async def _keep_asking(self, address: str, spacing_s: float, search: trio.CancelScope) -> None:
+        for pause_s in pauses(self._rng):
+            if spacing_s:
+                async with self._spacing:
+                    await trio.sleep(spacing_s)
             try:
-                with trio.fail_after(HANDSHAKE_S):
-                    link = await self._transport.dial(address)
-                async with link:
-                    self._reply = await ask(link, self._request)
-                search.cancel()
-            except (PeerError, ConfigError, trio.TooSlowError) as error:
-                self._faults[address] = str(error) or f"{address} does not answer in time"
-            await trio.sleep(RETRY_S)
+                if not self._is_late():  # an open link can still extend the time
+                    async with await self._dial(address) as link:
+                        await self._ask(link, link.peer, search)
+            except (PeerError, ConfigError) as error:
+                self._faults[address] = str(error)
+                if isinstance(error, Busy):
+                    self._busy_address = address
+            await trio.sleep(pause_s)
+
+    async def _dial(self, address: str) -> Link:
+        try:
+            with trio.fail_after(HANDSHAKE_S):
+                return await self._transport.dial(address)
+        except (Unreachable, trio.TooSlowError) as error:
+            self._allow_absence(self._began_s)
+            raise Unreachable(str(error) or f"{address} does not answer in time") from error
+
+    async def _ask(self, link: Link, address: str, search: trio.CancelScope) -> None:
+        """A final reply ends the search.  address: where the peer takes links."""
+        self._open_links += 1
+        try:
+            reply = await ask(link, self._request)
+        except Busy:
+            self._allow_absence(trio.current_time())
+            raise
+        finally:
+            self._open_links -= 1
+        if not search.cancel_called:
+            self._reply = evolve(reply, address=address)
+        if reply.verdict not in TRANSIENT:
+            search.cancel()
 
     async def _await_calls(self, listener: Transport, search: trio.CancelScope) -> None:
         """A caller gets no byte unless it knows the invitation's digest."""
@@ -140,29 +213,27 @@ class Search:
                 if await link.receive() != greeting:
                     return
             async with asking:
-                reply = await ask(link, self._request)
-                self._reply = evolve(reply, address="")  # the caller's port takes no links
-                search.cancel()
+                if not self._is_late():
+                    await self._ask(link, "", search)  # the caller's port takes no links
 
         # The start itself reports a port that is in use.
-        with trio.move_on_at(self._deadline_s), suppress(ConfigError):
+        with suppress(ConfigError):
             await listener.serve(take)
 
     async def _discover(self, nursery: trio.Nursery, discovery: Discovery) -> None:
         def note(sighting: Sighting) -> None:
-            self._try(nursery, sighting.addresses)
+            self._try(nursery, sighting.addresses, SPACING_S)
 
         tag = self._request.invitation.cluster_id[:TAG_BYTES].hex()
-        with trio.move_on_at(self._deadline_s):
-            await trio.sleep(HEAD_START_S)
-            while True:
-                with suppress(DiscoveryUnavailable):
-                    await discovery.run(Announcement(port=SEARCHES_ONLY, cluster_tag=tag), note)
-                await trio.sleep(RETRY_S)
+        await trio.sleep(HEAD_START_S)
+        while True:
+            with suppress(DiscoveryUnavailable):
+                await discovery.run(Announcement(port=SEARCHES_ONLY, cluster_tag=tag), note)
+            await trio.sleep(PAUSE_S)
 
 
 async def ask(link: Link, request: Request) -> Reply:
-    """One attempt. Raises PeerError, or TooSlowError."""
+    """One attempt. Raises PeerError."""
     invitation = request.invitation
     credentials = Credentials(
         static=request.key.secret,
@@ -175,6 +246,8 @@ async def ask(link: Link, request: Request) -> Reply:
         with trio.fail_after(HANDSHAKE_S):
             await link.send(messages.write_knock(invitation.key))
             secure = await secure_dial(link, credentials)
+    except trio.TooSlowError as error:
+        raise Busy(f"{link.peer} is busy, and does not answer in time") from error
     except Unreachable as error:
         reason = "does not know it, or has no link to the inviting node"
         raise Unreachable(f"{link.peer} {reason}") from error
@@ -191,5 +264,8 @@ async def ask(link: Link, request: Request) -> Reply:
 
 
 async def _receive(link: Link) -> bytes:
-    with trio.fail_after(FRAME_S):
-        return await link.receive()
+    try:
+        with trio.fail_after(FRAME_S):
+            return await link.receive()
+    except (Unreachable, trio.TooSlowError) as error:
+        raise Busy(f"{link.peer} knows the invitation, but is busy or restarts") from error

@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from attrs import asdict, evolve, field
@@ -29,11 +29,11 @@ ANNOUNCED_S: Final = 86_400
 
 @frozen
 class Outcome:
-    """The verdict on a device, with its name and join file if it is admitted."""
+    """The verdict on a device, with its name and certificate if it is admitted."""
 
     verdict: Verdict
     name: str = ""
-    join_file: bytes = field(default=b"", repr=False)
+    certificate: bytes = field(default=b"", repr=False)
 
 
 @frozen
@@ -133,23 +133,51 @@ class Book:
 
     def redeem(self, key: str, public_key: bytes, proposed_name: str) -> Outcome:
         """Admit a device that has proved the invitation's `key` and its own, if the rules allow."""
-        device = public_key.hex()
-        with self.operator.locked():
-            ledger = self.operator.ledger
+        return self.redeem_all(key, {public_key: proposed_name})[public_key]
+
+    def redeem_all(self, key: str, proposals: Mapping[bytes, str]) -> dict[bytes, Outcome]:
+        """`redeem` for several public keys and their names, with the writes of one admission."""
+        operator = self.operator
+        with operator.locked():
+            stored = ledger = operator.ledger
             issued = next((each for each in self._settle(ledger) if each.key == key), None)
             if issued is None:  # forgotten during the handshake
-                return Outcome(Verdict.WITHDRAWN)
-            verdict = rules.judge(issued, device, _roll_of(ledger, issued), self._wall_clock())
+                return dict.fromkeys(proposals, Outcome(Verdict.WITHDRAWN))
+            # The uses are stored first. After a power cut, only these devices can complete them.
+            outcomes = self._use(issued, proposals, _roll_of(ledger, issued))
+            for public_key, proposed in proposals.items():
+                if outcomes[public_key].verdict is not Verdict.ADMITTED:
+                    continue
+                device = public_key.hex()
+                name = issued.replaces or _name_for(device, proposed, ledger)
+                for former in sorted({each.name for each in _displaced(ledger, issued, device)}):
+                    operator.revoke_locked(former)
+                    stored = ledger = operator.ledger
+                ledger, certificate = operator.enter(ledger, name, public_key, issued.roles)
+                outcomes[public_key] = Outcome(Verdict.ADMITTED, name, certificate)
+            if ledger is not stored:
+                write_ledger(operator.path, ledger)
+        return outcomes
+
+    def _use(
+        self, stored: Issued, public_keys: Iterable[bytes], roll: Roll
+    ) -> dict[bytes, Outcome]:
+        """Judge the devices in turn, and store the places that they take."""
+        issued = stored
+        outcomes = {}
+        for public_key in public_keys:
+            device = public_key.hex()
+            verdict = rules.judge(issued, device, roll, self._wall_clock())
+            outcomes[public_key] = Outcome(verdict)
             if verdict is not Verdict.ADMITTED:
-                return Outcome(verdict)
-            # The use is stored first. After a power cut, only this device can complete it.
+                continue
+            if issued.replaces:
+                roll = evolve(roll, successor=device)
             if device not in issued.used_by:
-                self._replace(evolve(issued, used_by=(*issued.used_by, device)))
-            name = issued.replaces or _name_for(device, proposed_name, ledger)
-            for former in sorted({member.name for member in _displaced(ledger, issued, device)}):
-                self.operator.revoke_locked(former)
-            join_file = self.operator.admit_locked(name, public_key, issued.roles)
-            return Outcome(verdict, name, join_file)
+                issued = evolve(issued, used_by=(*issued.used_by, device))
+        if issued is not stored:
+            self._replace(issued)
+        return outcomes
 
     def _settle(self, ledger: Ledger) -> list[Issued]:
         stored = self._read()

@@ -35,7 +35,7 @@ def erase(home: Home, spared: Collection[Path] = ()) -> None:
     of their protections.
     spared: the owner's files, which stay even if gossipfl has written them.
     """
-    _reduce_ledger(home)
+    reduce_ledger(home)
     later = home.ledger, home.protections, home.path / PROMISED, home.path / NAME
     kept = {path.resolve() for path in (*spared, *later)}
     for folder in filter(Path.is_dir, spared):
@@ -99,7 +99,7 @@ def _is_unspent(home: Home) -> bool:
     return False
 
 
-def _reduce_ledger(home: Home) -> None:
+def reduce_ledger(home: Home) -> None:
     """Keeps only the sum of all steps. It counts for every row, since a new key divides the rows
     anew into those that train and those that report.
     """

@@ -12,7 +12,7 @@ from gossipfl.common.files import read_bytes, sync_directory, write_private
 from gossipfl.common.inventory import note_written
 from gossipfl.common.older_files import is_private
 from gossipfl.common.systems import system
-from gossipfl.errors import StateError
+from gossipfl.errors import DirectoryBusy, StateError
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.state.disk import REFUSALS
 from gossipfl.runtime.state.written import TEMPORARY, begin_inventory, is_written
@@ -126,7 +126,7 @@ class Home:
             self._locks.append(system.Lock(path, is_folder=is_folder))
         except BlockingIOError:
             self.unlock()
-            raise StateError(
+            raise DirectoryBusy(
                 f"another gossipfl runs in {self.path}; stop it or choose another directory"
             ) from None
         except OSError as error:

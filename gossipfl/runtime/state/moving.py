@@ -39,10 +39,11 @@ NOWHERE: Final = "nowhere"  # in `arriving` instead of an admission
 INVITER: Final = "inviter"  # a cluster's id, and the address that answered its invitation
 DISCLOSED: Final = "disclosed"  # the owner's consent holds for one cluster
 FOLDERS: Final = ("earlier", "jobs")
+DATABASES: Final = ("state.db", "state.db-wal", "state.db-shm", "state.db.backup")
 # The other files that belong to a cluster. All others belong to the device or to its readings.
 FILES: Final = (
     *FOLDERS,
-    *("state.db", "state.db-wal", "state.db-shm", "state.db.backup"),
+    *DATABASES,
     "archive",
     *("revocations", "release", "groups", "definition", "definition.adopted", DISCLOSED),
 )

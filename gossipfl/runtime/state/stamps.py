@@ -28,7 +28,7 @@ def read_stamp(directory: Path) -> Stamp | None:
         return None
 
 
-def write_stamp(directory: Path) -> Stamp | None:
-    """Writes a new stamp and returns it. Raises StateError."""
-    write_private(directory / FILE, secrets.token_bytes(STAMP_BYTES))
+def write_stamp(directory: Path, content: bytes = b"") -> Stamp | None:
+    """Writes a new stamp, by default a random one, and returns it. Raises StateError."""
+    write_private(directory / FILE, content or secrets.token_bytes(STAMP_BYTES))
     return read_stamp(directory)
