@@ -11,6 +11,7 @@ because it follows from the rows of one device. Few rows change little, because 
 from 1 are taken as unlikely.
 """
 
+from functools import lru_cache
 from typing import Final
 
 import numpy as np
@@ -49,12 +50,19 @@ def find_temperature(claims: Claims, classes: int) -> float:
     """
     places = 2 * np.searchsorted(EDGES, claims.claimed) + claims.right
     wrong, right = np.bincount(places.ravel(), minlength=2 * RANGES).reshape(RANGES, 2).T
+    of_right, of_wrong = _costs_of_answers(classes)
+    costs = of_right @ right + of_wrong @ wrong
+    costs += LOGARITHMS**2 / 2
+    likely = np.exp(costs.min() - costs)
+    return float(likely @ np.exp(LOGARITHMS) / likely.sum())
+
+
+@lru_cache(maxsize=4)
+def _costs_of_answers(classes: int) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
+    """The losses f64[temperatures, RANGES] of a right answer, and those of a wrong one."""
     edges = np.concatenate([[0], EDGES, [1]])
     claimed = np.maximum((edges[:-1] + edges[1:]) / 2, 1 / classes + 0.01)
     claimed[-1] = NEARLY_SURE
     odds = np.log(claimed) - np.log((1 - claimed) / (classes - 1))
     corrected = odds / np.exp(LOGARITHMS)[:, None] - np.log(classes - 1)
-    costs = np.logaddexp(0, -corrected) @ right + np.logaddexp(0, corrected) @ wrong
-    costs += LOGARITHMS**2 / 2
-    likely = np.exp(costs.min() - costs)
-    return float(likely @ np.exp(LOGARITHMS) / likely.sum())
+    return np.logaddexp(0, -corrected), np.logaddexp(0, corrected)

@@ -80,3 +80,8 @@ async def run_abandonable(function: Callable[..., Any], *args: Any) -> Any:
 async def run_inline(function: Callable[..., Any], *args: Any) -> Any:
     """`Environment.run_blocking` for many small agents in one process, where threads cost more."""
     return function(*args)
+
+
+def has_threads(run_blocking: RunBlocking) -> bool:
+    """Whether each call wakes a thread. Work below about a millisecond is cheaper without."""
+    return run_blocking is run_in_thread

@@ -15,6 +15,7 @@ from gossipfl.learning.quality import Basis
 from gossipfl.learning.verdicts import Gain, Growth
 from gossipfl.protocol.coordinator.fallback import Mode
 from gossipfl.protocol.membership.twins import REMEMBERED_S
+from gossipfl.runtime.flags import Flag
 
 if TYPE_CHECKING:  # they would bring the cleaning of rows into the gossip engine
     from gossipfl.fleet.groups import GroupStatus
@@ -126,7 +127,7 @@ class Progress:
     is_asked: bool = False
     news: trio.Event = Factory(trio.Event)
     announced: str = ""
-    stirred: trio.Event = Factory(trio.Event)
+    stirred: Flag = Factory(Flag)
     trials: set[str] = Factory(set)
     interval_s: float = 0.0
     interval_reason: str = ""
@@ -142,7 +143,7 @@ class Progress:
 
     def stir(self) -> None:
         self.stirred.set()
-        self.stirred = trio.Event()
+        self.stirred = Flag()
 
     def note_pace(self, interval_s: float, reason: str) -> None:
         self.interval_s = interval_s

@@ -18,6 +18,7 @@ from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.wire.fragments import Assembler, split
 from gossipfl.protocol.wire.groups import GroupState
 from gossipfl.protocol.wire.messages import Hello, Message, Wish
+from gossipfl.runtime.flags import Flag
 from gossipfl.transports.secure import SecureLink
 
 if TYPE_CHECKING:
@@ -272,7 +273,7 @@ class Mesh:
         self._stale_s = stale_s
         self._view = view
         self._live = _Links()
-        self.changed = trio.Event()
+        self.changed = Flag()
         self.lost = trio.Event()
         self.viewers: dict[Id, Neighbour] = {}
         self.kept: frozenset[Id] = frozenset()
@@ -420,4 +421,4 @@ class Mesh:
     def announce_change(self) -> None:
         """Wake the tasks that wait for something to dial."""
         self.changed.set()
-        self.changed = trio.Event()
+        self.changed = Flag()

@@ -27,7 +27,7 @@ from gossipfl.learning.plateau import Plateau
 from gossipfl.learning.quality import CONVERGED, IMPROVES, is_useless
 from gossipfl.protocol.coordinator.seed_learner import IdleLearner
 from gossipfl.runtime.context import Context
-from gossipfl.runtime.service import wait_for_any
+from gossipfl.runtime.flags import until_set
 
 # The shortest and the longest pause, as multiples of the usual interval.
 QUICKEST: Final = 1 / 64
@@ -175,13 +175,17 @@ class LearningPace:
         self._requests = self._mixer.requests
         usual_rounds = (trio.current_time() - start_s) / self._usual_s
         self._progress.spared_rounds += max(usual_rounds - 1, 0.0)
+        is_answered = asked is None or asked.answered.is_set()
+        if is_answered and self._paid_s <= trio.current_time():
+            return
         with trio.move_on_at(start_s + self._usual_s):
             if self._paid_s > trio.current_time():
                 pause_s = min(self._paid_s - start_s, self._usual_s)
                 reason = f"quicker ones would take over {100 * PROCESSOR_SHARE:.0f} % of a core"
                 self._progress.note_pace(pause_s, reason)
                 await trio.sleep_until(self._paid_s)
-            if asked is not None:  # rounds must not outrun a slow link
+            # Rounds must not outrun a slow link.
+            if asked is not None and not asked.answered.is_set():
                 await asked.answered.wait()
 
     def _pay(self) -> None:
@@ -206,9 +210,8 @@ class LearningPace:
                 shortest_s = self._usual_s if self._has_byte_limit else self._trickle.shortest_s
                 await trio.sleep_until(min(due_s, start_s + shortest_s))
                 return
-            with trio.move_on_at(due_s) as pause:
-                await wait_for_any(progress.stirred.wait, self._mesh.changed.wait)
-            if pause.cancelled_caught:
+            with until_set(progress.stirred, self._mesh.changed):
+                await trio.sleep_until(due_s)
                 return
 
     def _pace_probes(self, pause_s: float) -> None:

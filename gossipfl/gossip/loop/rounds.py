@@ -20,12 +20,14 @@ from gossipfl.gossip.loop.seed_fallback import SeedFallback
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.learning.learner import CountsRounds, Fit
 from gossipfl.learning.trainer.rate_control import RateControl
-from gossipfl.learning.trainer.training import TrainingDiverged
+from gossipfl.learning.trainer.training import Trainer, TrainingDiverged
 from gossipfl.protocol.coordinator.fallback import Mode
 from gossipfl.protocol.coordinator.links import Purpose
 from gossipfl.protocol.gossip.choice import choose_neighbour, prefer_training
 from gossipfl.runtime.context import Context
-from gossipfl.runtime.service import running, wait_for_any
+from gossipfl.runtime.environment import has_threads, run_inline
+from gossipfl.runtime.flags import until_set
+from gossipfl.runtime.service import running
 
 EVALUATION_INTERVAL_S: Final = 1.0
 # A node without any neighbour starts to train after this: the first time if it knows no address to
@@ -148,7 +150,8 @@ class Rounds:
         if self._pace is None or self._why_steady():
             await self._rest.wait(self._steady_pause_s(), self._fallback.called)
         else:
-            await wait_for_any(partial(self._pace.wait, self._asked), self._fallback.called)
+            with until_set(self._fallback.call):
+                await self._pace.wait(self._asked)
         self._asked = None
 
     def _why_steady(self) -> str:
@@ -255,8 +258,10 @@ class Rounds:
         correction = copy_vector(replica.correction())
         if self._app is not None:
             self._app.note_rounds(replica.rounds)
+        is_brief = isinstance(self._learner, Trainer) and self._learner.is_brief
+        run = run_inline if is_brief and has_threads(self._run_blocking) else self._run_blocking
         try:
-            fit = await self._run_blocking(self._rates.fit, start, correction)
+            fit = await run(self._rates.fit, start, correction)
         except TrainingFailed as error:
             replica.reuse.forget()
             self._note_failure(error)

@@ -19,6 +19,7 @@ from gossipfl.gossip.mixing.mixer import Mixer
 from gossipfl.protocol.coordinator.fallback import FallbackPolicy, Mode, Observation
 from gossipfl.protocol.coordinator.links import Purpose
 from gossipfl.runtime.context import Context
+from gossipfl.runtime.flags import Flag
 
 # Checks of the neighbours within the time after which a node may fall back.
 LOOKS: Final = 10
@@ -52,7 +53,7 @@ class SeedFallback:
         self._leader: bytes | None = None
         self._before: Vector | None = None
         self._rounds = 0
-        self._called = trio.Event()
+        self.call = Flag()
         self._pause = trio.CancelScope()
 
     @property
@@ -84,7 +85,7 @@ class SeedFallback:
             self._rounds = -1  # so that the next round informs the seed
             self._progress.mode = switch.mode
             if switch.mode is Mode.CENTRAL:
-                self._called.set()
+                self.call.set()
             self._observer.emit("fallback.switched", mode=switch.mode.value, reason=switch.reason)
         return observed
 
@@ -115,7 +116,7 @@ class SeedFallback:
 
     async def called(self) -> None:
         """Wait until the node switches to a seed: that starts a round at once."""
-        await self._called.wait()
+        await self.call.wait()
 
     async def ready(self) -> None:
         """Wait until local steps may begin: a client starts from the seed's next model.
@@ -150,10 +151,10 @@ class SeedFallback:
         if was_stable and not self._policy.is_stable:
             self._pause.cancel()
         self._rounds += 1
-        self._called = trio.Event()
+        self.call = Flag()
         turn = self._follow() if self._is_client else self._visit()
         if self._joins:  # in the next round, which begins as soon as the seed has answered
-            self._called.set()
+            self.call.set()
         if turn is None:
             return None
         seed, _ = turn

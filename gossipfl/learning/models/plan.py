@@ -31,6 +31,7 @@ class Plan:
     parameters: length d of the parameter vector.
     workspace: number of float32 entries that the kernels need.
     spare: unused memory of earlier training with this plan; see learning/trainer/execution.py.
+    programs: the kernels that follow this plan, by optimizer; see there too.
     """
 
     table: NDArray[np.int64]
@@ -38,6 +39,7 @@ class Plan:
     parameters: int
     workspace: int
     spare: list[Any] = attrs.field(factory=list, init=False, repr=False)
+    programs: dict[int, Any] = attrs.field(factory=dict, init=False, repr=False)
 
     def __attrs_post_init__(self) -> None:
         table = self.table

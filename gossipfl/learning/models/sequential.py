@@ -171,7 +171,7 @@ class Sequential:
             parts[first] *= np.float32(first_scale)
         return np.concatenate(parts) if parts else np.zeros(0, np.float32)
 
-    @property
+    @cached_property
     def operations(self) -> int:
         """Multiply-adds of one forward pass."""
         return sum(bound.operations for bound in self.bound)

@@ -32,6 +32,11 @@ JUDGED_ROWS: Final = 300
 ENCODED_STEPS: Final = 500
 # Multiply-adds that take as long as the Python around one call of the kernels.
 CALL_OPERATIONS: Final = 2_000_000
+# Without a gradient, moments fade, and with Adam's decay also weights. Denormal numbers then make a
+# step several times as slow. From these sizes, they need more than CHECK_STEPS_MAX steps for that.
+FADED_MOMENT: Final = 1e-25
+FADED_WEIGHT: Final = 1e-10
+FADING_STEPS: Final = 300
 
 
 @frozen(eq=False)
@@ -154,7 +159,17 @@ class _Run:
             if not self._run_kernels(batches):
                 return False
         self.mean = self.mean + AVERAGING * (self._parameters - self.mean)
+        if self._steps >= FADING_STEPS and len(self._moments):
+            self._clear_faded()
         return True
+
+    def _clear_faded(self) -> None:
+        sizes = np.abs(self._moments[0])
+        self._moments[0, sizes < FADED_MOMENT] = 0
+        if len(self._moments) > 1:  # Adam, whose steps do not depend on the size of the inputs
+            has_faded = np.maximum(np.abs(self._parameters), sizes) < FADED_WEIGHT
+            self._parameters[has_faded] = 0
+            self._moments[0, has_faded] = 0
 
     def _copy_rows(self) -> None:
         """Copy the next random rows, and divide them into batches for all passes."""

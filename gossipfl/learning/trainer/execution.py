@@ -151,7 +151,7 @@ class StepRunner:
             raise LocalProtocolError("an optimizer is needed")
         self.plan = plan
         self._data = data
-        self._program = kinds.program(plan.table, optimizer)
+        self._program = _program(plan, optimizer)
         self._squares = np.empty(1)
         # Arguments that passed the last check need no second one, because arrays never change their
         # shape.
@@ -250,7 +250,7 @@ def forward(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
     plan = spec.plan(PREDICT_BATCH)
     out = np.empty((len(features), spec.outputs), np.float32)
     workspace = aligned_zeros(plan.workspace)
-    program = kinds.program(plan.table, layout.SGD)
+    program = _program(plan, layout.SGD)
     inputs = workspace[_source(plan, 0, PREDICT_BATCH)].reshape(PREDICT_BATCH, spec.inputs)
     outputs = workspace[_source(plan, -1, PREDICT_BATCH)].reshape(PREDICT_BATCH, spec.outputs)
     for start in range(0, len(features), PREDICT_BATCH):
@@ -265,7 +265,7 @@ def _forward_one(plan: Plan, parameters: Floats, row: Floats) -> Floats:
     """Calls have one row. To clear the workspace of a batch would take longer than the model."""
     workspace = aligned_zeros(plan.workspace)
     workspace[_source(plan, 0, 1)] = row
-    steps.run_forward(kinds.program(plan.table, layout.SGD), parameters, workspace, 1)
+    steps.run_forward(_program(plan, layout.SGD), parameters, workspace, 1)
     return workspace[None, _source(plan, -1, 1)].copy()
 
 
@@ -274,7 +274,7 @@ def forward_each(spec: Sequential, parameters: Floats) -> Callable[[Floats], Flo
     check("parameters", parameters, np.float32, (spec.parameters,))
     plan = spec.plan(1)
     workspace = aligned_zeros(plan.workspace)
-    program = kinds.program(plan.table, layout.SGD)
+    program = _program(plan, layout.SGD)
     inputs = workspace[_source(plan, 0, 1)]
     outputs = workspace[_source(plan, -1, 1)]
 
@@ -284,6 +284,12 @@ def forward_each(spec: Sequential, parameters: Floats) -> Callable[[Floats], Flo
         return outputs
 
     return run
+
+
+def _program(plan: Plan, optimizer: int) -> Any:
+    if optimizer not in plan.programs:
+        plan.programs[optimizer] = kinds.program(plan.table, optimizer)
+    return plan.programs[optimizer]
 
 
 def _source(plan: Plan, row: int, batch: int) -> slice:

@@ -64,10 +64,12 @@ def _of_classes(rows: ModelRows, shares: Exact) -> Exact:
     weights = rows.targets[:, 1] if rows.weighted else 1.0
     factors = np.ones(len(counted))
     most = math.sqrt(ODDS_MAX)
+    is_usual = ~is_rare
     for _ in range(ITERATIONS):
         expected = (weights / (shares @ factors)) @ shares + CLASS_ROWS
-        factors = np.clip(counted / expected, 1 / most, most)
-        factors[is_rare] = factors[~is_rare].max(initial=1 / most)
+        # The wrappers `clip` and `max` would take half of the time.
+        factors = np.minimum(np.maximum(counted / expected, 1 / most), most)
+        factors[is_rare] = np.maximum.reduce(factors[is_usual], initial=1 / most)
     return np.log(factors)
 
 

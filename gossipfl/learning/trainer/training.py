@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Vector
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import ConfigError, TrainingFailed
+from gossipfl.kernels.toolchain.presence import MISSING
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Loss, Sequential, perceptron
@@ -58,6 +59,11 @@ OF_NEWEST: Final = 7
 SAMPLE_ROWS: Final = 64
 SAMPLE_ROWS_MIN: Final = 8
 SAMPLE_OPERATIONS: Final = 4_000_000
+# A fit is brief if its forward passes have at most this many multiply-adds, and its epoch this many
+# rows to shuffle. Small layers are not as quick as their multiply-adds say.
+BRIEF_OPERATIONS: Final = 4_000_000
+BRIEF_ROWS: Final = 50_000
+ROW_OPERATIONS: Final = 1000
 
 
 class TrainingDiverged(TrainingFailed):
@@ -225,6 +231,14 @@ class Trainer:
     def size(self) -> int:
         """Length d of the parameter vector."""
         return self._plan.parameters
+
+    @property
+    def is_brief(self) -> bool:
+        """Whether a `fit` takes about a millisecond at most."""
+        if MISSING or self.settings.is_implicit or self._epoch > BRIEF_ROWS:
+            return False
+        rows = self.settings.local_steps * self._plan.batch
+        return rows * (self.spec.operations + ROW_OPERATIONS) <= BRIEF_OPERATIONS
 
     @property
     def steps(self) -> int:

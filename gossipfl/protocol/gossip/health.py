@@ -72,6 +72,8 @@ class Health:
         self._follows_until = 0
         self._exchanges_to_follow = 0
         self._doubted: dict[bytes, int] = {}
+        # The record of the latest `answer` and its result of `_ruins`, for the merge that follows.
+        self._answered: tuple[Applied, bool] | None = None
 
     def is_worse(self, model: Vector, initial: Vector) -> bool:
         """Whether `model` float32[d] is worse than the initial model, and worse than a model
@@ -104,7 +106,9 @@ class Health:
         """Our side of the record with corrected samples, when theirs is known."""
         ours = self.claim(replica, link, record.ours)
         mix = scheme.mix(record, theirs, True)
-        if self._ruins(replica, link, record, mix):
+        ruins = self._ruins(replica, link, record, mix)
+        self._answered = record, ruins
+        if ruins:
             return Side(CLAIM_ALL, 0, ours.payload)
         has_claimed = ours is not record.ours
         if record.sequence == 1 and not has_claimed:
@@ -146,7 +150,11 @@ class Health:
 
     def _admits(self, replica: Replica, link: bytes, record: Applied, mix: Mix) -> bool:
         """Whether the exchange may change our model."""
-        if self._ruins(replica, link, record, mix):
+        answered, ruins = self._answered or (None, False)
+        self._answered = None
+        if answered is not record:
+            ruins = self._ruins(replica, link, record, mix)
+        if ruins:
             self._doubted[link] = PROBATION
             return False
         if link in self._doubted:

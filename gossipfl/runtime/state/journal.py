@@ -1,6 +1,6 @@
 """The queue in front of the database.
 
-It writes rows in order, outside of the event loop, many per commit.
+It writes rows in order, many per commit. What may have to wait runs outside of the event loop.
 """
 
 from typing import Any, Final, cast
@@ -10,7 +10,7 @@ from attrs import evolve
 
 from gossipfl.errors import StateError
 from gossipfl.protocol.gossip.link import Record
-from gossipfl.runtime.environment import RunBlocking
+from gossipfl.runtime.environment import RunBlocking, has_threads
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.saved import Item, Kept, Row, Save
 from gossipfl.runtime.state.store import Store
@@ -128,7 +128,8 @@ class Journal:
             return
         self._writing = True
         try:
-            await self._run_blocking(self._store.write, batch)
+            if not (has_threads(self._run_blocking) and self._store.write_at_once(batch)):
+                await self._run_blocking(self._store.write, batch)
         except StateError as error:
             self._observer.emit("state.write_failed", error=str(error), waiting=len(batch))
             backlog_max = min(BACKLOG_MAX, self._rows_max)

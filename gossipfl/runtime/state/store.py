@@ -123,6 +123,10 @@ class Store:
                     self._write_one(item)
             self._back_up(items)
 
+    def write_at_once(self, items: Sequence[Item]) -> bool:
+        """Stores the items if that waits for neither a disk nor a reader. Returns if it did."""
+        return False
+
     def outlast_power_cuts(self) -> None:
         """Syncs every later commit, so that it also survives a power cut.
 

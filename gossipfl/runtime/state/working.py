@@ -15,9 +15,10 @@ from typing import Final
 
 from gossipfl.common.files import write_private
 from gossipfl.errors import StateError
+from gossipfl.protocol.gossip.link import Resynced
 from gossipfl.runtime.state.memory_folder import make_folder, remove_folder
 from gossipfl.runtime.state.recovery import RUNNING, TABLES, copy_tables, forget_running, mark
-from gossipfl.runtime.state.saved import Item, Kept, has_to_last
+from gossipfl.runtime.state.saved import Item, Kept, Row, has_to_last
 from gossipfl.runtime.state.store import CACHE_KB, Store, backup_path, writing
 
 # Memory that must be free: a multiple of the database, and at least this number of bytes.
@@ -25,6 +26,10 @@ ROOM: Final = 4
 ROOM_MIN: Final = 16_000_000
 # Seconds between two renewals of the model's backup.
 BACKUP_S: Final = 86_400.0
+# The most journal rows for `write_at_once`.
+ROWS_AT_ONCE: Final = 8
+# Milliseconds for which any other write waits for a reader. It is Python's default.
+BUSY_MS: Final = 5000
 # After a power cut, links have to be re-synced in any case, because the neighbours have gone on.
 _WITHOUT_LINKS: Final = ("meta", "audit", "model")
 
@@ -36,6 +41,7 @@ class WorkingStore(Store):
         """path: the database on the disk. Raises StateError if the memory cannot be used."""
         self._disk = path
         self._in_memory = True
+        self._waits = True
         folder = make_folder(path.parent, max(ROOM * path.stat().st_size, ROOM_MIN))
         try:
             super().__init__(folder / path.name, manifest_id)
@@ -58,6 +64,7 @@ class WorkingStore(Store):
 
     def write(self, items: Sequence[Item]) -> None:
         """As `Store.write`. Afterwards the disk has all items that cannot wait for a `Save`."""
+        self._wait_for_readers(True)
         try:
             super().write(items)
         except StateError:
@@ -68,11 +75,29 @@ class WorkingStore(Store):
         if self._in_memory and any(map(has_to_last, items)):
             self._save(_WITHOUT_LINKS)
 
+    def write_at_once(self, items: Sequence[Item]) -> bool:
+        """The rows of a few exchanges."""
+        if not self._in_memory or len(items) > ROWS_AT_ONCE or not all(map(_is_short, items)):
+            return False
+        try:
+            self._wait_for_readers(False)
+            super().write(items)
+        except StateError:  # `write` waits, or finds other memory
+            return False
+        return True
+
+    def _wait_for_readers(self, waits: bool) -> None:
+        if waits != self._waits:
+            with writing(self._path):
+                self._db.execute(f"PRAGMA busy_timeout={BUSY_MS if waits else 0}")
+            self._waits = waits
+
     def close(self) -> None:
         """Saves everything. If the disk refuses that, the next start does it."""
         is_saved = False
         with contextlib.suppress(StateError):
             if self._in_memory:
+                self._wait_for_readers(True)
                 self._save_all()
                 is_saved = True
         super().close()
@@ -130,3 +155,7 @@ class WorkingStore(Store):
         content = self._make_backup()
         if content is not None:
             write_private(backup, content)
+
+
+def _is_short(item: Item) -> bool:
+    return isinstance(item, Row) and not isinstance(item.record, Resynced)
