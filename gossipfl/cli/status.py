@@ -182,7 +182,22 @@ def _condition(status: NodeStatus, watched: MachinesStatus) -> Lines:
         *_hindrances(status, watched),
         *live_lines(watched),
         ("members", _members(status.members, status.members_out_of_reach)),
+        *_no_room(status),
     ]
+
+
+def _no_room(status: NodeStatus) -> Lines:
+    lines = []
+    for dropped in status.no_room:
+        task = f"{dropped.task}: " if len(status.tasks) > 1 else ""
+        loss = f"{dropped.adding or 'none'} of them known to add something"
+        lines.append(
+            (
+                "no room",
+                f"{task}for the {dropped.kind} of {dropped.devices} or more devices, {loss}",
+            )
+        )
+    return lines
 
 
 def _results(status: NodeStatus, watched: MachinesStatus) -> Lines:

@@ -312,6 +312,20 @@ class EngineStatus:
         return f"{self.name} kernels with {self.vector_bits}-bit vectors"
 
 
+@frozen
+class NoRoomStatus:
+    """Entries that a node has dropped since its start. Most never reach it.
+
+    kind: "summaries" or "input statistics".  devices: the number of their owners.
+    adding: how many of them have something that the kept ones lack.
+    """
+
+    task: str
+    kind: str
+    devices: int
+    adding: int
+
+
 @frozen(kw_only=True)
 class NodeStatus:
     """Counts, aggregates and predictions. Of readings, only the newest ones of addresses.
@@ -362,5 +376,6 @@ class NodeStatus:
     settings_release: ReleaseStatus | None
     members: dict[str, int]
     members_out_of_reach: int = 0
+    no_room: list[NoRoomStatus] = Factory(list)
     neighbours: list[NeighbourStatus]
     tasks: list[TaskStatus] = Factory(list)

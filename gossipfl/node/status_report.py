@@ -18,6 +18,7 @@ from gossipfl.fleet.status import (
     JobStatus,
     NeighbourStatus,
     NodeStatus,
+    NoRoomStatus,
     PaceStatus,
     TaskStatus,
 )
@@ -92,6 +93,7 @@ def report_status(
         settings_release=releases.status(SETTINGS),
         members=members,
         members_out_of_reach=out_of_reach,
+        no_room=[dropped for job in jobs for dropped in _no_room(job) if dropped.devices],
         neighbours=_neighbours(peers, first.model),
         tasks=[_task(job, oldest_s) for job in jobs if job.context.job.has_model],
     )
@@ -143,6 +145,14 @@ def report_start(
         members=peers.counts(),
         neighbours=[],
     )
+
+
+def _no_room(job: RunningJob) -> list[NoRoomStatus]:
+    task = job.context.agreement.task_name
+    return [
+        NoRoomStatus(task, "summaries", *job.summaries.left_out()),
+        NoRoomStatus(task, "input statistics", *job.sharing.moments.left_out()),
+    ]
 
 
 def _pace(context: JobContext) -> PaceStatus | None:

@@ -4,10 +4,13 @@ import attrs
 import pytest
 import trio
 
+from gossipfl.cli.status import _facts
 from gossipfl.config import NodeConfig
 from gossipfl.data.schema import Schema
+from gossipfl.fleet.status import NodeStatus, NoRoomStatus
 from gossipfl.gossip.links.summaries import SummarySharing
 from gossipfl.learning.models.sequential import perceptron
+from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.microcontrollers.gateway.learner import DeviceLearner
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.operator.directory import Operator
@@ -17,7 +20,8 @@ from gossipfl.protocol.gossip.summaries import CONTENT_MAX, job_of_summaries
 from gossipfl.protocol.wire.definitions import JobFrame
 from gossipfl.protocol.wire.messages import MomentsUpdate, decode
 from gossipfl.runtime.state.leaving import leave
-from gossipfl.runtime.status_socket import answer_with
+from gossipfl.runtime.status_socket import answer_with, read_answer
+from tests.learning.rehearsal.rows import LEAK, OK, PUMPS, WORN, log_of, pump, summaries_of
 from tests.simulation.cluster import MANIFEST, Cluster, until
 from tests.simulation.drafted import manifest_of
 from tests.simulation.holders import MANIFESTS, Holders, problems_of
@@ -270,3 +274,27 @@ async def test_the_audit_says_whether_summaries_leave(autojump_clock, tmp_path, 
         await cluster.start()
         flows = (await answer_with(cluster.devices[0].running.answers()["outflow"]))["leaves"]
     assert [x["leaves"] for x in flows if x["what"].startswith("Summaries")] == [shares]
+
+
+async def test_the_last_device_gets_a_place_for_a_new_form_of_a_known_class(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    monkeypatch.setattr("gossipfl.protocol.gossip.summaries.ENTRIES_MAX", 3)
+    codec = SummaryCodec(PUMPS)
+    logs = [pump(rng, OK, WORN) for _ in range(4)]
+    leaking = pump(rng, OK, WORN, LEAK)
+    logs.append(log_of(leaking.features, leaking.targets.clip(max=WORN)))
+    contents = [codec.encode(summaries_of(rows, rng)) for rows in logs]
+    async with cluster_of(5, tmp_path, rng).open() as cluster:
+        devices = sorted(cluster.devices, key=lambda x: x.credentials().certificate.serial)
+        first, *_, surplus, late = devices
+        await cluster.start()
+        assert not first.status()["no_room"]
+        for device, content in zip(devices, contents, strict=True):
+            PUBLISH(sharing(device), content, frozenset({OK, WORN}), codec)
+        await trio.sleep(30)
+        await cluster.stop(late)
+        assert held(first) == sorted([contents[1], contents[4]])
+        status = read_answer(NodeStatus, surplus.status())
+        assert status.no_room == [NoRoomStatus(MANIFEST.task_name, "summaries", 2, 0)]
+        assert "summaries of 2 or more devices, none" in dict(_facts(status))["no room"]

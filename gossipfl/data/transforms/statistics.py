@@ -6,13 +6,17 @@ equal entries use exactly the same scale.
 """
 
 import hashlib
+from bisect import bisect_left
 from collections.abc import Container, Iterable
+from functools import reduce
+from itertools import accumulate, chain
+from operator import or_
 
 import attrs
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Flags, Floats
 from gossipfl.common.limits import COUNT_MIN as COUNT_MIN
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
@@ -44,6 +48,8 @@ NEWS_SHIFT = 0.1
 # Standardised inputs beyond this limit are mirrored back. So faulty readings count like ordinary
 # ones. Otherwise a few of them would dominate a node's training steps.
 REACH = 20.0
+# Dropped entries that a set remembers, without their numbers.
+DROPPED_MAX = 256
 
 
 @frozen(kw_only=True, eq=False)
@@ -184,11 +190,35 @@ def moments_of(dataset: Dataset, owner: bytes, mode: str) -> Moments | None:
     )
 
 
+@frozen
+class _Outline:
+    """An entry without its numbers.
+
+    order: the hash of its owner.  varying: a bit for each group whose readings are not constant.
+    """
+
+    order: bytes
+    version: int
+    varying: int
+    digest: bytes
+
+
+def _outline(moments: Moments) -> _Outline:
+    varying = int.from_bytes(np.packbits(_varies(moments)).tobytes())
+    return _Outline(_blake2b(moments.owner), moments.version, varying, moments.digest())
+
+
+def _varies(moments: Moments) -> Flags:
+    return np.sqrt(moments.variance) > noise_floor(moments.mean.astype(np.float64))
+
+
 class MomentSet:
-    """A set with the newest moments of each owner. Additions are commutative and idempotent.
+    """A set with the newest moments of each owner. Additions are idempotent.
 
     With more than `limit` owners, it keeps those with the smallest hashes. So all nodes keep the
-    same sample of a large cluster, and joining early is no advantage.
+    same sample of a large cluster, and joining early is no advantage. For each group that is
+    constant in that sample, it also keeps the first owner on which it varies, up to `limit` more.
+    The order of additions does not matter, if the `missed` entries are added again.
     """
 
     def __init__(self, groups: int, limit: int = 64, given: "Scale | None" = None) -> None:
@@ -200,7 +230,12 @@ class MomentSet:
         self.groups = groups
         self.limit = limit
         self._entries: dict[bytes, Moments] = {}
-        self._digests: dict[bytes, bytes] = {}
+        self._outlines: dict[bytes, _Outline] = {}
+        self._dropped: dict[bytes, _Outline] = {}
+        # Owners on which a group has become constant. Other nodes may keep an older version for it.
+        self._narrowed: set[bytes] = set()
+        # Those among them that add nothing, and are only passed on.
+        self._passing: set[bytes] = set()
 
     def add(self, moments: Moments) -> bool:
         """Add one entry. Returns whether the set changed."""
@@ -208,12 +243,62 @@ class MomentSet:
         if before is not None and _rank(moments) <= _rank(before):
             return False
         self._entries[moments.owner] = moments
-        self._digests[moments.owner] = moments.digest()
+        outline = _outline(moments)
+        dropped = self._dropped.get(moments.owner)
+        former = self._outlines.get(moments.owner, dropped)
+        if former is not None and former.varying & ~outline.varying:
+            self._narrowed.add(moments.owner)
+        self._outlines[moments.owner] = outline
+        if dropped is not None and dropped.version <= moments.version:
+            del self._dropped[moments.owner]
         if len(self._entries) > self.limit:
-            last = max(self._entries, key=_blake2b)
-            del self._entries[last], self._digests[last]
-            return last != moments.owner
-        return True
+            self._make_room(newest=moments.owner)
+        return before is not None or moments.owner in self._entries
+
+    def _make_room(self, newest: bytes) -> None:
+        sample, further = self._choose()
+        unused = self._entries.keys() - {*sample, *further}
+        passing = sorted(unused & self._narrowed, key=lambda owner: (owner != newest, owner))
+        self._passing = set(passing[: self.limit - len(further)])
+        for owner in sorted(unused - self._passing):
+            del self._entries[owner]
+            self._narrowed.discard(owner)
+            self._dropped.setdefault(owner, self._outlines.pop(owner))
+            if len(self._dropped) > DROPPED_MAX:
+                del self._dropped[next(iter(self._dropped))]
+
+    def _choose(self) -> tuple[list[bytes], list[bytes]]:
+        """The owners in the sample, and the further ones that add a group."""
+        owners = sorted(self._outlines, key=lambda owner: self._outlines[owner].order)
+        further = []
+        covered = 0
+        for place, owner in enumerate(owners):
+            varying = self._outlines[owner].varying
+            if place >= self.limit and varying & ~covered:
+                further.append(owner)
+            covered |= varying
+        return owners[: self.limit], further[: self.limit]
+
+    def missed(self) -> list[bytes]:
+        """The digests of dropped entries that would now be kept."""
+        if not self._dropped:
+            return []
+        used = [self._outlines[owner] for owner in chain(*self._choose())]
+        orders = [outline.order for outline in used]
+        covered = [0, *accumulate((outline.varying for outline in used), or_)]
+        missed = []
+        for owner, dropped in self._dropped.items():
+            place = bisect_left(orders, dropped.order)
+            adds_group = place < 2 * self.limit and dropped.varying & ~covered[place]
+            if adds_group or owner in self._entries:  # an older version has arrived later
+                missed.append(dropped.digest)
+        return missed
+
+    def left_out(self) -> tuple[int, int]:
+        """The number of known entries without a place, and of those among them that add a group."""
+        covered = reduce(or_, (outline.varying for outline in self._outlines.values()), 0)
+        adding = sum(bool(outline.varying & ~covered) for outline in self._dropped.values())
+        return len(self._dropped), adding
 
     @staticmethod
     def ranked(owners: Iterable[bytes]) -> list[bytes]:
@@ -222,7 +307,7 @@ class MomentSet:
 
     def publish(self, own: Moments) -> bool:
         """Replace an owner's entries by its newest one. Returns whether the set changed."""
-        before = self._entries.get(own.owner)
+        before = self._dropped.get(own.owner) or self._outlines.get(own.owner)
         version = 0 if before is None else before.version + 1
         return self.add(attrs.evolve(own, version=min(version, VERSION_MAX)))
 
@@ -234,15 +319,18 @@ class MomentSet:
         return tuple(self._entries[owner] for owner in sorted(self._entries))
 
     def digests(self) -> tuple[bytes, ...]:
-        return tuple(self._digests[owner] for owner in sorted(self._digests))
+        return tuple(self._outlines[owner].digest for owner in sorted(self._outlines))
 
     def digest(self) -> bytes:
-        """A hash of the whole set, 8 bytes."""
-        return _blake2b(b"".join(self.digests()))
+        """A hash of all entries that count for the scale, 8 bytes."""
+        owners = sorted(self._outlines.keys() - self._passing)
+        return _blake2b(b"".join(self._outlines[owner].digest for owner in owners))
 
     def missing_from(self, known: Container[bytes]) -> list[Moments]:
         """The entries that a peer with these digests lacks."""
-        return [entry for entry in self.entries() if self._digests[entry.owner] not in known]
+        return [
+            entry for entry in self.entries() if self._outlines[entry.owner].digest not in known
+        ]
 
     def scale(self) -> Scale:
         """The scale from all entries, weighted by count, without those of faulty sensors.
@@ -254,12 +342,21 @@ class MomentSet:
         """
         if self._given is not None:
             return self._given
-        entries = self.entries()
-        if not entries:
+        sample, further = self._choose()
+        if not sample:
             return Scale(
                 mean=np.zeros(self.groups, np.float32),
                 inverse_deviation=np.ones(self.groups, np.float32),
             )
+        mean, variance = self._pool(sample)
+        if further:  # all other groups keep the scale that earlier releases compute
+            is_sampled = np.any([_varies(self._entries[owner]) for owner in sample], axis=0)
+            mean, variance = np.where(is_sampled, (mean, variance), self._pool(sample + further))
+        return _scale(mean, np.sqrt(variance))
+
+    def _pool(self, owners: Iterable[bytes]) -> tuple[Exact, Exact]:
+        """Mean and variance f64[g] of these owners together."""
+        entries = tuple(self._entries[owner] for owner in sorted(owners))
         shares = _shares(entries)
         mean = np.zeros(self.groups)
         variance = np.zeros(self.groups)
@@ -268,7 +365,7 @@ class MomentSet:
         for entry, share in zip(entries, shares, strict=True):
             offset = entry.mean - mean
             variance += (entry.variance + offset * offset) * share
-        return _scale(mean, np.sqrt(variance))
+        return mean, variance
 
     def decode(self, content: bytes, reference: Moments | None = None) -> Moments:
         """Decode an entry, packed or not. Raises RemoteProtocolError for invalid content.

@@ -110,6 +110,8 @@ class Sharing:
         self._check_pooled()
         self._heard_any = True
         is_news = self._spreading.add(neighbour.contact, message.entries)
+        if is_news and self._exact and not self.moments.of(self._own_key) and self.moments.missed():
+            self.note_own(self._exact)  # they may be needed now, and no other node has them
         if self._repeat_own() or is_news:
             self._announce()
 

@@ -1,4 +1,4 @@
-"""Spreads and stores the summaries from which nodes rehearse. It never reads their content.
+"""Spreads and stores the summaries from which nodes rehearse.
 
 They travel in the three messages of the input statistics, inside a `JobFrame`. A node without
 entries sends nothing, and a neighbour that never answers gets only one announcement.
@@ -10,7 +10,7 @@ ignores the announcement, and earlier releases get none.
 
 import math
 from collections.abc import Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 from attrs import Factory
@@ -19,9 +19,11 @@ from gossipfl.common.records import define
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.sharing import CHECK_INTERVAL_S, COLLECTING_S, REPEATED_MAX
+from gossipfl.protocol.gossip.room import grade_of, novelty_topic
 from gossipfl.protocol.gossip.spreading import Contact, Spreading, SpreadMessage
 from gossipfl.protocol.gossip.summaries import (
     KIND,
+    TOPICS_MAX,
     VERSION_MAX,
     Entry,
     Statement,
@@ -42,8 +44,14 @@ from gossipfl.runtime.context import Context
 from gossipfl.runtime.service import wait_for_any
 from gossipfl.runtime.state.summary_slots import SummarySlots
 
+if TYPE_CHECKING:
+    from gossipfl.learning.rehearsal.encoding import SummaryCodec
+    from gossipfl.learning.rehearsal.novelty import Novelty
+
 # Seconds after which an entry that the daily limit did not allow may be announced again.
 POSTPONED_S: Final = 600.0
+# Beside only a few entries, ordinary rows reach the grades below this one.
+CLEAR_GRADE: Final = 3
 # What follows the name of a task in its job.
 FORMS: Final = {"plain": "", "summed": "\0summed", "noised": "\0noised"}
 
@@ -92,6 +100,7 @@ class SummarySharing:
         self._spreading = Spreading(self._set)
         self._others = self._find_others()
         self._published: tuple[tuple[int, ...], bytes] | None = None
+        self._novelty: Novelty | None = None
         self._repeated = 0
         self._waits_for_budget = False
         self._links: dict[Neighbour, _Link] = {}
@@ -117,14 +126,29 @@ class SummarySharing:
             if owner != entry.owner or self._set.is_foreign(entry)
         }
 
-    def publish(self, content: bytes, topics: frozenset[int]) -> None:
+    def left_out(self) -> tuple[int, int]:
+        """The number of known entries without a place, and of those among them that add a topic."""
+        dropped = self._set.left_out()
+        placed = (entry for entry in self._set.held.values() if entry.owner not in dropped)
+        kept = {topic for entry in placed for topic in entry.topics}
+        return len(dropped), sum(not kept.issuperset(topics) for topics in dropped.values())
+
+    def publish(
+        self, content: bytes, topics: frozenset[int], codec: "SummaryCodec | None" = None
+    ) -> None:
         """Spread this device's summaries, if they have changed. Empty content withdraws them.
 
         topics: see `Statement`. Raises ConfigError beyond its limits.
+        codec: reads the content. Without it, the entry names no novelty.
         """
         if not self.travels:
             return
-        self._published = tuple(sorted(topics)) if content else (), content
+        published = tuple(sorted(topics)) if content else (), content
+        if published != self._published:
+            from gossipfl.learning.rehearsal.novelty import Novelty
+
+            self._novelty = Novelty(codec, content) if codec else None
+        self._published = published
         if self._sign():
             self._note_change()
 
@@ -137,6 +161,7 @@ class SummarySharing:
                 for slots, former in self._former:
                     former.drop_forgotten()
                     slots.write(former.held)
+                self._raise_novelty()
                 self._note_change()
                 self._news = trio.Event()
                 for neighbour, messages in self._plan().items():
@@ -179,22 +204,59 @@ class SummarySharing:
 
     def _sign(self) -> bool:
         """Make the own entry equal to what was published. Returns whether it has changed."""
+        if self._published is None or self._current_entry() is not None:
+            return False
+        _, content = self._published
+        if not content and self._context.own_key not in self._set.held:
+            return False
+        return self._sign_version(self._find_novelty())
+
+    def _current_entry(self) -> Entry | None:
+        """The own entry, if it has the published content and is of the present admission."""
+        own = self._set.held.get(self._context.own_key)
+        if own is None or self._published is None or self._set.is_foreign(own):
+            return None
+        novelty = max(filter(grade_of, own.topics), default=0)
+        topics, content = self._published
+        is_same = own.content == content and own.topics == _with_novelty(topics, novelty)
+        return (
+            own if is_same and own.serial == self._context.credentials.certificate.serial else None
+        )
+
+    def _raise_novelty(self) -> None:
+        """Only new content lowers the grade, so devices cannot displace each other for ever."""
+        if not self._set.is_half_full or (own := self._current_entry()) is None:
+            return
+        novelty = self._find_novelty()
+        if grade_of(novelty) > max(map(grade_of, own.topics), default=0):
+            self._sign_version(novelty)
+
+    def _find_novelty(self) -> int:
+        """Its topic, or 0. Only earlier devices count, or two alike would rely on each other."""
+        if self._novelty is None:
+            return 0
+        serial = self._context.credentials.certificate.serial
+        earlier = {
+            entry.checksum: entry.content
+            for entry in self._set.entries()
+            if entry.serial < serial
+            and entry.owner in self._set.held
+            and entry.owner != self._context.own_key
+        }
+        gap = self._novelty.widest_gap(earlier)
+        grade_min = 1 if self._set.is_half_full else CLEAR_GRADE
+        return novelty_topic(gap.grade, gap.kind) if gap.grade >= grade_min else 0
+
+    def _sign_version(self, novelty: int) -> bool:
         credentials = self._context.credentials
         if self._published is None or credentials.is_revoked or credentials.certificate.is_viewer:
             return False
         topics, content = self._published
-        own = self._set.held.get(self._context.own_key)
-        if own is None and not content:
-            return False
         version = int(self._context.environment.wall_clock())
-        if own is not None:
-            is_same_admission = own.serial == credentials.certificate.serial
-            is_current = is_same_admission and not self._set.is_foreign(own)
-            if is_current and (own.topics, own.content) == self._published:
-                return False
+        if own := self._set.held.get(self._context.own_key):
             version = min(max(version, own.version + 1), VERSION_MAX)
-        signed = credentials.sign_statement(KIND, Statement(self.job, version, topics, content))
-        return self._set.add(self._set.decode(signed))
+        statement = Statement(self.job, version, _with_novelty(topics, novelty), content)
+        return self._set.add(self._set.decode(credentials.sign_statement(KIND, statement)))
 
     def _find_others(self) -> dict[bytes, Entry]:
         if not self._is_used:
@@ -278,4 +340,9 @@ class SummarySharing:
 
 
 def _topics_of(entries: Mapping[bytes, Entry]) -> set[int]:
-    return {topic for entry in entries.values() for topic in entry.topics}
+    """Their classes and ranges."""
+    return {topic for entry in entries.values() for topic in entry.topics if not grade_of(topic)}
+
+
+def _with_novelty(topics: tuple[int, ...], novelty: int) -> tuple[int, ...]:
+    return tuple(sorted({*topics[: TOPICS_MAX - 1], novelty})) if novelty else topics

@@ -70,7 +70,7 @@ class NoisedSummaries(Rehearsing):
             self._journal.put(Kept(self._name, (self._forgotten_s, memory.encode())))
             sent = own if self._context.config.share_summaries else []
             topics = topics_of(self._codec, sent, TOPICS_MAX)
-            self._summaries.publish(self._codec.encode(sent), topics)
+            self._summaries.publish(self._codec.encode(sent), topics, self._codec)
 
     def _rehearse_in_steps(
         self, memory: NoisedMemory, contents: Mapping[bytes, bytes]

@@ -108,7 +108,7 @@ class GroupRehearsing(Rehearsing):
             summaries += [x for x in codec.decode(content) if topic_of(codec, x) not in topics]
         summaries = choose_published(codec, summaries, (), CONTENT_MAX)
         self._entry = codec.encode(summaries)
-        self._summaries.publish(self._entry, topics_of(codec, summaries, TOPICS_MAX))
+        self._summaries.publish(self._entry, topics_of(codec, summaries, TOPICS_MAX), codec)
         self._state = None
 
     def _publish(self, summaries: Sequence[Summary]) -> None:

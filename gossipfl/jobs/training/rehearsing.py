@@ -127,7 +127,7 @@ class Rehearsing:
         content = self._codec.encode(summaries)
         if self._context.config.share_summaries and self._manifest.schema.is_tabular:
             content = content or NOTHING
-        self._summaries.publish(content, topics_of(self._codec, summaries, TOPICS_MAX))
+        self._summaries.publish(content, topics_of(self._codec, summaries, TOPICS_MAX), self._codec)
 
     def _update(
         self, contents: Mapping[bytes, bytes], statistics: Sequence[Moments]

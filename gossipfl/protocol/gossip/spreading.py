@@ -31,6 +31,8 @@ SEEN_MAX: Final = 64 * MOMENTS_MAX
 ANSWER_MAX_S: Final = 10.0
 # Number of times that one neighbour is asked for an entry.
 TRIES_MAX: Final = 3
+# Number of times that a dropped entry is fetched again. One link serves it only TRIES_MAX times.
+RETURNS_MAX: Final = 16
 
 SpreadMessage = KnownMoments | MomentsUpdate | MomentsWanted
 # A message, with the place of its receiver among all present neighbours.
@@ -56,6 +58,9 @@ class EntrySet(Protocol[E]):
     def missing_from(self, digests: Container[bytes], /) -> Sequence[E]: ...
     def decode(self, content: bytes, reference: E | None, /) -> E: ...
     def add(self, entry: E, /) -> bool: ...
+
+    def missed(self) -> Sequence[bytes]:
+        """The digests of dropped entries that would now be kept."""
 
 
 @define(eq=False)
@@ -86,6 +91,8 @@ class Spreading(Generic[E]):
         # Entries that this node has had: their owners can have published newer ones since.
         self._seen: dict[bytes, None] = {}
         self._asked: dict[bytes, tuple[Contact, float]] = {}
+        self._offered: set[bytes] = set()
+        self._returns: dict[bytes, int] = {}
 
     @property
     def waits(self) -> bool:
@@ -112,6 +119,9 @@ class Spreading(Generic[E]):
             digest for digest in digests if digest not in self._seen and digest != REQUESTS_MOMENTS
         ]
         if contact.requests:
+            # It can drop an entry and ask for it later, also one that it had from another node.
+            contact.offered = dict.fromkeys(digests, 1) | contact.offered
+            _forget_oldest(contact.offered, KNOWN_MAX)
             contact.wanted.update(dict.fromkeys(unknown, TRIES_MAX))
             _forget_oldest(contact.wanted, KNOWN_MAX)
         return bool(unknown)
@@ -143,6 +153,8 @@ class Spreading(Generic[E]):
 
     def plan(self, contacts: Sequence[Contact], now_s: float) -> Iterator[Addressed]:
         """Yield the messages that are due. `contacts` are all present neighbours."""
+        self._want_missed(contacts)
+        self._forget_dropped(contacts)
         for place, contact in enumerate(contacts):
             for message in self._pass_on(contact):
                 yield place, message
@@ -151,6 +163,28 @@ class Spreading(Generic[E]):
             if digests:
                 reference = self._refer(contacts[place])
                 yield place, MomentsWanted(tuple(digests), reference)
+
+    def _want_missed(self, contacts: Sequence[Contact]) -> None:
+        """Without this, the order of arrival would decide which entries a node ends with."""
+        for digest in self._set.missed():
+            returns = self._returns.get(digest, 0)
+            if digest not in self._seen or returns == RETURNS_MAX:
+                continue
+            self._returns[digest] = returns + 1
+            _forget_oldest(self._returns, SEEN_MAX)
+            del self._seen[digest]
+            for contact in contacts:
+                contact.known.pop(digest, None)
+                if contact.requests:
+                    contact.wanted[digest] = 1
+
+    def _forget_dropped(self, contacts: Sequence[Contact]) -> None:
+        """An entry that returns is announced anew, because neighbours may have dropped it too."""
+        offered = set(self._set.digests())
+        for digest in self._offered - offered:
+            for contact in contacts:
+                contact.known.pop(digest, None)
+        self._offered = offered
 
     def _pass_on(self, contact: Contact) -> Iterator[SpreadMessage]:
         """Announce the entries that a neighbour lacks, or send them if it makes no requests."""
@@ -162,7 +196,8 @@ class Spreading(Generic[E]):
         if contact.requests:
             contact.offered.update(dict.fromkeys(digests, TRIES_MAX))
             _forget_oldest(contact.offered, KNOWN_MAX)
-            yield KnownMoments(digests)
+            for start in range(0, len(digests), MOMENTS_MAX):
+                yield KnownMoments(digests[start : start + MOMENTS_MAX])
         else:
             yield from _updates(entry.encode() for entry in lacking)
 
@@ -254,7 +289,8 @@ def _updates(entries: Iterable[bytes]) -> Iterator[MomentsUpdate]:
     """Pack encoded entries into as many messages as their size needs."""
     batch: list[bytes] = []
     for entry in entries:
-        if batch and sum(map(len, batch)) + len(entry) > UPDATE_BYTES_MAX:
+        is_too_long = sum(map(len, batch)) + len(entry) > UPDATE_BYTES_MAX
+        if batch and (is_too_long or len(batch) == MOMENTS_MAX):
             yield MomentsUpdate(tuple(batch))
             batch = []
         batch.append(entry)

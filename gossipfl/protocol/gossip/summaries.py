@@ -4,11 +4,10 @@
 2. A higher version replaces a lower one, unless a revoked key has signed it.
 3. An empty entry withdraws. It stays, so that a node that was away cannot bring back the former.
 4. Entries from a former cluster are used, but never passed on.
-5. If not all fit, each topic keeps its first owner before any topic gets a second one.
+5. If not all fit, `Room` chooses. A dropped entry is requested again if it would get a place.
 """
 
 import hashlib
-from collections import Counter
 from collections.abc import Container, Iterable
 from typing import Final, Protocol
 
@@ -16,6 +15,7 @@ from attrs import evolve, field
 
 from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
+from gossipfl.protocol.gossip.room import Candidate, Room
 from gossipfl.protocol.membership.records import open_statement
 from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.security.fields import check_whole, sized, unpack, whole
@@ -27,11 +27,13 @@ CONTENT_MAX: Final = 32_000
 TOPICS_MAX: Final = 64
 VERSION_MAX: Final = 2**62
 BYTES_MAX: Final = 256_000
-# Entries with content, empty ones, and those that are only passed on. One announcement has room
-# for the digests of all.
+# Entries with content, empty ones, and those that are only passed on.
 ENTRIES_MAX: Final = 32
 EMPTY_MAX: Final = 28
-PASSING_MAX: Final = 2
+PASSING_MAX: Final = 8
+PASSING_BYTES_MAX: Final = 66_000
+# Dropped entries that a node remembers, without their content.
+DROPPED_MAX: Final = 256
 _BODY_MAX: Final = CONTENT_MAX + 512
 _DIGEST_BYTES: Final = 8
 
@@ -97,6 +99,20 @@ class Entry:
         return self.signed
 
 
+@frozen
+class _Dropped:
+    """What is remembered of an entry with content that got no place.
+
+    had_place: it had one before, so other nodes may still hold it.
+    """
+
+    candidate: Candidate
+    had_place: bool
+    serial: int
+    version: int
+    checksum: bytes
+
+
 class Membership(Protocol):
     """What the set needs of a device's credentials."""
 
@@ -122,7 +138,27 @@ class SummarySet:
         self._chosen: dict[bytes, Entry] = {}
         # New versions without a place. Neighbours need them to drop the versions before.
         self._passing: dict[bytes, Entry] = {}
+        # Owners of chosen entries that have replaced a version which neighbours may still hold.
+        self._renewed: set[bytes] = set()
+        self._dropped: dict[bytes, _Dropped] = {}
+        self._missed: list[bytes] | None = None
+        self._choose()
         self.drop_forgotten()
+
+    @property
+    def is_half_full(self) -> bool:
+        return self._room.is_half_full
+
+    def left_out(self) -> dict[bytes, tuple[int, ...]]:
+        """The topics of the entries that got no place, by owner."""
+        return {owner: dropped.candidate.topics for owner, dropped in self._dropped.items()}
+
+    def missed(self) -> list[bytes]:
+        """See `EntrySet`."""
+        if self._missed is None:
+            fits = self._room.would_keep
+            self._missed = [x.checksum for x in self._dropped.values() if fits(x.candidate)]
+        return self._missed
 
     def is_foreign(self, entry: Entry) -> bool:
         """Whether it is from a former cluster."""
@@ -166,22 +202,39 @@ class SummarySet:
         known = self.held.get(owner) or self._passing.get(owner)
         if self._is_forgotten(entry) or (known is not None and not self._replaces(entry, known)):
             return False
-        was_offered = owner in self._chosen or owner in self._passing
+        if owner in self._dropped and _recency(entry) < _recency(self._dropped[owner]):
+            return False
+        dropped = self._dropped.pop(owner, None)
+        had_place = owner in self._chosen or (dropped is not None and dropped.had_place)
+        was_offered = had_place or owner in self._passing
+        self._chosen.pop(owner, None)
         self._passing.pop(owner, None)
         self.held[owner] = entry
+        if was_offered:
+            self._renewed.add(owner)
         self._choose()
-        if was_offered and owner not in self._chosen:
-            self._passing[owner] = entry
-            self._passing = dict(list(self._passing.items())[-PASSING_MAX:])
         return was_offered or owner in self.held
+
+    def _pass_on(self, entry: Entry) -> None:
+        passing = [*self._passing.values(), entry][-PASSING_MAX:]
+        while sum(len(kept.signed) for kept in passing) > PASSING_BYTES_MAX:
+            del passing[0]
+        self._passing = {kept.owner: kept for kept in passing}
 
     def drop_forgotten(self) -> None:
         """Empty the entries of the devices that the operator has had forgotten."""
+        for owner, dropped in tuple(self._dropped.items()):
+            if self._membership.is_forgotten(dropped.serial):
+                del self._dropped[owner]
+                self._missed = None
+        has_changed = False
         for entries in (self.held, self._passing):
             for owner, entry in entries.items():
-                if self._is_forgotten(entry):
+                if entry.signed and self._is_forgotten(entry):
                     entries[owner] = evolve(entry, topics=(), start=0, stop=0, signed=b"")
-        self._choose()
+                    has_changed = True
+        if has_changed:
+            self._choose()
 
     def _is_forgotten(self, entry: Entry) -> bool:
         return not self.is_foreign(entry) and self._membership.is_forgotten(entry.serial)
@@ -193,36 +246,43 @@ class SummarySet:
             return False
         return _recency(fresh) > _recency(known)
 
+    def _candidate(self, entry: Entry) -> Candidate:
+        seniority = self.is_foreign(entry), entry.serial, entry.owner
+        return Candidate(seniority, entry.topics, len(entry.signed))
+
     def _choose(self) -> None:
-        by_admission = sorted(
-            self.held.values(),
-            key=lambda entry: (self.is_foreign(entry), entry.serial, entry.owner),
-        )
-        empty = [entry for entry in by_admission if entry.is_empty]
-        empty.sort(key=lambda entry: -entry.version)
-        chosen = empty[:EMPTY_MAX]
-        size = sum(len(entry.signed) for entry in chosen)
-        for entry in _by_need(by_admission)[:ENTRIES_MAX]:
-            size += len(entry.signed)
-            if size > BYTES_MAX:
-                break
-            chosen.append(entry)
-        self._chosen = {entry.owner: entry for entry in chosen}
-        for owner in self.held.keys() - self._chosen.keys() - {self._own_key}:
-            del self.held[owner]
+        entries = self._passing | self.held
+        empty = [entry for entry in entries.values() if entry.is_empty]
+        empty.sort(key=lambda entry: (-entry.version, self._candidate(entry).seniority))
+        chosen = {entry.owner: entry for entry in empty[:EMPTY_MAX]}
+        free_bytes = BYTES_MAX - sum(len(entry.signed) for entry in chosen.values())
+        filled = [entry for entry in entries.values() if not entry.is_empty]
+        self._room = Room(map(self._candidate, filled), ENTRIES_MAX, free_bytes)
+        before = self._chosen
+        self._chosen = chosen | {owner: entries[owner] for owner in self._room.kept}
+        self._missed = None
+        for owner, entry in entries.items():
+            if owner in self._chosen:
+                self.held[owner] = entry
+                if self._passing.pop(owner, None):
+                    self._renewed.add(owner)
+                self._dropped.pop(owner, None)
+            else:
+                self._drop(entry, had_place=owner in before)
+
+    def _drop(self, entry: Entry, *, had_place: bool) -> None:
+        if entry.owner in self._renewed:
+            self._renewed.remove(entry.owner)
+            self._pass_on(entry)
+        if entry.owner != self._own_key:
+            self.held.pop(entry.owner, None)
+        if entry.is_empty or self.is_foreign(entry) or entry.owner in self._dropped:
+            return
+        self._dropped[entry.owner] = _Dropped(self._candidate(entry), had_place, *_recency(entry))
+        if len(self._dropped) > DROPPED_MAX:
+            del self._dropped[next(iter(self._dropped))]
 
 
-def _recency(entry: Entry) -> tuple[int, int, bytes]:
+def _recency(entry: Entry | _Dropped) -> tuple[int, int, bytes]:
     """A device that is admitted again has a higher serial number."""
     return entry.serial, entry.version, entry.checksum
-
-
-def _by_need(by_admission: list[Entry]) -> list[Entry]:
-    """The entries with content: the first owners of all topics, then the second ones, and so on."""
-    filled = [entry for entry in by_admission if not entry.is_empty]
-    owners: Counter[int] = Counter()
-    places = {}
-    for entry in filled:
-        places[entry.owner] = min((owners[topic] for topic in entry.topics), default=len(filled))
-        owners.update(entry.topics)
-    return sorted(filled, key=lambda entry: places[entry.owner])

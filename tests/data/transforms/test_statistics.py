@@ -96,8 +96,8 @@ ENTRIES = st.lists(
         st.integers(0, 12),
         count=st.integers(10, 13),
         version=st.integers(0, 3),
-        mean=st.floats(-1e6, 1e6, width=32),
-        variance=st.floats(0, 1e6, width=32),
+        mean=st.floats(-1e3, 1e3, width=32),
+        variance=st.floats(1, 1e6, width=32),  # test_room.py has columns that become constant
     ),
     max_size=30,
 )

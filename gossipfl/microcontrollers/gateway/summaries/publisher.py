@@ -112,4 +112,4 @@ class ChipSummaries:
         own = [*self._memory.times_s] if self._is_on else []
         chosen = choose_published(self._codec, own, (), CONTENT_MAX)
         topics = topics_of(self._codec, chosen, TOPICS_MAX)
-        self._job.summaries.publish(self._codec.encode(chosen), topics)
+        self._job.summaries.publish(self._codec.encode(chosen), topics, self._codec)

@@ -22,6 +22,7 @@ import trio.testing
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import build_config
 from gossipfl.data.schema import Schema
+from gossipfl.fleet.folding import LISTED_MAX
 from gossipfl.fleet.view import Condition
 from gossipfl.lab.swarm.network import Network
 from gossipfl.lab.swarm.swarm import Swarm, from_files
@@ -149,7 +150,7 @@ LIVE_S = 60
 QUICK_LIVE_S = small(10, 0.3)
 
 _PAINT: Final = "performance.getEntriesByName('first-contentful-paint')[0]?.startTime"
-_COMPLETE: Final = f"document.querySelectorAll('#rows tr').length === {DEVICES}"
+_COMPLETE: Final = f"document.querySelectorAll('#rows tr').length >= {min(DEVICES, LISTED_MAX)}"
 
 
 def measure_page(figures: Figures, quick: bool) -> None:
