@@ -367,3 +367,17 @@ async def test_a_grown_error_outlasts_the_class_of_another_device(
         await until(lambda: all_run(cluster, 2), within_s=15)
         await trio.sleep(10)
         assert (a.status()["growth"], a.status()["accuracy"]) == (before["growth"], 0)
+
+
+@pytest.mark.long
+async def test_no_request_outlives_the_definition_that_answers_it(
+    cluster, autojump_clock, tmp_path
+):
+    """Each new link would carry it, and 64 of them would leave no room for others."""
+    cluster.found_by("a", data=write(tmp_path / "a.csv", "idle", "cutting"), target="state")
+    for name in ("jammed", "blunt", "loose"):
+        cluster.admit(name, data=write(tmp_path / f"{name}.csv", "idle", name))
+    async with cluster.open():
+        await trio.sleep(30)
+        assert len(cluster.operator.manifest.schema.classes) == 5
+        assert not any(each.device.definitions.requests for each in cluster.machines)

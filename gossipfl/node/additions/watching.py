@@ -141,8 +141,10 @@ class RowWatch:
     def _unknown_labels(self) -> dict[tuple[str, str], Counter[str]]:
         """The training rows that are left out, by machine and target. Recordings have them too."""
         unknown = {}
+        # A job outlives its definition for a moment. No later one would end a needless request.
+        newest = self._definitions.manifests()
         for job in (each.context.job for each in self._jobs):
-            if job.manifest is not None and job.manifest.schema.classes:
+            if job.manifest and job.manifest in newest and job.manifest.schema.classes:
                 for machine, rows in job.rows.items():
                     unknown[machine, job.manifest.schema.target[0]] = Counter(rows.unknown)
         return unknown

@@ -21,6 +21,7 @@ from gossipfl.errors import ConfigError, DataError, RemoteProtocolError, StateEr
 from gossipfl.node.device import Device
 from gossipfl.operator.definitions.changes import changes
 from gossipfl.operator.definitions.chips import note_chips, outdated_chips
+from gossipfl.operator.definitions.collecting import Collecting
 from gossipfl.operator.definitions.released_settings import describe_losses
 from gossipfl.operator.definitions.task_list import Task, define, extended, schemas_of, tasks_of
 from gossipfl.operator.directory import Operator
@@ -57,6 +58,13 @@ class Growth:
         self._run = run
         self._next_s: dict[int, float] = {}
         self._refused: dict[int, str] = {}
+        self._collecting = Collecting()
+
+    @property
+    def wait_s(self) -> float:
+        """Seconds until collected requests are due, or infinity."""
+        wait_s = self._collecting.due_s - trio.current_time()
+        return wait_s if wait_s > 0 else math.inf
 
     def classes(self) -> list[str]:
         """The labels of all requests, for the first definition."""
@@ -70,8 +78,10 @@ class Growth:
         if not self._device.definitions.grows:
             return
         self._note_chips()
-        due = [x for x in self._requests() if now_s >= self._next_s.get(x[0].serial, -math.inf)]
-        if not due:
+        requests = [*self._requests()]
+        self._collecting.note_askers({member.serial for member, _ in requests}, now_s)
+        due = [x for x in requests if now_s >= self._next_s.get(x[0].serial, -math.inf)]
+        if not due or now_s < self._collecting.due_s:
             return
         if self._may_be_behind():
             for member, _ in due:
@@ -154,6 +164,7 @@ class Growth:
         members: Sequence[Member],
     ) -> None:
         newest = await define_by_itself(self._operator, self._device, tasks, self._run)
+        self._collecting.note_definition(trio.current_time())
         await self._run(write_private, self._operator.path / SPENT, json.dumps(spent).encode())
         news: list[str] = []
         for old, new in zip(former, tasks, strict=True):

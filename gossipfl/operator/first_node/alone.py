@@ -87,7 +87,8 @@ async def _extend(operator: Operator, device: Device, next_look: NextLook) -> No
             if device.definitions.requests and _runs_beside_founder(operator, device):
                 await trio.sleep(FOUNDER_FIRST_S)
             await growth.extend()
-        await _pause(LOOK_MAX_S, requested, None if device.definitions.requests else looked)
+        pause_s = min(LOOK_MAX_S, growth.wait_s)
+        await _pause(pause_s, requested, None if device.definitions.requests else looked)
 
 
 def _runs_beside_founder(operator: Operator, device: Device) -> bool:
@@ -162,7 +163,7 @@ class Definer:
                 self._tell(device, str(error))
             # A history brings many rows at once.
             row_s = FILE_ROW_S if recorder is None else 0.0 if self._is_empty else recorder.row_s
-            pause_s = min(max(row_s, LOOK_MIN_S), LOOK_MAX_S)
+            pause_s = min(max(row_s, LOOK_MIN_S), LOOK_MAX_S, growth.wait_s)
             await _pause(pause_s, requested, looked if is_calm else None)
 
     async def _look(self, device: Device, offering: Offering, growth: Growth) -> bool:
