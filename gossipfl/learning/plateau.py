@@ -21,12 +21,14 @@ class Plateau:
     """Follows one series of losses, which can be negative.
 
     is_reached: whether the model no longer improves.
-    has_jumped: whether the latest loss was far above the plateau, so there is more to learn.
+    has_jumped: whether the latest loss was far above the plateau.
+    stays_high: whether the one before it was too. Then it is no noise, and there is more to learn.
     """
 
     def __init__(self, gain_min: float = GAIN_MIN) -> None:
         self.is_reached = False
         self.has_jumped = False
+        self.stays_high = False
         self._gain_min = gain_min
         self._window: list[float] = []
         self._lows: deque[float] = deque(maxlen=WINDOWS + 1)
@@ -42,8 +44,11 @@ class Plateau:
         """Add the finite loss of a round. The first one stands in for an unknown untrained loss."""
         if not self._lows and not self._window:
             self._negligible = NEGLIGIBLE * max(abs(loss), untrained_loss)
+        had_jumped = self.has_jumped
         self.has_jumped = self.is_reached and self._exceeds(loss, self._highest, JUMP)
-        self._highest = max(self._highest, loss)
+        self.stays_high = had_jumped and self.has_jumped
+        if self.stays_high or not self.has_jumped:
+            self._highest = max(self._highest, loss)
         self._window.append(loss)
         if len(self._window) == WINDOW_ROUNDS:
             self._end_window()

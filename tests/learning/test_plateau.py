@@ -35,3 +35,11 @@ def test_a_noisy_loss_that_falls_is_progress(scale):
 def test_one_round_shows_a_jump():
     _, jumped = follow([*NOISE, 3.0])
     assert jumped[-1]
+
+
+@pytest.mark.parametrize(("last", "stays_high"), [([3, 3], True), ([3], False), ([3, 1, 3], False)])
+def test_only_the_next_round_confirms_a_jump(last, stays_high):
+    plateau = Plateau()
+    for loss in [*NOISE, *last]:
+        plateau.note(float(loss))
+    assert plateau.stays_high == stays_high

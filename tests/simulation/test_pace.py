@@ -322,3 +322,28 @@ async def test_a_pair_that_stays_linked_does_not_search_anew(
         assert not renewed
         await cluster.cut_power(cluster.devices[0])
         await until(lambda: renewed, within_s=HOUR_S)
+
+
+@pytest.mark.parametrize("has_restarted", [True, False])
+async def test_a_member_that_returns_wakes_others_only_if_it_has_run_apart(
+    autojump_clock, tmp_path, rng, has_restarted
+):
+    cluster = cluster_of(tmp_path, rng, 3)
+    leaver, *others = cluster.devices
+    reasons = set()
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(*cluster.devices)
+        cluster.network.partition([leaver.address], [each.address for each in others])
+        await trio.sleep(900)
+        assert all(each.count("member.died") for each in others)
+        if has_restarted:
+            await cluster.cut_power(leaver)
+            await cluster.start(leaver)
+        cluster.network.heal()
+        for _ in range(1800):
+            await trio.sleep(0.1)
+            reasons.update(map(reason, others))
+        assert leaver.neighbours()
+    assert ("a member has returned" in reasons) != has_restarted
+    assert "a member has joined" not in reasons

@@ -12,7 +12,7 @@ from gossipfl.runtime.progress import Progress
 
 # Rows are news once they have grown by this share. So a steady stream is news ever more seldom.
 GROWTH: Final = 0.2
-# Members that return are news at most once in this time, since a bad link makes them return often.
+# Neighbours that return are news at most once in this time, since a bad link does that often.
 RETURNS_S: Final = 3600.0
 
 
@@ -22,11 +22,12 @@ class News:
     def __init__(self, progress: Progress, peers: Peers, training: LocalTraining) -> None:
         self._progress = progress
         self._members = peers.overlay.members
+        self._mesh = peers.mesh
         self._training = training
         self._seen = training.inputs.seen or 0
         self._samples = training.learner.samples
-        self._known: set[Id] = set()
-        self._living: set[Id] = set()
+        self._serials: dict[Id, int] = {}
+        self._dead: set[str] = set()  # instances
         self._returned_s = -math.inf
 
     def take(self) -> str:
@@ -50,14 +51,36 @@ class News:
     def _take_members(self) -> str:
         if self._members.is_full:  # it is a changing sample of a large cluster
             return ""
-        living = {entry.record.id for entry in self._members if entry.obituary is None}
-        has_joined = bool(living - self._known)
-        has_returned = bool(living - self._living)
-        self._known = {entry.record.id for entry in self._members}
-        self._living = living
+        has_joined = self._take_joined()
+        has_returned = self._take_returned()
         if has_joined:
             return "a member has joined"
         if has_returned and trio.current_time() - self._returned_s >= RETURNS_S:
             self._returned_s = trio.current_time()
             return "a member has returned"
         return ""
+
+    def _take_joined(self) -> bool:
+        """A node stores only some records. So after a start, it meets old members for hours.
+
+        Those were admitted before others that it knows. They count only as neighbours or in crowds.
+        """
+        known = self._serials
+        self._serials = {each.record.id: each.record.certificate.serial for each in self._members}
+        unknown = self._serials.keys() - known.keys()
+        if not unknown:
+            return False
+        if len(unknown) > GROWTH * len(known) or any(map(self._mesh.find, unknown)):
+            return True
+        return max(self._serials.values()) > max(known.values())
+
+    def _take_returned(self) -> bool:
+        """Whether a neighbour has run on while it counted as dead, as behind a partition.
+
+        A member that has started again is quick by itself, and its neighbours take part. If it
+        brings something new, the other nodes notice that in their losses or in its summaries.
+        """
+        dead = self._dead
+        self._dead = {each.record.instance for each in self._members if each.obituary is not None}
+        revived = dead - self._dead
+        return any(neighbour.hello.instance in revived for neighbour in self._mesh)

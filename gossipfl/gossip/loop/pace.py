@@ -1,7 +1,7 @@
 """The pace of a node without `--interval-s`: quick while it learns, quiet once it has learnt.
 
 1. The pause between rounds is short while the loss falls, and doubles once it does not.
-2. News, or a jump of the loss, makes it short again.
+2. News, or a jump of the loss that the next round confirms, makes it short again.
 3. A node also makes a round after every few requests, so it takes part while its neighbours learn.
 4. Rounds are quicker than usual only within a share of the processor.
 
@@ -98,6 +98,7 @@ class LearningPace:
         self._paid_s = -math.inf
         self._rows_tried_s = -math.inf
         self._requests = 0
+        self._checks_jump = False
         self._linked: list[Neighbour] = []
         self._started_s = trio.current_time()
         self._restart(IMPROVES)
@@ -144,7 +145,8 @@ class LearningPace:
             distance = np.linalg.norm(self._mixer.replica.average - self._origin)
             plateau.note(-float(distance))
         is_quiet = self._trickle.pause_s >= self._usual_s
-        if is_quiet and plateau.has_jumped:
+        self._checks_jump = is_quiet and plateau.has_jumped
+        if is_quiet and plateau.stays_high:
             self._restart("the model fits worse than before")
         elif self._is_young() or not plateau.is_reached:
             self._trickle.reset()
@@ -210,6 +212,9 @@ class LearningPace:
                 shortest_s = self._usual_s if self._has_byte_limit else self._trickle.shortest_s
                 await trio.sleep_until(min(due_s, start_s + shortest_s))
                 return
+            if pause_s <= self._trickle.shortest_s:  # waking for each request would gain nothing
+                await trio.sleep_until(due_s)
+                return
             with until_set(progress.stirred, self._mesh.changed):
                 await trio.sleep_until(due_s)
                 return
@@ -220,7 +225,10 @@ class LearningPace:
         pace_probes(self._context, self._peers, min(max(factor, 1.0), SLOWEST_PROBES))
 
     def _is_prompted(self, pause_s: float) -> bool:
-        """Whether one round is due early, for the neighbours or for new rows."""
+        """Whether one round is due early, for a high loss, the neighbours or new rows."""
+        if self._checks_jump:
+            self._checks_jump = False
+            return True
         living = self._mesh.living
         self._linked = [neighbour for neighbour in self._linked if neighbour in living]
         if len(living) > len(self._linked):
