@@ -49,6 +49,15 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "device-costs": {
         "idle": "device_costs.idle:main",
         "light": "device_costs.installation:main",
+        "many": Parts(
+            "Measures README's cluster with many devices.",
+            {
+                "crowd": "device_costs.many.processes:measure_crowd",
+                "day": "device_costs.many.day:measure",
+                "definitions": "device_costs.many.definitions:measure",
+                "node": "device_costs.many.processes:measure_node",
+            },
+        ),
         "network": "device_costs.network:main",
         "owner": Parts(
             "Measures what the owner of a machine notices.",
@@ -218,6 +227,7 @@ ONE_THREAD: Final = (
     "fallback",
     "fleets",
     "gossip",
+    "many",
     "membership",
     "months",
     "nodes",
