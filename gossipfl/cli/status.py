@@ -1,15 +1,16 @@
 """`gossipfl status`: shows the state of a running node."""
 
 import re
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.durations import describe_duration, describe_moment, name_zone
-from gossipfl.cli.output.live_status import live_lines
+from gossipfl.cli.output.live_status import brief_live_lines, live_lines
 from gossipfl.cli.output.machine_status import (
     Lines,
     alarm_lines,
@@ -21,6 +22,7 @@ from gossipfl.cli.output.machine_status import (
 )
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.watching import ask_node
+from gossipfl.common.listing import join_names
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import clean_text
@@ -32,6 +34,9 @@ from gossipfl.learning.quality import CONVERGED, IMPROVES, count_validation_rows
 from gossipfl.microcontrollers.gateway.status import GatewayStatus
 from gossipfl.runtime.state.home import GATEWAY
 from gossipfl.runtime.status_socket import read_answer
+
+if TYPE_CHECKING:
+    from rich.table import Table
 
 CLASS_COMMAND: Final = re.compile(r"`(gossipfl cluster define --categories [^`]+)`")
 FAULTS: Final = ("silent", "alarm")
@@ -59,6 +64,9 @@ _GROUP_STATES: Final = {
 @AS_JSON
 def command(state: Path, as_json: bool) -> None:
     """Show the state, quality and neighbours of the node here.
+
+    A terminal gets one screen. `gossipfl status | more` also has each sensor, each neighbour and
+    the model's details.
 
     If only a gateway runs here, the command shows its devices.
     """
@@ -123,11 +131,13 @@ def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
     from rich.table import Column, Table
     from rich.text import Text
 
-    from gossipfl.cli.output.terminal import UncutTable, make_console
+    from gossipfl.cli.output.terminal import make_console
 
     console = make_console()
     facts = Table.grid(Column(overflow="fold"), Column(overflow="fold"), padding=(0, 2))
-    lines = _facts(status, list((advice or {}).items()))
+    is_brief = sys.stdout.isatty()
+    describe = _brief_facts if is_brief else _facts
+    lines = describe(status, list((advice or {}).items()))
     if zone := name_zone(text for _, text in lines):
         lines.append(("times", f"in {zone}, the zone of this computer"))
     for label, value in lines:
@@ -138,9 +148,17 @@ def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
     for entry in status.watched.problems:
         for command in CLASS_COMMAND.findall(entry.value.advice):  # the table can break its line
             click.echo(f"\nTo add the classes:\n    {clean_text(command)}")
+    if is_brief:
+        console.print(Text("Add `| more` for all details.", "dim"))
+    elif status.neighbours:
+        console.print()
+        console.print(_list_neighbours(status))
+
+
+def _list_neighbours(status: NodeStatus) -> "Table":
+    from gossipfl.cli.output.terminal import UncutTable
+
     rows = status.neighbours
-    if not rows:
-        return
     is_limited = any(row.granted < 1 for row in rows)
     headings = ["neighbour", "address", "exchanges", "last seen", *["changes applied"] * is_limited]
     table = UncutTable(*headings)
@@ -153,8 +171,28 @@ def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
             f"{describe_duration(row.silent_s)} ago",
         )
         table.add_row(*cells, *([f"{row.granted:.0%}"] if is_limited else []))
-    console.print()
-    console.print(table)
+    return table
+
+
+def _brief_facts(status: NodeStatus, advice: Sequence[tuple[str, str]]) -> Lines:
+    """What it learns, how well, with whom, and what to do. Nothing that needs attention is cut."""
+    machines, rest = split_machines(status.watched, is_brief=True)
+    lines = [*machines, *_condition(status, rest, is_brief=True), *_partners(status), ("", "")]
+    if subject := status.job.learns or status.job.description:
+        lines.append(("learns", subject))
+    lines += [(label, text) for label, text in _results(status, rest) if label != "best"]
+    return [*lines, *_budget(status), *advice]
+
+
+def _partners(status: NodeStatus) -> Lines:
+    if not status.neighbours:
+        return []
+    text = join_names([neighbour.name for neighbour in status.neighbours])
+    if not status.job.group:
+        text += f"; {status.job.exchanges:,} exchanges"
+    if limited := [neighbour.name for neighbour in status.neighbours if neighbour.granted < 1]:
+        text += f"; applies only a part of the changes from {join_names(limited)}"
+    return [("neighbours", text)]
 
 
 def _facts(status: NodeStatus, advice: Sequence[tuple[str, str]] = ()) -> Lines:
@@ -167,7 +205,7 @@ def _facts(status: NodeStatus, advice: Sequence[tuple[str, str]] = ()) -> Lines:
     return lines
 
 
-def _condition(status: NodeStatus, watched: MachinesStatus) -> Lines:
+def _condition(status: NodeStatus, watched: MachinesStatus, *, is_brief: bool = False) -> Lines:
     roles = ", ".join(role for role in status.roles if role != "peer")
     named = f"{status.name} ({roles})" if roles else status.name
     title = next((each.title or each.name for each in watched.machines), status.name)
@@ -180,7 +218,7 @@ def _condition(status: NodeStatus, watched: MachinesStatus) -> Lines:
         *alarm_lines(watched),
         *_group(status.job.group),
         *_hindrances(status, watched),
-        *live_lines(watched),
+        *(brief_live_lines(watched) if is_brief else live_lines(watched)),
         ("members", _members(status.members, status.members_out_of_reach)),
         *_no_room(status),
     ]

@@ -62,6 +62,7 @@ class JobStatus:
     own_model_bytes: int | None = None  # of its weights, if exports have that model
     has_tables: bool = False  # whether exports have more than weights and scales
     description: str = ""  # `model` in plain words
+    learns: str = ""  # its targets and its task
 
     def describe_left_out(self) -> str:
         """Which of an app's metrics are not shown and why, or ""."""

@@ -8,7 +8,9 @@ import trio
 from attrs import evolve
 
 from gossipfl import __version__
+from gossipfl.common.listing import NAMES_MAX, first_names, join_names
 from gossipfl.common.systems.memory import peak_bytes
+from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.fleet.groups import group_problem
 from gossipfl.fleet.status import (
@@ -31,6 +33,7 @@ from gossipfl.kernels import engine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.report import report_machines
 from gossipfl.protocol.wire.releases import MODEL, SETTINGS
+from gossipfl.tasks.registry import task_name
 
 
 def report_status(
@@ -169,6 +172,14 @@ def _describe_model(context: JobContext) -> str:
     return context.agreement.describe()
 
 
+def _describe_aim(schema: Schema) -> str:
+    """Such as "state (classification: clogged, fine)"."""
+    task = task_name(schema).replace("_", " ")
+    if schema.classes:
+        task += f": {first_names(schema.classes, NAMES_MAX)}"
+    return f"{join_names(schema.target)} ({task})" if schema.target else task
+
+
 def _job(context: JobContext, model: NodeModel) -> JobStatus:
     progress = context.progress
     manifest = context.job.manifest
@@ -177,6 +188,7 @@ def _job(context: JobContext, model: NodeModel) -> JobStatus:
         manifest=context.agreement.id.hex(),
         model=context.agreement.summary(),
         description=_describe_model(context),
+        learns=_describe_aim(manifest.schema) if manifest else "",
         state=progress.state,
         rounds=model.rounds,
         exchanges=model.mixer.applied,

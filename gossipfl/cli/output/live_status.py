@@ -10,6 +10,8 @@ from gossipfl.fleet.view import AddressView, SensorView
 
 # `--json` has more.
 SENSORS_MAX: Final = 30
+BRIEF_SENSORS: Final = 2
+_NOTHING: Final = "nothing, until exactly one sensor or class fits"
 
 
 def live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
@@ -24,12 +26,26 @@ def live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
         *(("source", _source(each.view, watched)) for each in live.sources),
         *([("missing", f"{count}: {first_names(names, 5)}")] if names else []),
         ("sensors", "\n".join(lines) or "none so far"),
-        *(
-            ("watches", f"{rule}: {name or 'nothing, until exactly one sensor or class fits'}")
-            for rule, name in live.limits.items()
-        ),
+        *(("watches", f"{rule}: {name or _NOTHING}") for rule, name in live.limits.items()),
         ("recording", _recording(live.recording)),
     ]
+
+
+def brief_live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
+    """The same, with one line for all that is well."""
+    if (live := watched.live) is None:
+        return []
+    lost = [source.view for source in live.sources if not source.view.connected]
+    lines = [("source", _source(source, watched)) for source in lost]
+    count, names = missing_sensors(live)
+    if names:
+        lines.append(("missing", f"{count}: {first_names(names, 5)}"))
+    well = [sensor for sensor in live.sensors if sensor.is_recorded and sensor.value is not None]
+    readings = first_names([f"{sensor.name}: {sensor.text}" for sensor in well], BRIEF_SENSORS)
+    if well or not names:
+        lines.append(("sensors", readings or "none so far"))
+    idle = (rule for rule, name in live.limits.items() if not name)
+    return lines + [("watches", f"{rule}: {_NOTHING}") for rule in idle]
 
 
 def missing_sensors(live: LiveStatus) -> tuple[str, list[str]]:

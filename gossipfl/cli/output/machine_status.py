@@ -6,7 +6,7 @@ from typing import Final
 from attrs import evolve
 
 from gossipfl.cli.output.durations import describe_moment
-from gossipfl.cli.output.live_status import live_lines, missing_sensors
+from gossipfl.cli.output.live_status import brief_live_lines, live_lines, missing_sensors
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.status import MachinesStatus, MachineStatus
 from gossipfl.learning.quality import USEFUL_ROUNDS
@@ -27,7 +27,9 @@ _COMMON: Final = ("source", "waits")
 _CHANGE_ADVICE: Final = "no alarm; accept it or name it on the page, or with `gossipfl label`"
 
 
-def split_machines(watched: MachinesStatus) -> tuple[Lines, MachinesStatus]:
+def split_machines(
+    watched: MachinesStatus, *, is_brief: bool = False
+) -> tuple[Lines, MachinesStatus]:
     """The lines of several machines, and the status without them. A single one stays in it."""
     if len(watched.machines) < 2:
         return [], watched
@@ -36,7 +38,7 @@ def split_machines(watched: MachinesStatus) -> tuple[Lines, MachinesStatus]:
         own = evolve(_of_machine(watched, machine.name), machines=[machine], live=machine.live)
         first, *rest = prediction_lines(machine.name, own) or [(machine.name, _count_rows(machine))]
         lines += [first, *silence_lines(own), *rest, *alarm_lines(own), *problem_lines(own)]
-        lines += [*live_lines(own), ("", "")]
+        lines += brief_live_lines(own) if is_brief else [*live_lines(own), ("", "")]
     common = dict.fromkeys(each for each in lines if each[0] in _COMMON)
     lines = [*(each for each in lines if each not in common), *common]
     return lines, _of_machine(watched, None)
