@@ -22,7 +22,7 @@ from tests.manual.pages import anchor_of
 from tests.manual.test_figures import FIGURE, RECORDED
 
 ROOT: Final = Path(__file__).parents[1]
-README_WORDS, GUIDE_WORDS, ALL_GUIDES_WORDS = 950, 1500, 33_000
+README_WORDS, GUIDE_WORDS, ALL_GUIDES_WORDS = 700, 1500, 33_000
 RUNS_MIN: Final = 5  # behind each figure of the README
 README: Final = (ROOT / "README.md").read_text()
 CLAIM: Final = re.compile(r"\[([^\]]*\d[^\]]*)\]\((docs/measurements/[^)]+)\)")
@@ -225,7 +225,7 @@ def test_all_guides_together_are_short():
     assert sum(len(guide.read_text().split()) for guide in GUIDES) <= ALL_GUIDES_WORDS
 
 
-def test_the_readme_takes_two_minutes():
+def test_the_readme_is_short():
     assert len(README.split()) <= README_WORDS
 
 
@@ -242,7 +242,7 @@ def test_figures_of_the_readme_are_those_of_the_measurements(claim, link):
     assert max(runs_of(x, text) for x in lines) >= RUNS_MIN, "measure it again, with --record"
 
 
-def test_the_picture_of_the_readme_has_the_recorded_figures():
+def test_the_picture_of_the_demo_has_the_recorded_figures():
     assert (ROOT / "docs/images/result.svg").read_text() == f"{result.draw()}\n", "scripts/result"
 
 
