@@ -32,6 +32,7 @@ from gossipfl.runtime.context import NO_LINKS
 from gossipfl.runtime.environment import (
     Environment,
     RunBlocking,
+    has_threads,
     run_abandonable,
     run_in_thread,
 )
@@ -57,6 +58,8 @@ from gossipfl.transports.web.transport import WebTransport
 
 # Seconds in which the reply to an owner's answer leaves, before the node stops.
 REPLY_S = 0.2
+# Seconds after the start of an agent until nothing refers to the former one.
+TIDY_S = 10.0
 
 
 class Program(Service, Protocol):
@@ -199,7 +202,8 @@ class Device(OpenedDevice):
             return_unused()
         with trio.CancelScope() as replacing:
             replace = partial(self._cancel_for_another_job, replacing)
-            async with self.listeners.showing(agent), running(replace):
+            tidy = _return_unused_soon if has_threads(self.run_blocking) else None
+            async with self.listeners.showing(agent), running(replace, tidy):
                 await self._run_agent(agent)
         return replacing.cancel_called
 
@@ -223,7 +227,7 @@ class Device(OpenedDevice):
 
     async def _compile(self) -> None:
         """It can take a minute, in which alarms, page and Ctrl-C have to work."""
-        run = run_abandonable if self.run_blocking is run_in_thread else self.run_blocking
+        run = run_abandonable if has_threads(self.run_blocking) else self.run_blocking
         for manifest in self.definitions.manifests():
             await run(compile_model, manifest, self._from_thread())
 
@@ -296,13 +300,12 @@ class Device(OpenedDevice):
     @property
     def watches_files(self) -> bool:
         """Watches are scarce, and a node that always wakes often gains nothing from them."""
-        has_threads = self.run_blocking is run_in_thread
-        return has_threads and self.config.usual_interval_s >= USUAL_INTERVAL_S
+        return has_threads(self.run_blocking) and self.config.usual_interval_s >= USUAL_INTERVAL_S
 
     def make_context(self, extra_links: Mapping[bytes, Scheme] = NO_LINKS) -> JobContext:
         """What the services of a program on this device share.  extra_links: see `JobContext`."""
         config = self.config
-        has_threads = self.run_blocking is run_in_thread  # not in virtual time
+        is_real = has_threads(self.run_blocking)  # not in virtual time
         environment = Environment(
             transport=WebTransport(
                 TcpTransport(self._listen, links_max=self._links_max),
@@ -316,7 +319,7 @@ class Device(OpenedDevice):
             rng=_make_rng(config.seed, self.key.public),
             wall_clock=self.clock,
             interfaces=interfaces,
-            processor_clock=time.process_time if has_threads else lambda: 0.0,
+            processor_clock=time.process_time if is_real else lambda: 0.0,
             watches_files=self.watches_files,
             moved=wait_for_change,
             answer_knock=None if self.custody is None else self.custody.answer,
@@ -411,3 +414,9 @@ def take_join_file(state: Path, join_file: Path) -> None:
     if not isinstance(given, bytes):
         raise ConfigError("this needs a join file, from `gossipfl cluster admit`")
     take_admission(Home(state), given)
+
+
+async def _return_unused_soon() -> None:
+    """A former agent and its rows are a cycle, which a quiet node would not find for hours."""
+    await trio.sleep(TIDY_S)
+    return_unused()

@@ -8,8 +8,9 @@ import trio
 
 from gossipfl.errors import StateError
 from gossipfl.node.device import Device
+from gossipfl.operator.definitions.extending import NextLook, run_extender
 from gossipfl.operator.directory import Operator
-from gossipfl.operator.first_node.alone import run_definer
+from gossipfl.operator.first_node.own_cluster import own_operator
 from gossipfl.operator.members.syncing import DirectorySync
 from gossipfl.runtime.service import running
 
@@ -27,13 +28,25 @@ async def run_duties(directory: Path, device: Device) -> None:
     sync = DirectorySync(operator, device, lambda: device.agent.records() if device.agent else ())
     await sync.look()  # the directory can be an old backup, which must catch up before it signs
     async with (
-        running(partial(run_definer, operator, device, sync.next_look)),
+        running(partial(_define, operator, device, sync.next_look)),
         running(partial(_form_groups, operator, device, sync)),
     ):
         await sync.run(LOOK_S, partial(_wait_for_peers, device), has_events=device.watches_files)
     device.definitions.is_alone = False
     device.definitions.waiting = ""
     device.observer.emit("signing.ended", directory=str(directory))
+
+
+async def _define(operator: Operator, device: Device, next_look: NextLook) -> None:
+    """The device that made the cluster gives it its first model. Any other only extends that."""
+    config = device.config
+    defines = config.may_be_alone or (config.data is not None and device.definitions.definer)
+    if defines and own_operator(device.home) is not None and device.offering is not None:
+        from gossipfl.operator.first_node.alone import Definer  # see `extending.py`
+
+        await Definer(operator, config).run(device, next_look)
+    else:
+        await run_extender(operator, device, next_look)
 
 
 async def _form_groups(operator: Operator, device: Device, sync: DirectorySync) -> None:

@@ -14,6 +14,9 @@ from typing import Any, Final
 # Python's own hash functions. Some distributions leave them out; 3.11 has two modules for SHA-2.
 OWN: Final = ("_md5", "_sha1", "_sha3", "_blake2")
 SHA2: Final = (("_sha2",), ("_sha256", "_sha512"))
+# NumPy, trio and shutil import these, but most nodes never use them. They take 1 MB.
+# Each has the module without which its import fails, as it does in some builds of Python.
+UNUSED: Final = {"idna": "idna", "pickle": "pickle", "bz2": "_bz2", "lzma": "_lzma"}
 _loading: Final = RLock()
 _late: Final[list[ModuleType]] = []
 
@@ -59,6 +62,13 @@ def postpone_openssl() -> None:
         return
     if postpone("ssl") is not None:
         sys.modules["_hashlib"] = None  # type: ignore[assignment]  # its import fails
+
+
+def postpone_unused() -> None:
+    """Must be called before these libraries are imported."""
+    for name, needed in UNUSED.items():
+        if name not in sys.modules and find_spec(needed):
+            postpone(name)
 
 
 def import_asyncio() -> None:

@@ -71,3 +71,21 @@ WebService("http://127.0.0.1/", None)
 print('_ssl' in sys.modules)
 """
     assert output_of(program) == "False"
+
+
+@pytest.mark.long
+def test_masked_arrays_are_loaded_when_the_first_is_made() -> None:
+    program = """
+import numpy as np
+from gossipfl.runtime.late_masks import postpone_masks
+postpone_masks()
+print(np.median(np.unique([1.0, 1.0, 3.0])), 'numpy.ma.core' in sys.modules)
+print(np.nanmedian([[1.0, np.nan]], axis=1), np.ma.is_masked(np.ma.masked_invalid([np.nan])))
+"""
+    assert output_of(program).splitlines() == ["2.0 False", "[1.] True"]
+
+
+@pytest.mark.long
+def test_a_node_beside_the_key_does_not_load_what_defines_models() -> None:
+    program = "import gossipfl.operator.duties; print('gossipfl.tasks.manifests' in sys.modules)"
+    assert output_of(program) == "False"

@@ -18,7 +18,7 @@ from gossipfl.common.systems.processes import raise_file_limit
 from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.errors import GossipFLError
 from gossipfl.node.settings import replaced_lists
-from gossipfl.runtime.late_openssl import postpone_openssl
+from gossipfl.runtime.late_openssl import postpone_openssl, postpone_unused
 from gossipfl.runtime.late_zeroconf import postpone_zeroconf
 from gossipfl.runtime.starting import (
     forget_sources,
@@ -82,8 +82,10 @@ def run_device(
     on_open: called when the device has accepted its settings.
     brought: additional arguments of `Device`.
     """
-    if not any(getattr(settings, name) for name in SOURCES if name != "data"):
+    has_only_data = not any(getattr(settings, name) for name in SOURCES if name != "data")
+    if has_only_data:
         postpone_openssl()
+        postpone_unused()
         if settings.mdns:
             postpone_zeroconf()
     keep_kernels_in(settings.state)
@@ -101,11 +103,14 @@ def run_device(
             from gossipfl.node.device import Device
             from gossipfl.operator.custody import Custody
             from gossipfl.runtime.event_printers import SINKS
+            from gossipfl.runtime.late_masks import postpone_masks
             from gossipfl.runtime.service import running
             from gossipfl.runtime.state.home import Home
             from gossipfl.runtime.state.moving import FORMER, settle_move
             from gossipfl.sources.calls.places import with_calls
 
+        if has_only_data:
+            postpone_masks()
         forget_sources()
         home = Home(settings.state)
         # Other members do without the operator's code, which takes 2 MB.

@@ -185,7 +185,7 @@ def _is_back(home: Home) -> bool:
 
 
 def _has_other_operator(state: Path) -> bool:
-    from gossipfl.operator.first_node.founding import own_operator
+    from gossipfl.operator.first_node.own_cluster import own_operator
 
     home = Home(state)
     return home.admission.exists() and own_operator(home) is None

@@ -70,7 +70,9 @@ class Knocks:
             try:
                 while True:
                     digests = self._own_digests()
-                    changes = [own.changed, self._mesh.changed] if digests else [own.changed]
+                    changes = [own.changed.wait]
+                    if digests:
+                        changes.append(self._mesh.changed.wait)
                     for neighbour in self._mesh:
                         if sent.get(neighbour, b"") != digests and passes_knocks(neighbour):
                             announcement = frame_of(Step(Kind.ANNOUNCE, body=digests))
@@ -78,7 +80,7 @@ class Knocks:
                     sent = dict.fromkeys(self._mesh, digests) if digests else {}
                     if call := own.take_call():
                         self._start_call(call, nursery)
-                    await wait_for_any(*(change.wait for change in changes))
+                    await wait_for_any(*changes)
             finally:
                 self._nursery = None
 

@@ -36,6 +36,7 @@ class SeedFallback:
 
     partners: returns the living neighbours that count, and how many could. None stands for all.
     may_join: whether the node may be a client. Otherwise it visits, so that no seed waits for it.
+    call: is set when `called` returns.
     """
 
     def __init__(self, context: Context, peers: Peers, mixer: Mixer) -> None:

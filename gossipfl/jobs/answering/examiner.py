@@ -252,6 +252,12 @@ class RowExaminer:
         self._figures = record.note_held_out(answers, is_newest=self._basis == "newest")
         self._is_saved = False
 
+    @property
+    def has_rival(self) -> bool:
+        """Whether `report` has a gain to show."""
+        has_compared = self._figures is not None and bool(self._figures.gain.rows)
+        return has_compared or self._own.twin is not None
+
     def report(self, known: Sequence[Claim], *, has_company: bool) -> None:
         """Write the other results into the node's `Progress`, its events and its store.
 
@@ -270,8 +276,7 @@ class RowExaminer:
             classes_from_others_count=len(classes),
             ranges_from_others=tuple(claim.subject for claim in known if not claim.is_class),
         )
-        has_rival = gain.rows or self._own.twin is not None
-        progress.gain = gain if has_rival else None
+        progress.gain = gain if self.has_rival else None
         if progress.gain is not None and gain.rows and gain.verdict != self._verdict:
             self._verdict = gain.verdict
             sentence = describe_gain(progress.gain)

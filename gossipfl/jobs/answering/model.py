@@ -97,6 +97,11 @@ class AnsweringModel:
         return self._former or self._fitted
 
     @property
+    def fixed_in_use(self) -> FixedModel | None:
+        """That of `snapshot`, which also copies the shared model and computes its scale."""
+        return self.fixed if self._releases.in_use is None else None
+
+    @property
     def is_former(self) -> bool:
         """Whether the model from before a restart or a definition still answers."""
         return self._former is not None

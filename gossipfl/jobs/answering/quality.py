@@ -2,11 +2,15 @@
 
 import math
 from collections.abc import Sequence
+from typing import Final
+
+import trio
 
 from gossipfl.cluster.assessing.measuring import can_have_experience
 from gossipfl.cluster.own_models import cluster_decay
 from gossipfl.common.arrays import Vector
 from gossipfl.common.recycling import copy_vector
+from gossipfl.common.systems.memory import return_freed
 from gossipfl.data.transforms.statistics import Moments
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
@@ -23,7 +27,11 @@ from gossipfl.learning.rehearsal.claims import Claim
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.offsets import with_offsets
 from gossipfl.learning.trainer.training import Trainer
+from gossipfl.runtime.environment import has_threads
 from gossipfl.tasks.registry import has_plain_outputs
+
+# Least seconds between two returns of free memory to the system.
+RETURN_S: Final = 5.0
 
 
 class Quality:
@@ -47,6 +55,7 @@ class Quality:
         self._mixer = model.mixer
         self._tested: tuple[object, ...] = ()
         self._known: list[Claim] = []
+        self._returned_s = -math.inf
         self._examiner = None
         rows = rows_of(model.training)
         if rows is not None and answering.own is not None:
@@ -67,34 +76,48 @@ class Quality:
         may_decay = self._rehearsing is None or self._rehearsing.may_decay
         statistics = training.moments.entries() if may_decay else ()
         now = self._moment(may_train=may_train)
-        judged = await self._run_blocking(self._judge, average, statistics)
-        progress.offsets, shared, evaluation = judged
-        training.best.note(evaluation, shared, now.rounds, training.inputs.edition)
-        temperature = evaluation.temperature
-        if (examiner := self._examiner) is not None:
-            evaluation = await self._run_blocking(examiner.examine, shared, now, evaluation)
+        examiner = self._examiner
+
+        def judge() -> tuple[Vector, Vector, Evaluation, Evaluation]:
+            offsets, shared, of_shared = self._judge(average, statistics)
+            of_answers = of_shared if examiner is None else examiner.examine(shared, now, of_shared)
+            return offsets, shared, of_shared, of_answers
+
+        progress.offsets, shared, of_shared, evaluation = await self._run_blocking(judge)
+        training.best.note(of_shared, shared, now.rounds, training.inputs.edition)
+        temperature = of_shared.temperature
         await self._answering.review(average)
         if examiner is not None:
-            examiner.report(await self._test_claims(), has_company=now.has_company)
+            known = await self._test_claims() if examiner.has_rival else []
+            examiner.report(known, has_company=now.has_company)
             if self._answering.fixed is None:  # the answers are those of the shared model
                 temperature = evaluation.temperature
         progress.temperature = temperature
         self._note(evaluation)
         if self._keeper is not None:
             await self._keeper.update(self._rehearsing)
+        self._return_memory()
+
+    def _return_memory(self) -> None:
+        """Fits and saves leave megabytes free. Many nodes in one process use them in turn."""
+        now_s = trio.current_time()
+        is_due = now_s - self._returned_s >= RETURN_S
+        if is_due and self._examiner is not None and has_threads(self._run_blocking):
+            self._returned_s = now_s
+            return_freed()
 
     async def _test_claims(self) -> list[Claim]:
         """Those that hold for the model that answers."""
         claims = () if self._rehearsing is None else self._rehearsing.claims
         if not claims or self._manifest is None:
             return []
-        snapshot = self._answering.snapshot()
+        fixed = self._answering.fixed_in_use
         # The base of a fixed model is replaced with each fit, and no temperature changes an answer.
-        base = None if snapshot.fixed is None else snapshot.fixed.base
+        base = None if fixed is None else fixed.base
         if base is not None and self._tested == (base, claims):
             return self._known
         try:
-            model = snapshot.answering(self._manifest)
+            model = self._answering.snapshot().answering(self._manifest)
         except StateError:  # training has diverged
             return []
         spec = self._manifest.model()

@@ -16,7 +16,7 @@ gives it its first weight.
 """
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 import attrs
@@ -42,6 +42,8 @@ RECENT_SHARE: Final = 0.25
 # With this number, a candidate has to halve the error to get half of the weight.
 TRIAL_ROWS: Final = 6
 
+LoneNetworks = Mapping[Kind, Sequence[Term]]
+
 
 @frozen
 class Change:
@@ -66,6 +68,10 @@ class Ensemble:
     @property
     def operations(self) -> int:
         return sum(model.operations for model in self.models.values())
+
+    @property
+    def lone(self) -> LoneNetworks:
+        return {kind: model.lone for kind, model in self.models.items()}
 
     def outputs(self, rows: ModelRows) -> Floats:
         """f32[kinds, n, outputs], see `OwnModel.outputs`."""
@@ -111,17 +117,17 @@ def fit_ensemble(
     evidence: Evidence,
     *,
     operations: float = math.inf,
-    former: Ensemble | None = None,
+    former: LoneNetworks | None = None,
     elsewhere: Elsewhere = NOWHERE,
     twin: Term | None = None,
 ) -> Ensemble:
     """Fit all candidates, and give those for a new change their first weights. See `fit_own`.
 
-    former: an earlier result for the same rows, whose lone networks are used again.
+    former: of an earlier result for the same rows. They are used again.
     twin: for the inputs of the shared model.
     """
     spec = history.spec
-    lone = {kind: model.lone for kind, model in former.models.items()} if former else {}
+    lone = dict(former or {})
 
     def fit(rows: History, lone_of: Kind) -> OwnModel:
         model = fit_own(

@@ -11,11 +11,16 @@ from gossipfl.common.records import frozen
 from gossipfl.learning.own.history import History
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer import execution
+from gossipfl.learning.trainer.model_rows import ModelRows
 
 STEPS: Final = 2000
 BATCH_MAX: Final = 64
 # A network stops after twice the steps of its best result, and this many more.
 PATIENCE: Final = 100
+# A classifier also stops when the losses of its left-out rows add up to less than this, so that all
+# are right. Fewer rows count as this number.
+SOLVED_LOSS: Final = math.log(2)
+SOLVED_ROWS: Final = 50
 # Between two checks, the steps so far grow by this share, within these limits.
 GROWTH: Final = 1 / 6
 CHECK_STEPS_MIN: Final = 4
@@ -79,6 +84,8 @@ def train_network(
     best = start
     lowest = first = judge.loss(start)
     made = best_at = 0
+    can_be_solved = is_left_out is not None and _shows_each_class(judge, history)
+    solved = SOLVED_LOSS / max(len(judge), SOLVED_ROWS) if can_be_solved else -math.inf
     while made < min(steps_max, 2 * best_at + PATIENCE):
         if run.operations > operations:
             return Network(best, run.operations, is_cut_short=made < STEPS)
@@ -93,7 +100,16 @@ def train_network(
             best = run.mean
             lowest = loss
             best_at = made
+            if loss < solved:
+                break
     return Network(best, run.operations)
+
+
+def _shows_each_class(judge: ModelRows, history: History) -> bool:
+    if judge.spec.loss != "cross-entropy" or judge.weighted:
+        return False
+    classes = history.targets[:, 0].astype(np.int64)
+    return bool(judge.class_counts()[classes].all())
 
 
 def training_operations(forward: int, rows: int) -> int:
@@ -127,6 +143,8 @@ class _Run:
             batch_size=min(settings.batch_size, BATCH_MAX),
         )
         self._plan = history.spec.plan(self._settings.batch_size, weighted=history.rows.weighted)
+        # It is not released, since each plan would keep its memory for the hours until a next fit.
+        self._memory: execution.Memory | None = None
         self._zeros = np.zeros(history.spec.parameters, np.float32)
         self.begin(self._zeros)
 
@@ -196,7 +214,7 @@ class _Run:
         settings = self._settings
         plan = self._plan
         runner = execution.StepRunner(plan, settings.kernel, (rows.features, rows.targets))
-        memory = execution.take_memory(plan)
+        memory = self._memory or execution.take_memory(plan)
         self._parameters, self._moments, _, is_finite = runner.train(
             self._take_settings(len(batches)),
             (self._steps, 0),
@@ -204,8 +222,7 @@ class _Run:
             memory,
             batches,
         )
-        if is_finite:
-            memory.release(plan)
+        self._memory = memory if is_finite else None
         self._steps += len(batches)
         self.operations += training_operations(rows.spec.operations, batches.size) + CALL_OPERATIONS
         return is_finite

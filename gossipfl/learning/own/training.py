@@ -16,7 +16,7 @@ from gossipfl.common.arrays import Floats, Indices, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.disturbance import find_disturbances
-from gossipfl.learning.own.ensemble import Change, Ensemble, Evidence, fit_ensemble
+from gossipfl.learning.own.ensemble import Change, Ensemble, Evidence, LoneNetworks, fit_ensemble
 from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.networks import training_operations
 from gossipfl.learning.own.noise import noise_of
@@ -154,8 +154,8 @@ class OwnTraining:
         self._built_at = 0  # the round of the shared model in the own one
         self._compared_at = 0.0  # the latest round of `_lacks_news`
         self._twin_steps = 0
-        # The fits for the present rows, by the kind of model and the number of its rows.
-        self._former: dict[tuple[str, int], Ensemble] = {}
+        # Of the fits for the present rows, by the kind of model and the number of its rows.
+        self._former: dict[tuple[str, int], LoneNetworks] = {}
         self._release: int | None = None
         self._paid_at = 0.0  # the round that pays for the latest fit
         self._spent = 0
@@ -367,7 +367,7 @@ class OwnTraining:
             elsewhere=Elsewhere(self._drawn(), self._has_gaps, self._teachers()),
             twin=None if twin is None else twin.as_candidate(history, recipe),
         )
-        self._former[key] = ensemble
+        self._former[key] = ensemble.lone
         self._spent += ensemble.operations
         return ensemble
 
@@ -376,7 +376,7 @@ class OwnTraining:
         former = self._former.get(key)
         recipe = self._terms.recipe
         twin = fit_twin(history, recipe, limit, self._twin_steps, evidence=evidence, former=former)
-        self._former[key] = twin.ensemble
+        self._former[key] = twin.ensemble.lone
         self._spent += twin.operations
         return twin
 

@@ -16,7 +16,7 @@ from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces, measure_knots, usual_pieces
 from gossipfl.data.transforms.statistics import Scale, apply
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
-from gossipfl.learning.own.ensemble import Ensemble, Evidence, fit_ensemble
+from gossipfl.learning.own.ensemble import Ensemble, Evidence, LoneNetworks, fit_ensemble
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import translate_inputs
 from gossipfl.learning.own.networks import CALL_OPERATIONS, STEPS, Network, train_network
@@ -146,7 +146,7 @@ def fit_twin(
     steps: int = STEPS,
     *,
     evidence: Evidence | None = None,
-    former: Ensemble | None = None,
+    former: LoneNetworks | None = None,
 ) -> Twin:
     """See `fit_ensemble`.  operations, steps: about the most for the twin's shared model."""
     places, _ = history.sample()

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Final
 
 import numpy as np
@@ -97,12 +98,15 @@ class Coverage:
         """Whether another class of the node has the distribution of these rows f32[n, inputs]."""
         if len(drawn) < ROWS_MIN:
             return False
-        for other in np.flatnonzero(np.bincount(self.sample.targets) >= ROWS_MIN):
-            if other != label and _are_alike(
-                drawn, self.sample.features[self.sample.targets == other]
-            ):
-                return True
-        return False
+        moments = _moments(drawn)
+        others = (own for other, own in self._class_moments.items() if other != label)
+        return any(_are_alike(moments, own) for own in others)
+
+    @cached_property
+    def _class_moments(self) -> dict[int, Exact]:
+        sample = self.sample
+        labels = np.flatnonzero(np.bincount(sample.targets) >= ROWS_MIN).tolist()
+        return {label: _moments(sample.features[sample.targets == label]) for label in labels}
 
     def is_among_own(self, drawn: Floats) -> Flags:
         """bool[n]: the rows f32[n, inputs] that lie where the node's own rows do.
@@ -135,8 +139,10 @@ def _is_beyond(level: Floats, values: Floats | Indices, margin: Exact | float = 
     return bool(((level < values.min(0) - margin) | (level > values.max(0) + margin)).any())
 
 
-def _are_alike(first: Floats, second: Floats) -> bool:
-    means = np.array([rows.mean(0, dtype=np.float64) for rows in (first, second)])
-    deviations = np.array([rows.std(0, dtype=np.float64) for rows in (first, second)])
-    differences = np.maximum(np.ptp(means, axis=0), np.ptp(deviations, axis=0))
-    return bool((differences <= SAME_CLASS * deviations.max(0)).all())
+def _moments(rows: Floats) -> Exact:
+    """f64[2, inputs]: the means, and the deviations."""
+    return np.array([rows.mean(0, dtype=np.float64), rows.std(0, dtype=np.float64)])
+
+
+def _are_alike(first: Exact, second: Exact) -> bool:
+    return bool((np.abs(first - second) <= SAME_CLASS * np.maximum(first[1], second[1])).all())

@@ -20,14 +20,14 @@ from gossipfl.data.transforms.statistics import MomentSet
 from gossipfl.errors import ConfigError, DataError, RemoteProtocolError, StateError
 from gossipfl.node.device import Device
 from gossipfl.operator.definitions.changes import changes
-from gossipfl.operator.definitions.chips import note_chips, outdated_chips
+from gossipfl.operator.definitions.chips import outdated_chips
 from gossipfl.operator.definitions.collecting import Collecting
+from gossipfl.operator.definitions.extending import note_served_chips
 from gossipfl.operator.definitions.released_settings import describe_losses
 from gossipfl.operator.definitions.task_list import Task, define, extended, schemas_of, tasks_of
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.ledger import Member
 from gossipfl.operator.places import NODES, cluster_flag
-from gossipfl.protocol.wire.generation import serves_chip
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.state.home import Home
 
@@ -77,7 +77,7 @@ class Growth:
         now_s = trio.current_time()
         if not self._device.definitions.grows:
             return
-        self._note_chips()
+        note_served_chips(self._operator, self._device)
         requests = [*self._requests()]
         self._collecting.note_askers({member.serial for member, _ in requests}, now_s)
         due = [x for x in requests if now_s >= self._next_s.get(x[0].serial, -math.inf)]
@@ -108,12 +108,6 @@ class Growth:
         # The first device is usually dead, but not always revoked.
         own = self._device.key.public, self._device.definitions.definer
         return any(bytes.fromhex(each.public_key) not in own for each in self._operator.devices)
-
-    def _note_chips(self) -> None:
-        agent = self._device.agent
-        records = (each.record for each in agent.peers.overlay.members) if agent else ()
-        pairs = ((each.instance, each.certificate.public_key) for each in records)
-        note_chips(self._operator, [key.hex() for x, key in pairs if serves_chip(x, key)])
 
     async def _answer(self, due: Sequence[tuple[Member, Additions]], now_s: float) -> list[bytes]:
         """Returns the keys of the members whose requests have to wait, such as for chips."""

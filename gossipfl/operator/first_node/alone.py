@@ -2,7 +2,7 @@
 
 import json
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -20,23 +20,21 @@ from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import Names, find_name, without_unit
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import Outline
-from gossipfl.errors import ConfigError, DataError, StateError, TooFewRows, Untrusted
+from gossipfl.errors import ConfigError, DataError, StateError, TooFewRows
 from gossipfl.node.device import Device
 from gossipfl.node.offering import Offering
-from gossipfl.operator.beside import running_states
 from gossipfl.operator.definitions.changes import WIDENS
+from gossipfl.operator.definitions.extending import NextLook, pause
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.growth import NAMED_MAX, Growth, define_by_itself, name_columns
 from gossipfl.operator.definitions.proposing import Proposal, about
 from gossipfl.operator.definitions.task_list import Task, plan, tasks_of, used_columns
 from gossipfl.operator.directory import ALONE, VIEWER, Operator
-from gossipfl.operator.first_node.founding import has_example, own_operator, with_tasks
+from gossipfl.operator.first_node.founding import has_example, with_tasks
 from gossipfl.operator.first_node.published import can_hide, describe_published
 from gossipfl.operator.places import cluster_flag
 from gossipfl.runtime.environment import run_in_thread
-from gossipfl.runtime.service import wait_for_any
 from gossipfl.runtime.state.decisions import record_decision, recorded_terms
-from gossipfl.runtime.state.home import Home
 
 if TYPE_CHECKING:
     from gossipfl.operator.first_node.from_lessons import LessonModels
@@ -47,9 +45,6 @@ MANY_COLUMNS: Final = 50
 LOOK_MIN_S = 1.0
 LOOK_MAX_S = 10.0
 FILE_ROW_S: Final = 60.0
-# Seconds for which a node leaves requests to the first one on the same computer. Programs look for
-# `definition.made` in that node's log.
-FOUNDER_FIRST_S: Final = 30.0
 # Seconds for which the first definition waits for a history.
 HISTORY_S: Final = 300.0
 # Rows between two automatic definitions. Each doubles the pause, because each restarts the model.
@@ -60,57 +55,6 @@ WIDENS_S: Final = 2 * DAY_S
 RECORDS: Final = "It records, and begins to learn when it has enough rows."
 AWAITS_LESSONS: Final = "It waits for the first lessons from the call `learn`."
 TASK: Final = "task"  # among the decisions
-
-# See `DirectorySync.next_look`. With None, the directory is polled.
-NextLook = Callable[[], trio.Event | None]
-
-
-async def run_definer(operator: Operator, device: Device, next_look: NextLook) -> None:
-    """Define and extend the cluster until cancelled.
-
-    The device that made the cluster gives it its first model. Any other one only extends that.
-    """
-    config = device.config
-    defines = config.may_be_alone or (config.data is not None and device.definitions.definer)
-    if defines and device.offering is not None and own_operator(device.home) is not None:
-        await Definer(operator, config).run(device, next_look)
-    else:
-        await _extend(operator, device, next_look)
-
-
-async def _extend(operator: Operator, device: Device, next_look: NextLook) -> None:
-    growth = Growth(operator, device, device.run_blocking)
-    while True:
-        requested = device.definitions.requested
-        looked = next_look()
-        with suppress(ConfigError, StateError):  # the device asks again, or the operator defines
-            if device.definitions.requests and _runs_beside_founder(operator, device):
-                await trio.sleep(FOUNDER_FIRST_S)
-            await growth.extend()
-        pause_s = min(LOOK_MAX_S, growth.wait_s)
-        await _pause(pause_s, requested, None if device.definitions.requests else looked)
-
-
-def _runs_beside_founder(operator: Operator, device: Device) -> bool:
-    """Whether the node that made the cluster is another one on this computer, and runs."""
-    own = device.home.path.absolute()
-    others = (state for state in running_states(operator) if state.absolute() != own)
-    with suppress(StateError, Untrusted):
-        operators = filter(None, (own_operator(Home(state)) for state in others))
-        return any(each.cluster_id == operator.cluster_id for each in operators)
-    return False
-
-
-async def _pause(pause_s: float, requested: trio.Event, news: trio.Event | None) -> None:
-    """A request ends the pause early.  news: if given, the pause lasts until it is set."""
-    start_s = trio.current_time()
-
-    async def wait_for(event: trio.Event | None, least_s: float) -> None:
-        if event is not None:
-            await event.wait()
-        await trio.sleep_until(start_s + least_s)
-
-    await wait_for_any(partial(wait_for, requested, LOOK_MIN_S), partial(wait_for, news, pause_s))
 
 
 class Definer:
@@ -164,7 +108,7 @@ class Definer:
             # A history brings many rows at once.
             row_s = FILE_ROW_S if recorder is None else 0.0 if self._is_empty else recorder.row_s
             pause_s = min(max(row_s, LOOK_MIN_S), LOOK_MAX_S, growth.wait_s)
-            await _pause(pause_s, requested, looked if is_calm else None)
+            await pause(pause_s, LOOK_MIN_S, requested, looked if is_calm else None)
 
     async def _look(self, device: Device, offering: Offering, growth: Growth) -> bool:
         """Returns whether only a request or a change of the directory calls for another look."""

@@ -15,7 +15,7 @@ from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import open_agreement
 from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.common.addresses import Addresses
-from gossipfl.common.files import read_present, write_private
+from gossipfl.common.files import write_private
 from gossipfl.common.options import flag_of
 from gossipfl.common.paths import expand
 from gossipfl.common.systems import system
@@ -36,6 +36,7 @@ from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.released_settings import as_flags
 from gossipfl.operator.definitions.task_list import Task, define, remember, tasks_of, usual_options
 from gossipfl.operator.directory import CLUSTERS, IN_STATE, PEER, Operator
+from gossipfl.operator.first_node.own_cluster import newest_admission, noted_path, own_operator
 from gossipfl.operator.first_node.published import TEXTS_LEFT_OUT, describe_published
 from gossipfl.operator.first_node.refounding import (
     Continuation,
@@ -44,15 +45,13 @@ from gossipfl.operator.first_node.refounding import (
     task_options_of,
 )
 from gossipfl.operator.places import cluster_flag, suits_usual_place
-from gossipfl.protocol.security.admission import Admission
-from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.protocol.wire.releases import COURSE, GROUPS
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.leaving import agreements_of
-from gossipfl.runtime.state.moving import JOINING, stored_admission, take_admission
+from gossipfl.runtime.state.moving import take_admission
 from gossipfl.runtime.state.protections import check_protections
 from gossipfl.runtime.state.weights_file import write_weights
 from gossipfl.sources.live.drivers import open_driver
@@ -69,7 +68,6 @@ from gossipfl.tasks.draft_options import (
     suited,
 )
 
-PATH_BYTES_MAX: Final = 4096
 _LEARNERS_MIN: Final = {GROUPS: SIZE_MIN, COURSE: MEMBERS_MIN}
 ONLY_FORMER_COLUMNS: Final = (
     "only the former key knows which columns were left out, so the model gains a column only with "
@@ -123,7 +121,7 @@ def open_alone(
 
 def _check_model_options(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
     """Names those that have no effect. Raises OptionError for a protection that is lacking."""
-    admission = _admission(home)
+    admission = newest_admission(home)
     if admission is None or not config.model_options:
         return
     joined = open_agreement(admission)
@@ -221,7 +219,7 @@ def _found(
     grows: bool | None = None,
 ) -> Path:
     """name: of the device.  joined: makes the agreement of the join files for a cluster's name."""
-    path = _noted_path(home)
+    path = noted_path(home)
     if path is None or not (path / "authority.key").exists():
         path = _claim_directory(name) if suits_usual_place(home.path) else home.path / IN_STATE
         write_private(home.own_cluster, bytes(path.absolute()))
@@ -286,7 +284,7 @@ def has_example(config: NodeConfig) -> bool:
 
 def _has_tasks(home: Home, asked: Options) -> bool:
     """Whether the device's cluster has these tasks or began with them, so the options can stay."""
-    admission = _admission(home)
+    admission = newest_admission(home)
     if admission is None:
         return False
     for agreements in ([open_agreement(admission)], agreements_of(home, admission)):
@@ -294,11 +292,6 @@ def _has_tasks(home: Home, asked: Options) -> bool:
         if all(_find_task(tasks, each) for each in split(asked)):
             return True
     return False
-
-
-def _admission(home: Home) -> Admission | None:
-    joining = home.path / JOINING
-    return stored_admission(joining if joining.exists() else home.admission, home.device_key())
 
 
 def _claim_directory(name: str) -> Path:
@@ -314,24 +307,6 @@ def _claim_directory(name: str) -> Path:
             raise StateError(f"cannot create {path}: {error.strerror}; check its owner") from None
         return path
     raise AssertionError
-
-
-def _noted_path(home: Home) -> Path | None:
-    if (home.path / IN_STATE).exists():  # the state directory may have moved
-        return home.path / IN_STATE
-    noted = read_present(home.own_cluster, PATH_BYTES_MAX)
-    return Path(noted.decode(errors="surrogateescape")) if noted else None
-
-
-def own_operator(home: Home) -> Operator | None:
-    """The cluster that this device has created, if the device is in it and its key is here."""
-    path = _noted_path(home)
-    if path is None or not (path / "authority.key").exists():
-        return None
-    admission = _admission(home)
-    operator = Operator(path)
-    is_member = admission is not None and cluster_id_of(admission.authority) == operator.cluster_id
-    return operator if is_member else None
 
 
 def with_tasks(former: Sequence[Task], asked: Options) -> list[Task]:

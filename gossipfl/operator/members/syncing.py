@@ -10,7 +10,6 @@ from gossipfl.data.cursors.files import Stamp
 from gossipfl.errors import GossipFLError
 from gossipfl.node.opened_device import OpenedDevice
 from gossipfl.operator import ledger
-from gossipfl.operator.definitions.task_list import keep_restrictions
 from gossipfl.operator.directory import DAY_S, DEFINITION, Operator
 from gossipfl.operator.members.merging import Signed, merge, merge_release
 from gossipfl.protocol.membership.records import Record
@@ -98,10 +97,11 @@ class DirectorySync:
                 partial(merge_release, self._operator, signed, is_adopted=is_adopted)
             )
         self._merged = state
-        if archive.lost is not None and await device.run_blocking(
-            keep_restrictions, self._operator
-        ):
-            await self._merge_changes()
+        if archive.lost is not None:  # which is rare, and the import takes 2 MB
+            from gossipfl.operator.definitions.task_list import keep_restrictions
+
+            if await device.run_blocking(keep_restrictions, self._operator):
+                await self._merge_changes()
         self._refusal = ""
 
     def _stamps(self) -> list[Stamp | None]:

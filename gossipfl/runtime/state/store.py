@@ -119,8 +119,11 @@ class Store:
         with writing(self._path):
             self._sync_commits(self._outlasts_power_cuts or any(map(has_to_last, items)))
             with self._db:
+                # These two are cached. Python would parse its own anew for each row.
+                self._db.execute("BEGIN")
                 for item in items:
                     self._write_one(item)
+                self._db.execute("COMMIT")
             self._back_up(items)
 
     def write_at_once(self, items: Sequence[Item]) -> bool:

@@ -297,3 +297,17 @@ def test_no_number_of_rows_makes_a_small_advantage_certain(loss, power, hidden):
     losses[:, 0] = 50 ** (1 / power)
     usual, other, *_ = candidates.weigh(losses, 1e-12, 1e9, np.zeros(1, bool)).sum(0)
     assert other / usual == pytest.approx(50 * candidates.mixes[1].prior)
+
+
+def test_a_classifier_stops_when_it_is_sure_of_left_out_rows_of_each_class():
+    rows = classes(200, 0)
+    rows.features[:] = 3 * np.eye(INPUTS)[rows.targets[:, 0].astype(int)]
+    history = History(rows)
+    of_all = history.parts == 0
+    of_some = of_all & (rows.targets[:, 0] > 0)
+    solved, unsure = (
+        train_network(history, rows.spec.initial(0), SETTINGS, is_left_out=left_out)
+        for left_out in (of_all, of_some)
+    )
+    assert rows.judge(solved.parameters).accuracy == 1
+    assert rows.loss(unsure.parameters) < 0.005 < rows.loss(solved.parameters) < 0.02

@@ -159,3 +159,14 @@ def test_devices_that_differ_merge_again_after_training_apart(distance, do_merge
     is_near = np.abs(first.replica.parameters - second.replica.parameters).max() < 0.1
     assert is_near == do_merge
     assert first.exchange.health.doubts(b"peer") != do_merge
+
+
+def test_each_exchange_is_checked_once_at_each_end():
+    ends = first, second = make_pair("anchored")
+    begin(*ends)
+    checked = []
+    second.exchange.health = Health(lambda model: checked.append(model) or 0.0)
+    exchange(first, second)
+    assert len(checked) == 1
+    exchange(second, first)
+    assert len(checked) == 2

@@ -4,6 +4,7 @@ import itertools
 import os
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 from pathlib import Path
@@ -70,6 +71,32 @@ def test_a_start_after_a_power_cut_knows_that_something_was_lost(path):
     assert RUNNING in after_power_cut(path).kept
     store.close()
     assert RUNNING not in after_power_cut(path).kept
+
+
+def test_only_short_rows_in_memory_are_written_at_once(path):
+    store = opened(path)
+    for slow in (row_at(2), model_at(1), Kept("key", 2), Save()):
+        assert not store.write_at_once([row_at(1), slow])
+    assert not store.load().rows
+    assert store.write_at_once([row_at(1)])
+    assert len(store.load().rows) == 1
+    store.close()
+
+
+def test_a_write_at_once_does_not_wait_for_a_reader(path, monkeypatch):
+    monkeypatch.setattr(working, "BUSY_MS", 3_600_000)
+    store = opened(path)
+    assert store.write_at_once([row_at(1)])
+    store.write([row_at(2)])
+    reader = sqlite3.connect(memory_folder.find_folder(path.parent) / path.name)
+    reader.execute("BEGIN")
+    reader.execute("SELECT * FROM journal").fetchall()
+    assert not store.write_at_once([row_at(3)])
+    reader.close()
+    assert len(store.load().rows) == 2
+    store.write([row_at(3)])
+    assert len(store.load().rows) == 3
+    store.close()
 
 
 RUN_FOREVER = """
