@@ -3,7 +3,7 @@
 All start at once, and the day begins half an hour later. In each hour, each device gets new rows,
 and a tenth of the devices are switched off for half an hour. Each does so at a time of its own.
 
-The large fleet can take over an hour. SIGUSR1 ends it after the present virtual hour. Then the same
+This can take hours. SIGUSR1 ends the running fleet after the present virtual hour. Then the same
 hours of both fleets are compared, and scaled to a day.
 """
 
@@ -64,6 +64,7 @@ def measure(figures: Figures, quick: bool) -> None:
         day = simulate(partial(live, train=train, test=test, devices=devices, hours=hours))
         days[devices] = day
         hours = len(day.hours)
+        ENDS_EARLY.clear()
         pooled = _pooled_accuracy(train, test, devices, hours)
         figures.note(f"pooled-{devices}", [pooled], "%")
     figures.note("hours", [hours], "hours")
