@@ -1,6 +1,7 @@
-"""Draws the pages of both devices of `gossipfl demo rooms`, after one has taught the other.
+"""Runs demos, and draws their pages into docs/images. The arguments name the pictures.
 
-.venv/bin/python scripts/picture.py docs/images/page.webp
+fleet: the page of `gossipfl demo wearables` at its end.
+page: both devices of `gossipfl demo rooms`, after one has taught the other.
 """
 
 import base64
@@ -13,9 +14,12 @@ from typing import Final
 import trio
 
 from gossipfl.fleet.view import FleetView
+from gossipfl.lab.swarm.demo import TESTED_ON, run_demo
+from gossipfl.lab.swarm.page import SwarmPage
 from gossipfl.lab.swarm.rooms import PUPIL, TAUGHT, TEACHER, RoomsDemonstration
 from tests.monitoring.page.browser import Tab, open_browser
 
+FLEET_WIDTH = 1280
 WIDTH = 700
 HEIGHT = 940
 GAP = 24
@@ -42,7 +46,7 @@ async def draw_page(tab: Tab, view: FleetView, room: str, file: Path) -> str:
     return f'<div><p>{CAPTIONS[room]}</p><img src="data:image/webp;base64,{picture}"></div>'
 
 
-async def main(picture: Path, directory: Path) -> None:
+async def draw_rooms(picture: Path, directory: Path) -> None:
     send, taught = trio.open_memory_channel[FleetView](1)
 
     def show(view: FleetView, event: str) -> None:
@@ -64,6 +68,22 @@ async def main(picture: Path, directory: Path) -> None:
         nursery.cancel_scope.cancel()
 
 
+async def draw_fleet(picture: Path, directory: Path) -> None:
+    page = SwarmPage(TESTED_ON)
+    with page.served(0):
+        await trio.to_thread.run_sync(run_demo, directory, 0, page)
+        async with open_browser() as tab:
+            await tab.call("Emulation.setScrollbarsHidden", hidden=True)
+            await tab.resize(FLEET_WIDTH, HEIGHT)
+            await tab.open(page.address)
+            await tab.wait("document.querySelector('#errors svg')")
+            await tab.resize(FLEET_WIDTH, await tab.run("document.querySelector('main').offsetTop"))
+            await tab.draw(picture)
+
+
+PICTURES: Final = {"fleet": draw_fleet, "page": draw_rooms}
+
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
-        trio.run(main, Path(sys.argv[1]), Path(folder))
+    for name in sys.argv[1:] or PICTURES:
+        with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
+            trio.run(PICTURES[name], Path(f"docs/images/{name}.webp"), Path(folder))

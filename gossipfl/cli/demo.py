@@ -9,10 +9,12 @@ import click
 from gossipfl.cli.options.shared import given_options, path_option
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.interrupts import treat_signals_as_ctrl_c
+from gossipfl.cli.support.swarm_page import open_page
 from gossipfl.cli.support.tolerant_output import tolerate_lost_readers
 
 if TYPE_CHECKING:
     from gossipfl.lab.swarm.demo import Report
+    from gossipfl.lab.swarm.page import SwarmPage
     from gossipfl.lab.swarm.thermostats import Report as Thermostats
 
 ROOMS = "rooms"
@@ -20,6 +22,7 @@ PUMPS = "pumps"
 CAMERAS = "cameras"
 # The demonstration of earlier releases, which scripts start with options.
 WITH_OPTIONS: Final = "wearables"
+FREE_PORT: Final = 0
 SUBJECTS: Final = {
     ROOMS: "Two processes look after five simulated cold rooms. A fault is named in one room, and "
     "recognised in another.",
@@ -60,6 +63,8 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
     one has two weeks of a simulated home, as recorded by Home Assistant. They are tested with the
     two weeks after.
 
+    Each prints the address of its page. In a terminal, the page stays for ten minutes.
+
     Without NAME, rooms are shown, or wearables if there are options. In a clone, the first run
     also compiles the numerical code, which takes 10 to 15 seconds.
     """
@@ -75,7 +80,14 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
         if name in (ROOMS, PUMPS, CAMERAS):
             _show_machines(name, keep or Path(temporary), seed, as_json=as_json)
             return
-        report = _run(name, keep or Path(temporary), seed)
+        from gossipfl.lab.swarm.demo import TESTED_ON
+
+        tested_on = TESTED_ON if name == "wearables" else ""
+        with open_page(None if as_json else FREE_PORT, tested_on) as page:
+            _print(_run(name, keep or Path(temporary), seed, page), as_json=as_json)
+
+
+def _print(report: "Report | Thermostats", *, as_json: bool) -> None:
     if as_json:
         print_json(report)
     else:
@@ -98,11 +110,11 @@ def _show_machines(name: str, directory: Path, seed: int, *, as_json: bool) -> N
     show_machines(name, directory, seed, as_json=as_json)
 
 
-def _run(name: str, directory: Path, seed: int) -> "Report | Thermostats":
+def _run(name: str, directory: Path, seed: int, page: "SwarmPage | None") -> "Report | Thermostats":
     if name == "thermostats":
         from gossipfl.lab.swarm.thermostats import run_thermostats
 
-        return run_thermostats(directory, seed)
+        return run_thermostats(directory, seed, page=page)
     from gossipfl.lab.swarm.demo import run_demo
 
-    return run_demo(directory, seed)
+    return run_demo(directory, seed, page)

@@ -13,6 +13,7 @@ from gossipfl.cli.options.fields import takes
 from gossipfl.cli.options.headings import APP_SECTION, LEARNING_SECTIONS, START_SECTION
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cli.support.interrupts import treat_signals_as_ctrl_c
+from gossipfl.cli.support.swarm_page import open_page
 from gossipfl.cli.support.tolerant_output import tolerate_lost_readers
 from gossipfl.common.options import Within, switch
 from gossipfl.common.paths import expand
@@ -41,7 +42,7 @@ SECTIONS: Final = {
         *("data", "target", "model", "partition", "group", "test", "topology", "view", "rounds"),
         *("interval_s", "with_seed", "rule"),
     ),
-    "Results": ("baseline", "plot", "json", "report", "keep"),
+    "Results": ("page", "baseline", "plot", "json", "report", "keep"),
     "Network and faults": ("network", "faults"),
     "Secure aggregation": ("secure_aggregation", "group_size"),
     **START_SECTION,
@@ -90,6 +91,13 @@ class SwarmOptions:
         None, "File for the result and the learning curve as JSON; - prints them."
     )
     report: Path | None = setting(None, "HTML file for a report with curves, faults and topology.")
+    page: int | None = setting(
+        None,
+        "Port on this computer for the page of `gossipfl watch`, which shows the nodes learn. In a "
+        "terminal, it stays for ten minutes after the run.",
+        Within(0, 65535),
+        metavar="PORT",
+    )
     baseline: str | None = setting(
         None,
         "Algorithms to simulate afterwards with the same parts of --data, and without faults: "
@@ -183,7 +191,10 @@ def command(
     hosts = nodes + options.with_seed
     network = Network() if options.network == "loopback" else Namespaces(hosts, spec.seed)
     network.check(script)
-    with tempfile.TemporaryDirectory(prefix="gossipfl-") as temporary:
+    with (
+        tempfile.TemporaryDirectory(prefix="gossipfl-") as temporary,
+        open_page(options.page) as page,
+    ):
         directory = expand(options.keep).resolve() if options.keep else Path(temporary)
         work = app_work(nodes, app, spec.seed, cluster, rows.given | spec.given | cluster.given)
         if work is None:
@@ -223,9 +234,10 @@ def command(
             trio.lowlevel.checkpoint,
             script,
             work.server,
+            page,
         )
-    study = baselines.run(result) if baselines else None
-    _write(result, work, study, options)
+        study = baselines.run(result) if baselines else None
+        _write(result, work, study, options)
     if study is not None and study.failed:
         raise click.ClickException("; ".join(map(": ".join, study.failed.items())))
 

@@ -170,7 +170,11 @@ def _watch(
         if inviter is not None:
             inviter.viewer = viewer
         routes = FleetRoutes(
-            viewer, server.token, steering, labelling=viewer.links.labelling
+            viewer,
+            server.token,
+            steering,
+            labelling=viewer.links.labelling,
+            timeline=viewer.timeline,
         ).routes()
         async with trio.open_nursery() as nursery:
             note_guess = guess_reporter(viewer.context.observer)

@@ -146,6 +146,11 @@ class Protection:
         """Whether the item may leave the device as it is."""
         return "plain" in self.rules(item, key)
 
+    def hiding(self, item: Item) -> str:
+        """The names of the measures if the item may not leave as it is, or ""."""
+        names = (MEASURES[measure] for measure in sorted(self.measures))
+        return "" if self.is_plain(item) else " and ".join(names)
+
     def is_released(self, item: Item, key: str = "") -> bool:
         """Whether the owner lets it leave although a measure would hide it."""
         return bool(self.measures) and item in RELEASABLE and (item, key) in self.released

@@ -31,6 +31,7 @@ from gossipfl.fleet.states import (
     judge,
     judge_certificate,
 )
+from gossipfl.fleet.timeline import Timeline
 from gossipfl.fleet.trend import Trend
 from gossipfl.fleet.view import (
     PROBLEMS,
@@ -132,6 +133,7 @@ class Roster:
         # The last member with a link to each unknown device, and when it has reported that.
         self._named: dict[bytes, tuple[Id, float]] = {}
         self.revision = 0
+        self.timeline = Timeline()
 
     def __len__(self) -> int:
         return len(self._devices)
@@ -269,6 +271,7 @@ class Roster:
         if len(left) < len(self._devices):
             for device in self._devices.values():
                 if device.serial in serials - self._excluded:
+                    self.timeline.curves.pop(device.name, None)
                     self._log.emit("link.revoked", peer=device.name)
             self._excluded = serials
             self._devices = left
@@ -293,6 +296,7 @@ class Roster:
             return
         if device.heard_s is None:
             self._log.emit("member.joined", peer=device.name, by=None)
+            self.timeline.mark(signed_s, "joined", device.name)
         if device.heard_s is None or device.heard_s < signed_s:
             device.heard_s = signed_s
             self.revision += 1
@@ -325,7 +329,9 @@ class Roster:
     def _note_life(self, device: Device, now_s: float) -> None:
         if device.heard_s is None:
             self._log.emit("member.joined", peer=device.name, by=None)
+            self.timeline.mark(now_s, "joined", device.name)
         elif device.is_silent:
+            self.timeline.mark(now_s, "back", device.name)
             self._log.emit("member.revived", peer=device.name, by=None)
         self.revision += device.heard_s is None or device.is_silent
         device.heard_s = now_s
@@ -338,6 +344,7 @@ class Roster:
             return
         device.is_silent = True
         self.revision += 1
+        self.timeline.mark(device.heard_s, "silent", device.name)
         self._log.emit("member.died", peer=device.name, by=None)
 
     def silent_among(self, starts: Iterable[bytes]) -> list[Id]:
@@ -358,6 +365,7 @@ class Roster:
         device.vitals = vitals = from_codes(device.codes)
         device.predictions = self._predictions_in(vitals)
         self.revision += 1
+        self.timeline.note(device.name, vitals, now_s)
         value = vitals.loss if vitals.accuracy is None else vitals.accuracy
         value = vitals.error if value is None else value  # microcontrollers report no loss
         if value is not None:

@@ -102,7 +102,7 @@ class OwnFleet:
         self._peers = agent.peers
         self._jobs = agent.jobs
         self._read = agent.vitals_report.read
-        self._history = _History(log)
+        self._history = LogHistory(log)
         self._seen = dict.fromkeys(self._machines, _Seen())
         self._notes: list[Note] = []
         self._words: tuple[str, ...] = ()
@@ -240,7 +240,7 @@ class OwnFleet:
         return [each for each in self._notes if is_known and each.machine in ("", name)]
 
 
-class _History:
+class LogHistory:
     """The notes and the quality in an event log that grows."""
 
     def __init__(self, log: Path) -> None:

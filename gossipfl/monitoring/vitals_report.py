@@ -31,7 +31,7 @@ from gossipfl.protocol.wire.releases import MODEL
 
 # Seconds between two readings of the disk and the battery.
 DEVICE_S: Final = 60.0
-_ACTIVITIES: Final = {
+ACTIVITIES: Final = {
     "settling": Activity.STARTING,
     "waiting": Activity.STARTING,
     "training": Activity.TRAINING,
@@ -107,7 +107,7 @@ class VitalsReport:
         rounds = self._model.mixer.replica.rounds
         living = mesh.living + mesh.central + mesh.apart
         group = progress.group
-        activity = _ACTIVITIES[progress.state]
+        activity = ACTIVITIES[progress.state]
         rests_until = progress.pause.until if progress.pause else None
         if activity is Activity.TRAINING and progress.is_chip("awaited"):
             activity = Activity.RESTING

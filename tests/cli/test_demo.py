@@ -3,11 +3,14 @@
 import shutil
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
+from urllib.request import urlopen
 
 import pytest
 from attrs import evolve
 
 from gossipfl.cli import demo, demo_machines
+from gossipfl.cli.support import swarm_page
 from gossipfl.errors import ConfigError
 from gossipfl.lab.swarm.demo import Proof, Report
 from gossipfl.protocol.security.noise import LINK_PROTOCOL
@@ -72,6 +75,27 @@ def test_chart_and_conclusion_follow_from_the_answers_of_the_nodes(monkeypatch, 
     assert lengths == {"alone": 25, "together": round(50 * own), "shared": 45, "pooled": 50}
     assert conclusion.startswith("With no server and 80 kB")
     assert change in " ".join(conclusion.split())
+
+
+@pytest.mark.parametrize("is_terminal", [False, True])
+def test_the_page_stays_until_ctrl_c_only_in_a_terminal(monkeypatch, run, is_terminal):
+    pages = []
+    answers = []
+
+    def look_and_interrupt(_):
+        with urlopen(pages[0].address) as answer:
+            answers.append(answer.status)
+        raise KeyboardInterrupt
+
+    terminal = SimpleNamespace(isatty=lambda: True)
+    output = SimpleNamespace(isatty=lambda: is_terminal)
+    streams = SimpleNamespace(stdin=terminal, stdout=output, stderr=terminal)
+    monkeypatch.setattr(swarm_page, "sys", streams)
+    monkeypatch.setattr(swarm_page, "time", SimpleNamespace(sleep=look_and_interrupt))
+    monkeypatch.setattr(demo, "_run", lambda *given: pages.append(given[-1]) or REPORT)
+    status, _, errors = run("demo", "wearables")
+    assert (status, answers) == (0, [200] if is_terminal else [])
+    assert f"Watch them learn at {pages[0].address}" in errors
 
 
 def test_a_link_to_a_server_fails_the_demonstration(monkeypatch, run):

@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -23,7 +24,8 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.errors import ConfigError, GossipFLError, PeerError
 from gossipfl.fleet.status import EngineStatus
 from gossipfl.lab.gains.training import answer_alone
-from gossipfl.lab.swarm.evaluation import Evaluator, Scores
+from gossipfl.lab.swarm.evaluation import Evaluator, Scores, percent
+from gossipfl.lab.swarm.page import SwarmPage
 from gossipfl.lab.swarm.run import Convergence, run_swarm
 from gossipfl.lab.swarm.swarm import Swarm, from_files
 from gossipfl.node.model_loading import answered_model
@@ -40,6 +42,7 @@ from gossipfl.transports.tcp import TcpTransport
 WATCH: Final = Path(datasets.__file__).parent / "watch"
 TRAINED_ON: Final = range(1, 9)
 JUDGED_ON: Final = range(9, 11)
+TESTED_ON: Final = "two other people"
 VALIDATION: Final = 0.1
 ROUNDS_MIN: Final = 90
 ROUNDS_MAX: Final = 110
@@ -121,7 +124,7 @@ def make_manifest(seed: int) -> Manifest:
     return manifests.make_manifest("wearables", ModelSpec(seed=seed), like=WATCH / "wearer-1.npz")
 
 
-def run_demo(directory: Path, seed: int) -> Report:
+def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> Report:
     """Run the demonstration in an empty directory. Progress goes to standard error."""
     prepare_window_classifier()  # once, for all nodes
     manifest = make_manifest(seed)
@@ -133,7 +136,7 @@ def run_demo(directory: Path, seed: int) -> Report:
     swarm.link_by_mdns(view=VIEW)
     convergence = Convergence(ROUNDS_MIN, ROUNDS_MAX)
     title = "the shared model of eight wearables, no server"
-    run, models = run_proven(swarm, judge, convergence, INTERVAL_S, seed, title)
+    run, models = run_proven(swarm, judge, convergence, INTERVAL_S, seed, title, page)
     course = attrs.evolve(TrainSpec(seed=seed).plan(manifest), is_shown=False)
 
     def share_right(outputs: Floats | None) -> float:
@@ -148,7 +151,7 @@ def run_demo(directory: Path, seed: int) -> Report:
 
     # Only now, after all nodes have stopped, this process trains on their data.
     parts = [read(file, schema=schema) for file in files]
-    return Report(
+    report = Report(
         mesh=tuple(accuracy(model.as_shared()) for model in models),
         own=tuple(map(accuracy, models)),
         lone=tuple(map(accuracy_alone, parts)),
@@ -156,10 +159,30 @@ def run_demo(directory: Path, seed: int) -> Report:
         exported_bytes=exported_bytes(max(models, key=lambda model: len(model.parameters))),
         **asdict(run, recurse=False),
     )
+    if page is not None:
+        scores = zip(swarm.members, report.mesh, report.lone, strict=True)
+        errors = {node.name: (1 - shared, 1 - lone) for node, shared, lone in scores}
+        page.conclude(conclude(report), errors)
+    return report
+
+
+def conclude(report: Report) -> str:
+    """The sentence above the page's chart."""
+    together = 1 - float(np.mean(report.mesh))
+    alone = 1 - float(np.mean(report.lone))
+    verdict = "helps" if together < alone else "does not help"
+    errors = f"{percent(together)} wrong answers, against {percent(alone)} alone"
+    return f"The cluster {verdict}: {errors}."
 
 
 def run_proven(
-    swarm: Swarm, judge: Scores, convergence: Convergence, interval_s: float, seed: int, title: str
+    swarm: Swarm,
+    judge: Scores,
+    convergence: Convergence,
+    interval_s: float,
+    seed: int,
+    title: str,
+    page: SwarmPage | None = None,
 ) -> tuple[ProvenRun, list[TrainedModel]]:
     """Run the nodes until they have converged. Gather the proof, and the models that answer.
 
@@ -176,7 +199,7 @@ def run_proven(
     started_s = time.monotonic()
     size = manifest.model().parameters
     _, views, (models, doors) = trio.run(
-        run_swarm, swarm, judge, convergence, flags, title, inspect
+        partial(run_swarm, page=page), swarm, judge, convergence, flags, title, inspect
     )
     run = ProvenRun(
         sent_bytes=tuple(view.status.traffic.sent_bytes for view in views),

@@ -29,6 +29,7 @@ from gossipfl.transports.fault_scripts.links import OnLinks
 from gossipfl.transports.fault_scripts.script import QUIET, FaultScript
 
 if TYPE_CHECKING:
+    from gossipfl.lab.swarm.page import SwarmPage
     from gossipfl.lab.swarm.server_scores import ServerScores
 
 T = TypeVar("T")
@@ -78,6 +79,7 @@ async def run_swarm(
     at_end: Callable[[], Awaitable[T]],
     script: FaultScript = QUIET,
     server: "ServerScores | None" = None,
+    page: "SwarmPage | None" = None,
 ) -> tuple[Result, list[View], T]:
     """Start all nodes, observe them until they have converged, and stop them.
 
@@ -100,6 +102,13 @@ async def run_swarm(
                 live.print_line(f"{trio.current_time() - start_s:.1f} s: {event}")
                 recorder.happened(trio.current_time() - start_s, event)
 
+            def show(views: Sequence[View]) -> None:
+                point = recorder.note(trio.current_time() - start_s, views)
+                live.show(views, point)
+                if page is not None:
+                    scores = {node.name: node.score for node in point.nodes}
+                    page.show(swarm, [view.status for view in views], scores)
+
             def warn(text: str) -> None:
                 if recorder.warn(text):
                     report(text)
@@ -116,7 +125,7 @@ async def run_swarm(
                 views = await swarm.views()
                 if not views:  # all running nodes have just been started
                     continue
-                live.show(views, recorder.note(trio.current_time() - start_s, views))
+                show(views)
                 lasting, failing = _troubles(views)
                 for text in lasting + failing:
                     warn(text)
@@ -140,10 +149,12 @@ async def run_swarm(
                     warn(text)
                 for view in (each for each in views if each.status.job.metrics_left_out):
                     recorder.warn(view.status.job.describe_left_out())
-                live.show(views, recorder.note(trio.current_time() - start_s, views))
+                show(views)
             if server is not None:
                 await server.finish()
             nursery.cancel_scope.cancel()
+    if page is not None:
+        page.end()
     result = recorder.finish(views)
     if server is not None:
         warnings = tuple(filter(None, (*result.warnings, server.failure)))

@@ -28,6 +28,7 @@ from gossipfl.data.windows import Windowing
 from gossipfl.lab.gains.training import answer_alone
 from gossipfl.lab.swarm.demo import VALIDATION, ProvenRun, join, run_proven
 from gossipfl.lab.swarm.evaluation import Measure, View, train_alone
+from gossipfl.lab.swarm.page import SwarmPage
 from gossipfl.lab.swarm.run import Convergence
 from gossipfl.lab.swarm.swarm import Swarm, from_files
 from gossipfl.learning.models.layers import GRU
@@ -171,7 +172,11 @@ def make_manifest(like: Path, seed: int) -> Manifest:
 
 
 def run_thermostats(
-    directory: Path, seed: int, homes: int = HOMES, rounds: int = ROUNDS_MAX
+    directory: Path,
+    seed: int,
+    homes: int = HOMES,
+    rounds: int = ROUNDS_MAX,
+    page: SwarmPage | None = None,
 ) -> Report:
     """Run the demonstration in an empty directory. Progress goes to standard error."""
     tables = make_tables(directory / "homes", homes, WEEKS, LATER_WEEKS, seed)
@@ -185,7 +190,7 @@ def run_thermostats(
     )
     convergence = Convergence(min(ROUNDS_MIN, rounds), rounds)
     title = f"{homes} homes, no server"
-    run, models = run_proven(swarm, judge, convergence, INTERVAL_S, seed, title)
+    run, models = run_proven(swarm, judge, convergence, INTERVAL_S, seed, title, page)
     # Only now, after all nodes have stopped, this process reads their training data.
     own = [read(each.history, schema=manifest.schema) for each in tables]
     # Two weeks are little data, so a model overfits. Therefore its best one is kept.

@@ -142,6 +142,8 @@ async def wait_for(viewer: Viewer, holds: Callable[[dict[str, DeviceView]], obje
 
 async def _serve_at(address: str, nursery: trio.Nursery, viewer: Viewer) -> str:
     server = PageServer(address)
-    routes = FleetRoutes(viewer, server.token, labelling=viewer.links.labelling).routes()
+    routes = FleetRoutes(
+        viewer, server.token, labelling=viewer.links.labelling, timeline=viewer.timeline
+    ).routes()
     found: str = await nursery.start(server.serve, routes)
     return found

@@ -9,6 +9,7 @@ import trio
 
 from gossipfl.fleet.fleet import Fleet, Labelling, Steering
 from gossipfl.fleet.metrics import CONTENT_TYPE, write_metrics
+from gossipfl.fleet.timeline import Timeline
 from gossipfl.fleet.view import PROBLEMS
 from gossipfl.monitoring.page.alarm_routes import Obey, alarm_routes
 from gossipfl.monitoring.page.feed import Feed
@@ -27,6 +28,7 @@ from gossipfl.monitoring.page.messages import (
 from gossipfl.monitoring.page.sentence import describe_fleet
 from gossipfl.monitoring.page.static_files import HTML, read_static_files
 from gossipfl.monitoring.page.steering_routes import Accept, acceptance_routes, steering_routes
+from gossipfl.monitoring.page.timeline_routes import timeline_routes
 
 # Seconds between two updates of a browser.
 UPDATE_S: Final = 1.0
@@ -57,6 +59,7 @@ class FleetRoutes:
         outflow: Routes | None = None,
         pictures: Routes | None = None,
         calls: Routes | None = None,
+        timeline: Timeline | None = None,
     ) -> None:
         """token: the server's. steering: what the page can change.
 
@@ -67,6 +70,7 @@ class FleetRoutes:
         curves: the route `/curves`, which only the page of a device has.  answers: its `/answers`.
         outflow: those about what leaves that device.  pictures: those of its cameras.
         calls: those with which its model can be tried.
+        timeline: the errors of a whole fleet over time.
         """
         self._fleet = fleet
         self._update_s = update_s
@@ -80,6 +84,7 @@ class FleetRoutes:
             "outflow": outflow,
             "pictures": pictures,
             "calls": calls,
+            "timeline": timeline_routes(fleet, timeline) if timeline else None,
         }
         can_post = steering or accept or labelling or obey or outflow or pictures
         self._token = token if can_post else ""

@@ -8,6 +8,7 @@ from typing import Final
 import attrs
 import trio
 
+from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.delivery.orders import parse_payload
@@ -31,8 +32,10 @@ from gossipfl.runtime.service import running
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.runtime.status_socket import TIMEOUT_S, Answer, Query
 from gossipfl.tasks.live.registry import live_task
+from gossipfl.tasks.registry import task_of
 
 FLEET: Final = "fleet"
+TIMELINE: Final = "timeline"
 LOOK_S: Final = 1.0
 KEEP_S: Final = 600.0
 # After the start, and after this computer was suspended, devices get this time to be linked.
@@ -65,6 +68,11 @@ class Viewer:
             hides_alarms=not agreement.protection.is_plain("alarms"),
             adds_noise_alone=agreement.adds_noise_alone,
         )
+        self.timeline = self.roster.timeline
+        self.timeline.settled_s = self._wall_clock() + START_S
+        self.timeline.has_target = isinstance(agreement, ForeignManifest)
+        self.timeline.hidden_by = agreement.protection.hiding("scores")
+        self.timeline.restore(context.saved.kept.get(TIMELINE, b""))
         if context.manifests:
             self._note_tasks(context.manifests)
         self.roster.restore(context.saved.kept.get(FLEET, b""))
@@ -205,7 +213,11 @@ class Viewer:
 
     async def _follow(self, definitions: Definitions) -> None:
         """Show and judge the predictions of the newest definition."""
+        known = definitions.ordinal
         while True:
+            if definitions.ordinal != known:
+                known = definitions.ordinal
+                self.timeline.mark(self._wall_clock(), "definition", str(known))
             if definitions.newest is not None and (manifests := definitions.manifests()):
                 self._note_tasks(manifests)
                 self._alarms.note_tasks(manifests)
@@ -214,6 +226,8 @@ class Viewer:
     def _note_tasks(self, manifests: Sequence[Manifest]) -> None:
         found = {each.id[:TASK_BYTES]: live_task(each).targets for each in manifests}
         unshown = explain_unshown(manifests[0])
+        self.timeline.has_target = task_of(manifests[0].schema).is_supervised
+        self.timeline.hidden_by = manifests[0].protection.hiding("scores")
         self.roster.note_tasks({task: each for task, each in found.items() if each}, unshown)
 
     async def _watch(self, nursery: trio.Nursery) -> None:
@@ -286,4 +300,5 @@ class Viewer:
 
     def _keep(self) -> None:
         self.context.journal.put(Kept(FLEET, self.roster.encode()))
+        self.context.journal.put(Kept(TIMELINE, self.timeline.encode()))
         self.context.journal.put(Kept(MEMBERS, self.links.stored_records()))

@@ -98,6 +98,15 @@ async def wait_for_view(tab: Tab, since_s: float, until_s: float) -> None:
     await tab.wait(f"{DRAWN}.every((each, at) => Math.abs(each - {wanted}[at]) < {near_s})")
 
 
+async def test_a_column_without_readings_has_no_chart() -> None:
+    rooms = Rooms()
+    rooms.curves.values[-3000:, 2] = float("nan")
+    async with showing(rooms, "#room1") as tab:
+        shown = await tab.run(text(".stack"))
+        assert "coil" in shown
+        assert "power" not in shown
+
+
 async def test_a_stretch_is_marked_named_corrected_and_withdrawn() -> None:
     rooms = Rooms()
     async with showing(rooms, PAST) as tab:

@@ -13,6 +13,7 @@ import { instant, now, withoutUnit } from "./words.js";
 
 const DAY_S = 86_400;
 const SPAN_MIN_S = 60;
+const YOUNG_S = 600;
 const SPAN_MAX_S = 62 * DAY_S;
 // Pixels of a point. It has its lowest and highest reading, so more points would show little more.
 const POINT_WIDTH = 2;
@@ -227,7 +228,8 @@ export class Curves {
     this.chooseLead();
     if (!isFirst || this.isChosen || data.first_s === null) return;
     // A device that has just begun would have all its rows in the last pixels of a day.
-    if (this.end() - data.first_s < 2 * SPANS_S.Hour) this.look(SPANS_S.Hour);
+    if (this.end() - data.first_s < YOUNG_S) this.look(YOUNG_S);
+    else if (this.end() - data.first_s < 2 * SPANS_S.Hour) this.look(SPANS_S.Hour);
     else if (Math.abs(this.end() - this.view.until_s) > SPANS_S.Hour) this.look(this.span_s);
   }
 
@@ -276,9 +278,14 @@ export class Curves {
     });
   }
 
+  /** Columns without a reading are left out. They stay in a view of the past, which is moved by dragging them. */
+  filledCharts() {
+    return [...this.charts.values()].filter(({ column }) => this.until_s !== null || column.mean.some((value) => value !== null));
+  }
+
   /** The charts in their order, and the leading ones. A band has a curve of its own only if it leads, or on request. */
   chooseCharts() {
-    const curves = [...this.charts.values()];
+    const curves = this.filledCharts();
     const curvesOf = (wanted) => curves.filter(({ column: { name } }) => name === wanted || name === withoutUnit(wanted));
     const leads = new Set([this.opened, ...this.alarming, this.unusual].filter(Boolean).flatMap(curvesOf));
     const spectrograms = [...this.spectrograms.values()];
@@ -294,8 +301,9 @@ export class Curves {
     const curves = charts.filter((chart) => !(chart instanceof Spectrogram));
     this.shown = charts;
     arrange(this.list, charts.map(({ element }) => element));
-    this.rest.hidden = curves.length === this.charts.size;
-    setText(this.rest, `Show all ${this.charts.size} columns`);
+    const filled = this.filledCharts().length;
+    this.rest.hidden = curves.length === filled;
+    setText(this.rest, `Show all ${filled} columns`);
     const stretches = this.stretches.map((each) => ({ ...each, until_s: each.until_s ?? this.end() }))
       .filter(({ since_s, until_s }) => since_s <= view.until_s && until_s >= view.since_s);
     for (const chart of charts) chart.element.classList.toggle("lead", leads.has(chart));

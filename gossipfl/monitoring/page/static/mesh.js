@@ -1,12 +1,12 @@
-// Draws the devices on one circle in the order of their names, and their links.
+// Draws the devices on one circle in the order of their names, and their links. A seed that they exchange with is in the centre.
 
 import { addressOf } from "./address.js";
 import { find, html, prose, setText, svg } from "./elements.js";
 import { offers } from "./server.js";
-import { INVITE } from "./words.js";
+import { INVITE, byName, isCurrent } from "./words.js";
 
 // Pixels: of the circle, which grows with each device, and for a name outside it.
-const RADIUS_MIN = 20;
+const RADIUS_MIN = 56;
 const RADIUS_STEP = 8;
 const RADIUS_MAX = 116;
 const NAME_ROOM = 88;
@@ -25,9 +25,13 @@ let drawn = "";
 
 /** Draws devices and links, if anything has changed since the last call. */
 export function showMesh(devices, selected) {
-  const points = place(devices);
+  const clients = devices.filter((device) => device.mode === "central" && isCurrent(device) && device.condition !== "serving");
+  const seeds = devices.filter(({ name, condition }) => condition === "serving" && clients.some(({ neighbours }) => neighbours.includes(name)));
+  const centre = seeds.length === 1 && devices.length > 2 ? seeds[0].name : null;
+  setText(find("mesh-mode"), clients.length ? `${counted(clients.length, "device")} now exchange${clients.length === 1 ? "s" : ""} through a seed.` : "");
+  const points = place(devices, centre);
   const links = findLinks(points);
-  const state = JSON.stringify([selected, [...points].map(([name, { condition }]) => [name, condition]), links]);
+  const state = JSON.stringify([selected, centre, [...points].map(([name, { condition }]) => [name, condition]), links]);
   if (state === drawn) return;
   drawn = state;
   const count = `${counted(points.size, "device")}, ${counted(links.length, "link")}`;
@@ -42,6 +46,7 @@ export function showMesh(devices, selected) {
     [...points.keys()].map((name) => drawDevice(points, name, selected)),
   );
   picture.classList.toggle("many", points.size > BOLD_MAX);
+  picture.classList.toggle("central", centre !== null);
   find("mesh-picture").replaceChildren(picture);
   highlight(picture, selected);
   picture.addEventListener("pointerover", ({ target }) => {
@@ -52,10 +57,6 @@ export function showMesh(devices, selected) {
 
 function counted(count, noun) {
   return `${count || "no"} ${noun}${count === 1 ? "" : "s"}`;
-}
-
-function byName(a, b) {
-  return a.localeCompare(b, "en", { numeric: true });
 }
 
 /** A node knows only its own links. */
@@ -81,16 +82,16 @@ function frame(points) {
 }
 
 /** The places of all devices, also of neighbours that are no devices of the list. */
-function place(devices) {
+function place(devices, centre) {
   const conditions = new Map(devices.flatMap((device) => device.neighbours.map((name) => [name, "unknown"])));
   for (const device of devices) conditions.set(device.name, device.condition);
   const neighbours = new Map(devices.map((device) => [device.name, device.neighbours]));
-  const names = [...conditions.keys()].sort(byName);
+  const names = [...conditions.keys()].filter((name) => name !== centre).sort(byName);
   const radius = radiusOf(names.length);
   const firstAngle = names.length === 2 ? Math.PI : -Math.PI / 2;
-  return new Map(names.map((name, index) => {
+  return new Map([...names, ...(centre === null ? [] : [centre])].map((name, index) => {
     const angle = (2 * Math.PI * index) / names.length + firstAngle;
-    const point = { angle, x: radius * Math.cos(angle), y: radius * Math.sin(angle) };
+    const point = name === centre ? { angle: Math.PI / 2, x: 0, y: 0 } : { angle, x: radius * Math.cos(angle), y: radius * Math.sin(angle) };
     return [name, { ...point, condition: conditions.get(name), neighbours: neighbours.get(name) ?? [] }];
   }));
 }
@@ -100,7 +101,7 @@ function findLinks(points) {
   for (const [name, { neighbours }] of points) {
     for (const other of neighbours) {
       const pair = [name, other].sort();
-      if (name !== other) found.set(pair.join("\n"), pair);
+      if (name !== other && points.get(other).condition !== "silent") found.set(pair.join("\n"), pair);
     }
   }
   return [...found.values()];
@@ -112,7 +113,8 @@ function drawLink(points, from, to) {
   const straight = 1 - (0.6 * Math.hypot(start.x - end.x, start.y - end.y)) / (2 * RADIUS_MAX);
   const bend = (a, b) => (((a + b) / 2) * straight).toFixed(1);
   const path = `M${start.x.toFixed(1)} ${start.y.toFixed(1)}Q${bend(start.x, end.x)} ${bend(start.y, end.y)} ${end.x.toFixed(1)} ${end.y.toFixed(1)}`;
-  const line = svg("path", { d: path });
+  const line = svg("path", { d: path, class: "link" });
+  line.classList.toggle("to-seed", [start, end].some(({ condition }) => condition === "serving"));
   line.dataset.from = from;
   line.dataset.to = to;
   return line;
@@ -165,7 +167,7 @@ function shorten(name) {
 /** Emphasises one device, its links and its neighbours. */
 function highlight(picture, name) {
   const near = new Set([name]);
-  for (const line of picture.querySelectorAll("path")) {
+  for (const line of picture.querySelectorAll(".link")) {
     const { from, to } = line.dataset;
     const isOwn = from === name || to === name;
     line.classList.toggle("own", isOwn);

@@ -4,6 +4,7 @@ import { addressOf, deviceOf, readAddress } from "./address.js";
 import { setColours } from "./day.js";
 import { showDevice } from "./device.js";
 import { find, html, prose, setText } from "./elements.js";
+import { showExchanges } from "./exchanges.js";
 import { showHeadline, showLoss } from "./headline.js";
 import { focusRow, showList } from "./list.js";
 import { closeForm, showMachine } from "./machine.js";
@@ -12,6 +13,7 @@ import { showMesh } from "./mesh.js";
 import { offerOutflow } from "./outflow.js";
 import { showReward } from "./reward.js";
 import { get, offers } from "./server.js";
+import { readTimeline, showTogether } from "./together.js";
 import { offerTrial } from "./trial.js";
 import { showReleases } from "./steering.js";
 import { setClock } from "./words.js";
@@ -74,6 +76,7 @@ function receive(news) {
   showHeadline(news.headline);
   document.title = `${news.problems ? `(${news.problems}) ` : ""}${news.cluster} – gossipfl`;
   show();
+  if (offers("timeline")) readTimeline();
 }
 
 function show(isLater = false) {
@@ -87,6 +90,7 @@ function show(isLater = false) {
   document.body.classList.toggle("own", isOwn);
   document.body.classList.toggle("single", all.length === 1);
   document.body.classList.toggle("has-device", chosen !== null);
+  document.body.classList.toggle("has-alarm", all.some(({ alarms, fault }) => alarms.length || fault));
   showConditions(members);
   const hasMachines = showMachines(all, chosen?.name, isFound, show, isListed);
   showFolding();
@@ -99,6 +103,8 @@ function show(isLater = false) {
   find(hasMachines ? "sheet" : "nothing").after(find("unshown"));
   showReleases(members);
   showMesh(members, member);
+  showExchanges(members);
+  showTogether(members, ({ name }) => isUnfolded || !folded.has(name));
   showMachine(chosen, words, stretch);
   if (offers("answers")) showReward(members[0]);
   offerTrial(chosen?.name ?? "");
@@ -111,7 +117,7 @@ function show(isLater = false) {
 /** The machine in the address, or the worst one of the device in it. A device's own page always shows one. */
 function choose(all) {
   const { name } = readAddress();
-  if (!devices.has(usual)) usual = offers("curves") || all.length === 1 ? all[0]?.name ?? "" : "";
+  if (!devices.has(usual) || !offers("curves")) usual = offers("curves") || all.length === 1 ? all[0]?.name ?? "" : "";
   const named = devices.get(name || usual) ?? all.find(({ device }) => name && device === name) ?? null;
   if (named?.device === name && name) history.replaceState(null, "", addressOf(named.name));
   find("unknown").hidden = !name || named !== null;

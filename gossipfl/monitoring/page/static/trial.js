@@ -5,6 +5,10 @@ import { call, offers } from "./server.js";
 
 // Milliseconds without a key press before the model is asked.
 const PAUSE_MS = 150;
+// Milliseconds before a device without a model is asked again.
+const RETRY_MS = 5000;
+// Inputs and reasons beyond this number are folded, and classes become a list.
+const SHOWN_MAX = 8;
 const NUMBER = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
 const result = html("div", { id: "trial-answer", "aria-live": "polite" });
 let machine = "";
@@ -13,15 +17,16 @@ let rows = 1;
 let explain = true;
 let timer = 0;
 let newest = 0;
+let retryAt = Infinity;
 
-/** The form is made when it is opened, so a node that is never asked does no work for it. */
+/** Makes the form for a machine, and again when a model that was missing may have come. */
 export function offerTrial(name) {
-  const section = find("trial");
-  section.hidden = !offers("calls");
-  section.ontoggle = () => section.open && open();
-  if (name === machine) return;
+  find("trial").hidden = !offers("calls");
+  if (!offers("calls") || (name === machine && performance.now() < retryAt)) return;
+  if (name !== machine) find("trial-body").replaceChildren();
   machine = name;
-  if (section.open) open();
+  retryAt = Infinity;
+  open();
 }
 
 async function open() {
@@ -30,11 +35,11 @@ async function open() {
   newest += 1;
   clearTimeout(timer);
   result.replaceChildren();
-  find("trial-body").replaceChildren();
   const model = await call("model", { machine });
   if (name !== machine) return;
   if (model.error) {
-    find("trial-body").replaceChildren(html("p", { class: "failed" }, model.error));
+    find("trial-body").replaceChildren(html("p", { class: "quiet" }, model.error));
+    retryAt = performance.now() + RETRY_MS;
     return;
   }
   rows = model.rows;
@@ -44,10 +49,20 @@ async function open() {
   const labels = fields.map(({ input, element }) => html("label", {}, titleOf(input), element));
   const steady = rows > 1 ? ` The model sees these readings in each of its ${rows} rows.` : "";
   const form = html("form", { oninput: askSoon, onsubmit: (event) => event.preventDefault() },
-    html("div", { class: "fields" }, labels),
+    fold(labels, "inputs", (part) => html("div", { class: "fields" }, part)),
     html("p", { class: "quiet" }, `The input that matters most comes first. An empty one counts as missing.${steady}`));
   find("trial-body").replaceChildren(form, result, makeTeaching(model));
   ask();
+}
+
+function fold(items, noun, wrap) {
+  const rest = items.slice(SHOWN_MAX);
+  if (rest.length < 2) return [wrap(items)];
+  return [wrap(items.slice(0, SHOWN_MAX)), html("details", {}, html("summary", {}, `${rest.length} more ${noun}`), wrap(rest))];
+}
+
+function readForm() {
+  return Object.fromEntries(fields.map(({ input, element }) => [input.name, element.value || null]));
 }
 
 function titleOf({ name, unit }) {
@@ -70,10 +85,9 @@ function askSoon() {
 }
 
 async function ask() {
-  const row = Object.fromEntries(fields.map(({ input, element }) => [input.name, element.value || null]));
   newest += 1;
   const number = newest;
-  const answer = await call("predict", {}, { readings: Array(rows).fill(row), explain, machine });
+  const answer = await call("predict", {}, { readings: Array(rows).fill(readForm()), explain, machine });
   if (number !== newest) return;
   if (answer.error) {
     result.replaceChildren(html("p", { class: "failed" }, answer.error));
@@ -98,13 +112,13 @@ function describe(answer) {
     html("p", { class: "trust" }, trust),
   ];
   if (!answer.contributions) return head;
-  const reasons = Object.entries(answer.contributions);
+  const reasons = Object.entries(answer.contributions).sort((a, b) => Math.abs(b[1]) - Math.abs(a[1]));
   const largest = Math.max(...reasons.map(([, size]) => Math.abs(size))) || 1;
   return [
     ...head,
     html("p", { class: "quiet" }, `Usually ${write(answer.baseline)}. The readings change that by:`),
-    html("ul", {}, reasons.map(([name, size]) => html("li", {},
-      html("span", {}, name), makeBar(size / largest), html("span", {}, `${size < 0 ? "−" : "+"}${write(Math.abs(size))}`)))),
+    ...fold(reasons.map(([name, size]) => html("li", {},
+      html("span", {}, name), makeBar(size / largest), html("span", {}, `${size < 0 ? "−" : "+"}${write(Math.abs(size))}`))), "reasons", (part) => html("ul", {}, part)),
   ];
 }
 
@@ -116,23 +130,35 @@ function makeBar(share) {
   return html("span", { class: "reason", "aria-hidden": "true" }, bar);
 }
 
-/** A result is for the readings that the device has stored, and never for those of the form above. */
+/** A result is for the readings of the form, or for those that the device has stored at a time. */
 function makeTeaching({ targets, classes, time_zone }) {
-  const time = html("input", { name: "time", type: "datetime-local", step: 1 });
+  // A window of equal rows has never been measured, so it would be a false lesson.
+  const takesReadings = rows === 1;
+  const time = html("input", { name: "time", type: "datetime-local", step: 1, required: !takesReadings });
+  const timeField = html("div", { class: "fields" }, html("label", { class: "wide" }, `time of the sample (${time_zone ?? "as on the device"})`, time));
+  const earlier = html("details", { ontoggle: () => { if (!earlier.open) time.value = ""; } }, html("summary", {}, "It belongs to an earlier time instead"));
+  if (takesReadings) earlier.append(timeField);
   const values = targets.map((name) => (classes.length ? makeChoice(name, classes, "") : makeField({ name, kind: "number" })));
   const outcome = html("p", { role: "status" });
-  for (const element of [time, ...values]) element.required = true;
-  async function teach() {
-    if (!form.reportValidity()) return;
-    const value = Object.fromEntries(values.map((element) => [element.name, element.value]));
-    const reply = await call("learn", {}, { time: time.value, value, machine });
+  for (const element of values) element.required = true;
+  let taught = "";
+  async function teach(value) {
+    const lesson = { ...(time.value ? { time: time.value } : { readings: readForm() }), value, machine };
+    // A double click teaches once.
+    if (!form.reportValidity() || JSON.stringify(lesson) === taught) return;
+    taught = JSON.stringify(lesson);
+    const reply = await call("learn", {}, lesson);
+    if (reply.error) taught = "";
     outcome.className = reply.error ? "failed" : "";
-    outcome.textContent = reply.error ?? "Stored. The model learns it with the readings of that time.";
+    outcome.textContent = reply.error ?? `Stored. The model learns ${Object.values(value).join(", ")} for the readings ${lesson.time ? "of that time" : "that you tried"}.`;
   }
+  const hasButtons = targets.length === 1 && classes.length > 0 && classes.length <= SHOWN_MAX;
+  const choice = hasButtons
+    ? html("div", { class: "actions" }, classes.map((name) => button(name, () => teach({ [targets[0]]: name }))))
+    : html("div", { class: "fields" }, values.map((element) => html("label", {}, element.name, element)),
+      button("Teach", () => teach(Object.fromEntries(values.map((element) => [element.name, element.value]))), "main"));
   const form = html("form", { id: "teach", onsubmit: (event) => event.preventDefault() },
-    html("h3", {}, "Give it a true result"),
-    html("div", { class: "fields" }, html("label", { class: "wide" }, `time of the sample (${time_zone ?? "as on the device"})`, time),
-      values.map((element) => html("label", {}, element.name, element)), button("Teach", teach)),
-    outcome);
+    html("h3", {}, takesReadings ? "Teach it the true result of these readings" : "Teach it a true result"),
+    takesReadings ? [choice, earlier] : [timeField, choice], outcome);
   return form;
 }

@@ -26,6 +26,8 @@ const UNIT = /\s*[[(][^\])]*[\])]$/;
 // The difference of the server's clock from this one's.
 let ahead_s = 0;
 
+export const byName = new Intl.Collator("en", { numeric: true }).compare;
+
 export function setClock(now_s) {
   ahead_s = now_s - Date.now() / 1000;
 }

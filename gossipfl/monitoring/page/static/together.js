@@ -1,0 +1,143 @@
+// The top of the fleet's page: whether the cluster helps, each device's error over time, and what it has learnt from others.
+
+import { addressOf } from "./address.js";
+import { redrawWith } from "./chart.js";
+import { arrange, find, html, prose, setText } from "./elements.js";
+import { get } from "./server.js";
+import { drawTimeline, writeError } from "./timeline.js";
+import { NONE, byName, isCurrent, percent } from "./words.js";
+
+// Milliseconds between two requests, for each device. The curves of a large fleet are long, and change little.
+const PAUSE_MS = 50;
+// More devices than colours share one.
+const COLOURS = 8;
+const MEASURES = { share: "Wrong answers", error: "Typical error", loss: "Loss" };
+const HIDDEN = "Errors, gains and learnt classes stay on each device, because they describe its rows. Its own page and `gossipfl status` show them there.";
+const EMPTY = "No device has measured its error yet. That needs a model, and rows with a label that it has not learnt from.";
+const UNNAMED = "A device's own page names the classes and ranges that it has learnt only from others. It shares only the number of these classes.";
+const TESTED = "The demo tests with rows that no device has. A real device measures its gain on its own rows, where it can be smaller.";
+const UNKNOWN = { verdict: "too few rows", summary: "not known yet" };
+const SILENT = { verdict: "silent", summary: "does not answer" };
+const rows = new Map();
+let learners = [];
+let listed = [];
+let timeline = null;
+let drawn = "";
+let pointed = "";
+let isReading = false;
+let isOutdated = false;
+
+/** isListed: false for a folded device. */
+export function showTogether(devices, isListed) {
+  learners = devices.filter(({ roles }) => !roles.includes("seed") && !roles.includes("viewer")).sort((a, b) => byName(a.name, b.name));
+  listed = learners.filter(isListed);
+  if (timeline) draw();
+}
+
+/** Reads the curves after news. Only one request is under way. */
+export async function readTimeline() {
+  isOutdated = true;
+  if (isReading) return;
+  isReading = true;
+  while (isOutdated) {
+    isOutdated = false;
+    const { found } = await get("timeline");
+    if (found && !timeline) redrawWith(find("errors"), drawChart, new AbortController().signal);
+    timeline = found ?? timeline;
+    if (found) draw();
+    await new Promise((done) => { setTimeout(done, PAUSE_MS * learners.length); });
+  }
+  isReading = false;
+}
+
+function draw() {
+  const { verdict, curves, measure, tested_on, is_hidden, has_ended } = timeline;
+  place();
+  document.body.classList.toggle("ended", has_ended);
+  setText(find("verdict"), verdict);
+  find("errors").hidden = !curves.length;
+  find("no-errors").hidden = curves.length > 0;
+  find("no-errors").replaceChildren(...prose(is_hidden ? HIDDEN : EMPTY));
+  setText(find("errors-title"), `${MEASURES[measure]} ${tested_on ? `of the shared model on ${tested_on}` : "on each device's own rows"}`);
+  find("key-alone").hidden = !curves.some(({ points }) => points.some(([, , alone]) => alone !== null));
+  drawChart();
+  drawTable();
+}
+
+/** Machines come first in a cluster without a target, and while one of them has an alarm. */
+function place() {
+  const [section, main, { classList }] = [find("together"), document.querySelector("main"), document.body];
+  section.hidden = classList.contains("has-device") || !(timeline.has_target || timeline.curves.length);
+  const leads = !section.hidden && timeline.has_target && !classList.contains("has-alarm");
+  classList.toggle("together-first", leads);
+  if (leads !== (section.nextElementSibling === main)) main[leads ? "before" : "after"](section);
+  if (leads && find("mesh").parentElement !== section) find("learnt").before(find("mesh"));
+  if (!leads && find("mesh").parentElement === section) find("cards").append(find("mesh"));
+}
+
+function colourOf(name) {
+  return learners.length > COLOURS ? "all" : learners.findIndex((each) => each.name === name);
+}
+
+function drawChart() {
+  const width = find("errors").clientWidth;
+  const state = JSON.stringify([width, timeline, learners.length]);
+  if (!width || state === drawn) return;
+  drawn = state;
+  const picture = drawTimeline(timeline, width, colourOf);
+  picture.onpointerover = ({ target }) => point(target.closest(".curve")?.dataset.name ?? "");
+  picture.onpointerleave = () => point("");
+  find("errors-picture").replaceChildren(picture);
+  point(pointed);
+}
+
+/** Emphasises the curves of one device. */
+function point(name) {
+  pointed = name;
+  find("errors").classList.toggle("pointing", name !== "");
+  for (const each of find("together").querySelectorAll(".curve, tbody tr")) each.classList.toggle("pointed", each.dataset.name === name);
+}
+
+function drawTable() {
+  const newest = new Map(timeline.curves.map(({ name, points }) => [name, points.findLast(([, together]) => together !== null)]));
+  find("learnt").hidden = !newest.size;
+  find("learnt").classList.toggle("no-cases", learners.every(({ gain }) => describeLearnt(gain) === NONE));
+  arrange(find("learnt-rows"), listed.map((device) => {
+    const { name, gain } = device;
+    if (!rows.has(name)) rows.set(name, makeRow(name));
+    const row = rows.get(name);
+    const [, together = null, alone = null] = newest.get(name) ?? [];
+    const { verdict, summary } = !isCurrent(device) ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
+    const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), summary, describeLearnt(gain)];
+    texts.forEach((text, column) => setText(row.cells[column + 1], text));
+    row.lastChild.classList.toggle("none", texts.at(-1) === NONE);
+    Object.assign(row.dataset, { colour: colourOf(name), verdict });
+    return row;
+  }));
+  setText(find("learnt-note"), timeline.tested_on ? TESTED : learners.some(({ gain }) => namesIn(gain).length) ? "" : UNNAMED);
+}
+
+/** The gain in the test of a demo. */
+function compare(together, alone) {
+  if (!alone) return UNKNOWN;
+  const saving = 1 - together / alone;
+  return { verdict: saving > 0 ? "gain" : "worse", summary: `${percent(Math.abs(saving))} ${saving > 0 ? "less" : "more"} error` };
+}
+
+function makeRow(name) {
+  const [enter, leave] = [() => point(name), () => point("")];
+  return html(
+    "tr", { role: "row", "data-name": name, onpointerenter: enter, onfocusin: enter, onpointerleave: leave, onfocusout: leave },
+    html("th", { role: "rowheader", scope: "row" }, html("a", { href: addressOf(name) }, name)),
+    ["number", "number quiet", "verdict", "cases"].map((kind) => html("td", { role: "cell", class: kind })),
+  );
+}
+
+function namesIn(gain) {
+  return gain ? [...gain.classes_from_others, ...gain.ranges_from_others] : [];
+}
+
+function describeLearnt(gain) {
+  const count = gain?.classes_from_others_count;
+  return namesIn(gain).join(", ") || (count ? `${count} ${count === 1 ? "class" : "classes"}` : NONE);
+}

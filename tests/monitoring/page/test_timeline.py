@@ -1,0 +1,117 @@
+"""The verdict and the curves at the top of the fleet's page."""
+
+import math
+
+import numpy as np
+import pytest
+from attrs import evolve
+
+from gossipfl.fleet.timeline import POINTS_MAX, Timeline
+from gossipfl.fleet.view import Alarm, Condition
+from gossipfl.fleet.vitals import Vitals
+from gossipfl.learning.verdicts import Gain
+from gossipfl.monitoring.page.fleet_routes import FleetRoutes
+from gossipfl.monitoring.page.timeline_routes import describe_timeline, judge_cluster
+from tests.monitoring.page.browser import PROGRAM, open_browser
+from tests.monitoring.page.client import serving
+from tests.monitoring.page.standin import NOW_S, StandIn, make_device
+
+HOSTILE = "<img src=x>"
+GAIN = Gain(verdict="gain", together=0.1, alone=0.3, is_share=True, classes_from_others_count=2)
+
+
+@pytest.mark.parametrize(
+    ("verdicts", "sentence"),
+    [
+        ([], "It is not known yet whether the cluster helps."),
+        (["too few rows", None], "It is not known yet whether the cluster helps."),
+        (["gain"] * 3, "The cluster helps all 3 devices."),
+        (["gain", None], "The cluster helps 1 of 2 devices; for 1 it is not known yet."),
+        (["gain", "worse"], "The cluster helps 1 of 2 devices, but 1 would do better alone."),
+        (["worse", "no gain"], "Learning alone would be better for 1 of 2 devices."),
+        (["no gain"] * 2, "The cluster makes no clear difference to both devices."),
+    ],
+)
+def test_the_verdict_counts_those_of_the_devices(verdicts, sentence):
+    devices = [make_device("pi", gain=each and Gain(verdict=each)) for each in verdicts]
+    assert judge_cluster(devices, Timeline()) == sentence
+
+
+def test_the_last_gain_of_a_silent_device_does_not_count():
+    silent = make_device("pi", Condition.SILENT, gain=GAIN)
+    assert judge_cluster([silent], Timeline()).startswith("It is not known")
+
+
+def test_a_long_curve_keeps_its_ends_and_the_gap_of_a_restart():
+    before = Timeline()
+    before.note("pi", Vitals(error=9.0), 0)
+    before.mark(0, "back", "pi")
+    timeline = Timeline()
+    timeline.restore(b"damaged")
+    timeline.restore(before.encode())
+    for time_s in range(1, 1001):
+        timeline.note("pi", Vitals(error=1.0), time_s)
+    times, errors, _ = zip(*timeline.curves["pi"].points, strict=True)
+    assert (len(times), times[-1], errors[:3]) == (POINTS_MAX, 1000, (9, None, 1))
+    assert np.diff(times).max() < 2 * 1000 / POINTS_MAX
+    assert timeline.marks == before.marks
+
+
+def test_errors_of_different_measures_never_share_a_chart():
+    timeline = Timeline()
+    for name in "abc":
+        timeline.note(name, Vitals(error=5.0), 1)
+    for name in "ab":
+        timeline.note(name, Vitals(gain=GAIN), 2)
+    shown = describe_timeline(StandIn([*map(make_device, "abc")]).view(), timeline)
+    assert shown["curves"] == [{"name": name, "points": [[2, 10, 30]]} for name in "ab"]
+
+
+def learning_fleet(count: int) -> tuple[StandIn, Timeline]:
+    rng = np.random.default_rng(0)
+    names = [HOSTILE, *(f"pi-{number}" for number in range(1, count))]
+    timeline = Timeline(settled_s=0, has_target=True)
+    timeline.mark(NOW_S - 900, "joined", HOSTILE)
+    timeline.mark(NOW_S - 2000, "definition", "2")
+    for name in names:
+        best = rng.uniform(0.05, 0.2)
+        for step in range(30):
+            gain = evolve(GAIN, together=best + 0.4 * math.exp(-step / (40 * best)))
+            timeline.note(name, Vitals(gain=gain), NOW_S - 90 * (30 - step))
+    devices = [make_device(x, gain=GAIN, neighbours=tuple(rng.choice(names, 2))) for x in names]
+    return StandIn(devices), timeline
+
+
+@pytest.mark.long
+@pytest.mark.skipif(PROGRAM is None, reason="no Chromium is installed")
+async def test_a_large_fleet_is_folded_and_gives_way_to_alarms_and_protections(tmp_path):
+    fleet, timeline = learning_fleet(200)
+    panel = "document.querySelector('#together')"
+    leads = f"{panel}.offsetTop < document.querySelector('main').offsetTop"
+    routes = FleetRoutes(fleet, "", timeline=timeline).routes()
+    async with serving(routes) as (_, port), open_browser() as tab:
+
+        async def reload(name: str) -> str:
+            await tab.open(f"http://127.0.0.1:{port}/?{name}")
+            await tab.wait(f"location.search === '?{name}' && {panel}?.hidden === false")
+            await tab.draw(tmp_path / f"{name}.png")
+            return await tab.run(f"{panel}.innerText")
+
+        await tab.resize(1280, 840)
+        text = await reload("large")
+        assert text.count("2 classes") == 20
+        assert f"{HOSTILE} joined" in text
+        assert "definition 2" in text
+        assert await tab.run(f"{panel}.querySelectorAll('.curve').length") == 200
+        assert await tab.run(leads)
+        timeline.has_target = False
+        await reload("forecasts")
+        assert not await tab.run(leads)
+        timeline.has_target = True
+        timeline.hidden_by = "secure aggregation"
+        text = await reload("protected")
+        assert text.startswith("With secure aggregation, only each device knows")
+        assert "%" not in text
+        fleet.change("pi-1", alarms=(Alarm(rule="hot", since_s=NOW_S),))
+        await tab.wait(f"!({leads})")
+        assert tab.complaints == []
