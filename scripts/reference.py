@@ -53,7 +53,12 @@ and does not help. Further pairs are [not built](#not-built).
 # An owner weighs these before any command has refused them, so the page has their reasons.
 PROTECTIONS = ("--privacy", "--secure-aggregation")
 CONFLICT_SECTIONS = {
-    "impossible": "Each of these other features contradicts those after its colon.",
+    "impossible": (
+        "Each of these other features contradicts those after its colon, within one model. "
+        "So `train` and `simulate` refuse `--anomalies` with `--target` or `--ahead`, while "
+        "`node`, `cluster create` and `cluster define` make [two tasks](../guides/tasks.md) of "
+        "them."
+    ),
     "not built": "These are refused only because no code combines them yet.",
 }
 

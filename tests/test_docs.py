@@ -18,11 +18,12 @@ from gossipfl.cli.main import gossipfl
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.declaration import KINDS
 from scripts import result
-from tests.manual.pages import anchor_of
+from tests.manual.pages import PARTS, anchor_of
 from tests.manual.test_figures import FIGURE, RECORDED
 
 ROOT: Final = Path(__file__).parents[1]
 README_WORDS, GUIDE_WORDS, ALL_GUIDES_WORDS = 700, 1500, 33_000
+CODE_COLUMNS: Final = 82  # longer lines scroll sideways on the site
 RUNS_MIN: Final = 5  # behind each figure of the README
 README: Final = (ROOT / "README.md").read_text()
 CLAIM: Final = re.compile(r"\[([^\]]*\d[^\]]*)\]\((docs/measurements/[^)]+)\)")
@@ -223,6 +224,18 @@ def test_only_one_guide_teaches_clusters_without_a_first_node():
 
 def test_all_guides_together_are_short():
     assert sum(len(guide.read_text().split()) for guide in GUIDES) <= ALL_GUIDES_WORDS
+
+
+def test_code_blocks_of_the_readme_and_its_links_have_a_language_and_fit_the_page():
+    linked = {link.partition("#")[0] for link in LINK.findall(README)}
+    names = ["README.md", *sorted(name for name in linked if name.endswith(".md"))]
+    assert len(names) > 20
+    for name in names:
+        for part in PARTS.finditer((ROOT / name).read_text("utf-8")):
+            if not part["heading"]:
+                assert part["language"], f"{name}: put this into a fence such as ```sh\n{part[0]}"
+                widest = max(part["fenced"].splitlines(), key=len)
+                assert len(widest) <= CODE_COLUMNS, name
 
 
 def test_the_readme_is_short():

@@ -1,17 +1,15 @@
 """The commands and programs of docs/tutorial-files.md, as they are written."""
 
 import json
-import re
 
 import pytest
 import trio
 
 from tests.examples.test_tutorial import Owner
-from tests.manual.pages import DOCS, blocks
+from tests.manual.pages import DOCS, blocks, typed_lines
 
 PAGE = DOCS / "tutorial-files.md"
-TEXT = PAGE.read_text("utf-8").replace("\\\n", "")
-COMMANDS = re.findall(r"(?m)^    ((?:gossipfl|curl) [^#\n]*)", TEXT)
+COMMANDS = typed_lines(PAGE.read_text("utf-8"))
 RECALL_OVER_90 = r"(?m)^working( +\d+){3} +(9\d|100)\.\d ?%"
 
 

@@ -20,10 +20,10 @@ import trio
 from gossipfl.runtime.status_socket import ask
 from tests.equipment.mosquitto import MOSQUITTO, NO_BROKER, free_port
 from tests.equipment.web_hook import WebHook
-from tests.examples.conftest import EXAMPLES
+from tests.manual.pages import DOCS, blocks, is_excerpt, typed_lines
 
-TUTORIAL = (EXAMPLES.parent / "docs" / "tutorial.md").read_text("utf-8").replace("\\\n", "")
-COMMANDS = re.findall(r"(?m)^    (gossipfl .*)$", TUTORIAL)
+PAGE = DOCS / "tutorial.md"
+COMMANDS = [x for x in typed_lines(PAGE.read_text("utf-8")) if x.startswith("gossipfl ")]
 PORTS = "7411", "7412", "7413", "7480", "8080", "8081", "8082"
 PATIENCE_S = 1800.0  # the open door can take 22 minutes, and its message two more
 
@@ -97,6 +97,27 @@ async def until(holds: Callable[[], object]) -> None:
     with trio.fail_after(PATIENCE_S):
         while not holds():  # noqa: ASYNC110
             await trio.sleep(1)
+
+
+def without_readings(table: str) -> str:
+    return re.sub(r"(?<= )(-?[\d.]+|on|off)(?= )", "0", table)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(MOSQUITTO is None, reason=NO_BROKER)
+async def test_the_rooms_have_the_sensors_that_the_page_shows(folder, environment):
+    (shown,) = (without_readings(x.text) for x in blocks(PAGE) if x.language == "text")
+    async with trio.open_nursery() as nursery:
+        owner = Owner(folder, environment, nursery)
+        await owner.start("rooms", [sys.executable, "cold_rooms.py"])
+        await owner.logged("rooms", "Five cold rooms")
+        for listen_s in 12, 30, 120:  # on a busy computer, a sensor can be late
+            owner.left = COMMANDS[:1]
+            printed = without_readings(await owner.type(f"--for {listen_s}"))
+            if is_excerpt(shown, printed):
+                break
+        nursery.cancel_scope.cancel()
+    assert is_excerpt(shown, printed), printed
 
 
 @pytest.mark.long

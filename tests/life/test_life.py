@@ -18,6 +18,7 @@ from tests.life import events
 from tests.life.computers import Computer, Site
 from tests.life.events import EXCHANGED, invite, join
 from tests.loopback.computers import until
+from tests.manual.pages import typed_lines
 
 PAGE = Path(__file__).parents[2] / "docs/guides/life.md"
 # Later events meet what earlier ones have left: an old backup, a far site, a chip.
@@ -33,9 +34,9 @@ def read_commands() -> dict[str, list[str]]:
     commands = {}
     for section in PAGE.read_text().split("\n## ")[1:]:
         heading, _, text = section.partition("\n")
-        lines = re.findall(r"(?m)^    (gossipfl [^#\n]*)", text)
+        lines = typed_lines(text.partition("```console")[0])  # tests/manual runs those examples
         assert lines, f"{heading} has no commands"
-        commands[heading.lower()] = [line.strip() for line in lines]
+        commands[heading.lower()] = lines
     return commands
 
 

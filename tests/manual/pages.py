@@ -60,8 +60,24 @@ def blocks(page: Path) -> Iterator[Block]:
             yield Block(section, part["language"], part["fenced"])
 
 
+def join_continued(text: str) -> str:
+    """Joins each line that ends with a backslash to the next one."""
+    return re.sub(r" *\\\n *", " ", text)
+
+
+def typed_lines(markdown: str) -> list[str]:
+    """The commands of all `sh` and `console` blocks, without comments."""
+    lines = []
+    for part in PARTS.finditer(markdown):
+        if part["language"] == "sh":
+            lines += join_continued(part["fenced"]).splitlines()
+        elif part["language"] == "console":
+            lines += [command.line for command in commands(part["fenced"])]
+    return [line.partition(" # ")[0].strip() for line in lines if not line.startswith("#")]
+
+
 def commands(console: str) -> list[Command]:
-    before, *parts = re.split(r"(?m)^\$ ", console.replace("\\\n", " "))
+    before, *parts = re.split(r"(?m)^\$ ", join_continued(console))
     assert not before, f"a console block begins with a command: {before}"
     return [Command(*part.partition("\n")[::2]) for part in parts]
 

@@ -29,6 +29,7 @@ from tests.operator.scan import images
 NOON: Final = datetime(2026, 12, 24, 12)
 RATE_HZ: Final = 12_000
 ON_LOOPBACK: Final = {"listen": "127.0.0.1:0", "mdns": False, "interval_s": 0.02}
+UNHURRIED: Final = ON_LOOPBACK | {"interval_s": 0.5}
 
 
 class Reader(NamedTuple):
@@ -88,6 +89,42 @@ def running_saw(reader: Reader, **settings: Any) -> gossipfl.Node:
     write_log("saw.csv", "ampere,state", rows)
     cluster = "workshop --like saw.csv --target state"
     return start_node(reader, "saw", cluster, data="saw.csv", **settings)
+
+
+def workshop_files(_: Reader) -> None:
+    """Runs the first program of the first tutorial."""
+    program, _ask = (x.text for x in blocks(DOCS / "tutorial-files.md") if x.language == "python")
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def first_device(reader: Reader, **settings: Any) -> gossipfl.Node:
+    """The tutorial's saw makes a cluster, on a computer with the name pi."""
+    workshop_files(reader)
+    reader.patch.setattr(socket, "gethostname", lambda: "pi")
+    node = gossipfl.Node(data="saw.csv", target="state", **UNHURRIED, **settings)
+    return reader.stack.enter_context(node)
+
+
+def workshop(reader: Reader) -> None:
+    invitation = first_device(reader, state="saw").invite(2)
+    for name in "drill", "lathe":
+        node = gossipfl.Node(join=invitation, data=f"{name}.csv", state=name, **UNHURRIED)
+        reader.stack.enter_context(node)
+
+
+def invited_batch(reader: Reader) -> None:
+    first_device(reader)
+    reader.type_in("gossipfl cluster invite --devices 200 --valid 30d --no-mdns")
+
+
+def running_dryer(reader: Reader) -> None:
+    make_it_noon(reader)
+    flow, pressure, noise = np.random.default_rng(0).normal([8, 2, 0], [1, 0.2, 0.2], (600, 3)).T
+    rows = np.column_stack([flow, pressure, 8 + 2 * flow + pressure + noise])
+    write_log("dryer.csv", "flow,pressure,moisture", rows.round(2).tolist())
+    reader.stack.enter_context(gossipfl.Node(data="dryer.csv", target="moisture", **UNHURRIED))
+    program = next(x.text for x in blocks(DOCS / "guides/calls.md") if x.language == "python")
+    Path("ask.py").write_text(program)
 
 
 def audited_saw(reader: Reader) -> None:
@@ -222,6 +259,12 @@ def firmware_with_password(_: Reader) -> None:
     Path("firmware.bin").write_bytes(bytes(9 * 4096) + stored)
 
 
+def cluster_with_shed(reader: Reader) -> None:
+    workshop_files(reader)
+    reader.type_in("gossipfl cluster create home --like saw.csv --target state")
+    admit(reader, "attic", "shed")
+
+
 def group_of_four(reader: Reader) -> None:
     like = DOCS.parent / "examples/readings.csv"
     reader.type_in(
@@ -253,14 +296,18 @@ PREPARATIONS: Final[dict[str, Callable[[Reader], object]]] = {
     "guides/alarms.md#send-a-test-message": refusing_service,
     "guides/anomaly-detection.md#on-one-computer": pump_logs,
     "guides/audit.md#audit": audited_saw,
+    "guides/calls.md#in-python": running_dryer,
     "guides/devices.md#check-a-device": running_saw,
     "guides/devices.md#the-journal": journal,
     "guides/forecasting.md#accuracy": home_power,
     "guides/forecasting.md#forecasting-with-prediction-intervals": home_power,
     "guides/labels.md#name-a-fault": running_rooms,
+    "guides/life.md#revoke": cluster_with_shed,
+    "guides/one-image.md#invite-the-batch": invited_batch,
     "guides/plugins.md#a-task": model_of_a_plugin,
     "guides/predictions.md#confidence-threshold": partial(running_pump, newest=4.0, sure=90),
     "guides/predictions.md#out-of-range-inputs": partial(running_pump, newest=29.0),
+    "guides/privacy.md#differential-privacy": partial(first_device, privacy="epsilon=3"),
     "guides/quality.md#recall-of-each-class": running_pump,
     "guides/secret-scanning.md#secret-scanning": firmware_with_password,
     "guides/secure-aggregation.md#add-replace-and-remove-devices": group_of_four,
@@ -271,4 +318,6 @@ PREPARATIONS: Final[dict[str, Callable[[Reader], object]]] = {
     "guides/thermostat.md#5-get-the-next-setpoint": lambda reader: thermostat(
         reader, "gossipfl data", "gossipfl train"
     ),
+    "tutorial-files.md#1-make-three-files": workshop_files,
+    "tutorial-files.md#4-see-what-the-drill-has-learnt": workshop,
 }

@@ -17,10 +17,12 @@ import pytest
 
 from gossipfl.fleet.notes.sentences import SENTENCES
 from tests.cli.test_invite import PATIENCE_S, node, patient_queries, rows  # noqa: F401
-from tests.manual.pages import DOCS, blocks
+from tests.manual.pages import DOCS, blocks, join_continued
 
 INVITE, CARD, CONTAINERFILE, CONTAINER, MEND = (
-    block.text for block in blocks(DOCS / "guides/one-image.md")
+    join_continued(block.text).strip()
+    for block in blocks(DOCS / "guides/one-image.md")
+    if block.language != "console"
 )
 YEAR_S = 365 * 86_400
 BOOT = """

@@ -7,6 +7,7 @@ running node, add the section to `PREPARATIONS` in `preparations.py`. A failure 
 import re
 import shlex
 import subprocess
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -36,7 +37,7 @@ NOT_PRODUCED: Final = {
     "guides/microcontrollers.md#check-your-board": "a board's serial monitor",
     "guides/models.md#own-models": "a node of a cluster, after minutes of learning",
     "guides/privacy.md#new-rows-bring-new-budget": "a device after several batches",
-    "tutorial.md#1-start-the-rooms": "live readings from a broker",
+    "tutorial.md#1-start-the-rooms": "needs a broker: tests/examples compares it",
 }
 # The first words of indented blocks, which have only commands.
 PROGRAMS: Final = {
@@ -48,13 +49,20 @@ PROGRAMS: Final = {
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these
 # sections are those of compiled code with 256-bit vectors. Other processors compare the words.
 DEPEND_ON_ROUNDING: Final = {
+    "guides/compare.md#together-or-alone",
+    "guides/seeds.md#fewer-bytes",
     "guides/simulation.md#simulation",
     "guides/simulation.md#compare-algorithms",
     "measurements/traffic.md#gossip-and-fedavg",
 }
 ROUNDS_ALIKE: Final = not (DISABLED or MISSING) and fitting()[:1] == ("x86-64-v3",)
-NUMBER: Final = re.compile(r"\d+(\.\d+)?")
-PATIENCE_S: Final = 60.0
+# Real nodes learn together here, so only the words are compared. tests/examples checks the recall.
+DEPEND_ON_TIMING: Final = {"tutorial-files.md#4-see-what-the-drill-has-learnt"}
+# A number, or a verdict of `compare` that follows from numbers.
+FIGURE: Final = re.compile(r"\d+(\.\d+)?|(?<=%  )(no gain|gain|worse|unclear)")
+# A node that has just started needs some rounds. Pages show the answers that then last.
+ASKS_A_NODE: Final = re.compile(r"gossipfl status.*|.* --state drill|python ask\.py")
+PATIENCE_S: Final = 180.0
 
 
 def sessions() -> dict[str, list[Command]]:
@@ -87,15 +95,24 @@ def test_commands_print_what_the_manual_shows(
 ) -> None:
     def type_in(line: str, shown: str = "") -> str:
         program, *arguments = shlex.split(line, comments=True)
+        may_be_early = ASKS_A_NODE.fullmatch(line)
         if program != "gossipfl":
-            return subprocess.check_output([program, *arguments], text=True)
-        status, output, errors = run(*arguments)
-        assert status in (0, 1) or shown.startswith("gossipfl: "), errors  # 1 reports a finding
+            command = [sys.executable if program == "python" else program, *arguments]
+            done = subprocess.run(command, capture_output=True, text=True, check=not may_be_early)
+            return done.stderr + done.stdout
+        with pytest.MonkeyPatch.context() as terminal:
+            if arguments[0] == "status":  # a pipe would get more rows than the reader sees
+                terminal.setattr(sys.stdout, "isatty", lambda: True)
+                terminal.setenv("TERM", "dumb")
+                terminal.setenv("COLUMNS", "80")
+            status, output, errors = run(*arguments)
+        may_fail = may_be_early or shown.startswith("gossipfl: ")
+        assert status in (0, 1) or may_fail, errors  # 1 reports a finding
         return errors + output
 
     def agrees(shown: str, printed: str) -> bool:
-        if section in DEPEND_ON_ROUNDING and not ROUNDS_ALIKE:
-            return is_excerpt(NUMBER.sub("0", shown), NUMBER.sub("0", printed))
+        if section in DEPEND_ON_TIMING or (section in DEPEND_ON_ROUNDING and not ROUNDS_ALIKE):
+            return is_excerpt(FIGURE.sub("0", shown), FIGURE.sub("0", printed))
         return is_excerpt(shown, printed)
 
     with pytest.MonkeyPatch.context() as patch, ExitStack() as stack:
@@ -105,8 +122,7 @@ def test_commands_print_what_the_manual_shows(
         if prepare := PREPARATIONS.get(section):
             prepare(Reader(type_in, stack, patch))
         for line, shown in SESSIONS[section]:
-            # A node that has just started needs some rounds. Pages show the status that then lasts.
-            end_s = time.monotonic() + (PATIENCE_S if line == "gossipfl status" else 0)
+            end_s = time.monotonic() + (PATIENCE_S if ASKS_A_NODE.fullmatch(line) else 0)
             while not agrees(shown, printed := type_in(line, shown)):
                 if time.monotonic() >= end_s:
                     pytest.fail(f"{section} shows\n{shown}\nbut `{line}` prints\n{printed}", False)
@@ -126,7 +142,7 @@ def test_each_command_behind_a_prompt_is_run() -> None:
 
 
 def test_all_preparations_are_used() -> None:
-    assert PREPARATIONS.keys() | DEPEND_ON_ROUNDING <= SESSIONS.keys()
+    assert PREPARATIONS.keys() | DEPEND_ON_ROUNDING | DEPEND_ON_TIMING <= SESSIONS.keys()
 
 
 def test_output_that_no_test_produces_is_listed() -> None:

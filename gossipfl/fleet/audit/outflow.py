@@ -77,7 +77,7 @@ FLOWS: Final = (
          "Offer DefinitionUpdate", "texts"),
     Flow("What the model lacks: columns, classes and texts in at least 5 rows, the coarse ranges "
          "of new columns and of a target beyond its scale, and which inputs have no sensor",
-         "nodes beside the signing key, and then all members", "JobFrame DefinitionUpdate",
+         "nodes with the signing key, and then all members", "JobFrame DefinitionUpdate",
          "texts", Need.GROWTH),
     Flow("Names, units, classes, medians, quantiles and scales of its first rows, and texts that "
          "do not look like names; with a protection, only the texts that --columns names, and "

@@ -298,7 +298,7 @@ def measure_guide(figures: Figures, quick: bool) -> None:
     """
     del quick
     section = GUIDE.read_text().partition("## Try it without a board\n")[2].partition("\n## ")[0]
-    commands = [line[4:] for line in section.splitlines() if line.startswith("    ")]
+    commands = section.partition("```sh\n")[2].partition("```")[0].splitlines()
     if not commands:
         raise SystemExit(f"{GUIDE} has no commands under the heading that this benchmark reads")
     commands = [shlex.join(["git", "clone", str(ROOT), "gossipfl"]), "cd gossipfl", *commands]
