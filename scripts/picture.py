@@ -70,7 +70,7 @@ async def draw_rooms(picture: Path, directory: Path) -> None:
 
 async def draw_fleet(picture: Path, directory: Path) -> None:
     page = SwarmPage(TESTED_ON)
-    with page.served(0):
+    with page.served("127.0.0.1:0"):
         await trio.to_thread.run_sync(run_demo, directory, 0, page)
         async with open_browser() as tab:
             await tab.call("Emulation.setScrollbarsHidden", hidden=True)

@@ -22,7 +22,7 @@ PUMPS = "pumps"
 CAMERAS = "cameras"
 # The demonstration of earlier releases, which scripts start with options.
 WITH_OPTIONS: Final = "wearables"
-FREE_PORT: Final = 0
+FREE_PORT: Final = "127.0.0.1:0"
 SUBJECTS: Final = {
     ROOMS: "Two processes look after five simulated cold rooms. A fault is named in one room, and "
     "recognised in another.",

@@ -91,11 +91,10 @@ class SwarmOptions:
         None, "File for the result and the learning curve as JSON; - prints them."
     )
     report: Path | None = setting(None, "HTML file for a report with curves, faults and topology.")
-    page: int | None = setting(
+    page: str | None = setting(
         None,
         "Port on this computer for the page of `gossipfl watch`, which shows the nodes learn. In a "
         "terminal, it stays for ten minutes after the run.",
-        Within(0, 65535),
         metavar="PORT",
     )
     baseline: str | None = setting(

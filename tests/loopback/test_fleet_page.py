@@ -140,7 +140,7 @@ async def test_one_sees_the_cluster_learn(swarm, tmp_path):
         await attic.wait_for_answer()
         address = attic.arguments[attic.arguments.index("--listen") + 1]
         device = ViewerDevice(NodeConfig(state=state, peer=(address,), mdns=False))
-        with page.served(0):
+        with page.served("127.0.0.1:0"):
             await run_viewer(device, None, partial(follow, swarm, page, tmp_path))
     finally:
         with trio.CancelScope(shield=True):

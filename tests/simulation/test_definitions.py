@@ -316,11 +316,13 @@ async def test_the_alarms_of_a_viewer_follow_each_definition(cluster, autojump_c
         viewer = cluster.watch(alarm=["not right for 0 s"])
         await viewer.take_definition(cluster.sign(1, evolve(FIRST, show_predictions=True)))
         await until(lambda: "a" in shown(viewer) and bool(shown(viewer)["a"].alarms), within_s=200)
+        viewer.timeline.settled_s = 0
         await viewer.take_definition(cluster.sign(2, values))
         await until(lambda: not shown(viewer)["a"].alarms, within_s=10)
         assert "watches nothing: no class or column 'right'" in viewer.view().notice
         await viewer.take_definition(cluster.sign(3, evolve(FIRST, show_predictions=True)))
         await until(lambda: "watches nothing" not in viewer.view().notice, within_s=10)
+    assert [x.subject for x in viewer.timeline.marks if x.kind == "definition"] == ["2", "3"]
     assert [x.turn.value for x in told if isinstance(x, Lapse)] == ["watch.lost", "watch.resumed"]
 
 

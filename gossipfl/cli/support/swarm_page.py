@@ -15,15 +15,15 @@ STAY_S: Final = 600.0
 
 
 @contextmanager
-def open_page(port: int | None, tested_on: str = "") -> Iterator["SwarmPage | None"]:
-    """Without a port there is no page. It stays after the run only in a terminal."""
-    if port is None:
+def open_page(address: str | None, tested_on: str = "") -> Iterator["SwarmPage | None"]:
+    """Without an address there is no page. It stays after the run only in a terminal."""
+    if address is None:
         yield None
         return
     from gossipfl.lab.swarm.page import SwarmPage
 
     page = SwarmPage(tested_on)
-    with page.served(port):
+    with page.served(address):
         click.echo(f"Watch them learn at {page.address}", err=True)
         yield page
         if all(stream and stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr)):

@@ -14,6 +14,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.errors import ConfigError
 from gossipfl.fleet.notes.notes import Note
 from gossipfl.fleet.roster import Device, show_device
 from gossipfl.fleet.states import SILENT, State, judge
@@ -27,6 +28,7 @@ from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.monitoring.page.server import PageServer
 from gossipfl.monitoring.vitals_report import ACTIVITIES
 from gossipfl.tasks.registry import task_of
+from gossipfl.transports.address import is_loopback, parse_address
 
 
 class SwarmPage:
@@ -45,12 +47,17 @@ class SwarmPage:
         self._serving = trio.CancelScope()
 
     @contextmanager
-    def served(self, port: int) -> Iterator[None]:
+    def served(self, address: str) -> Iterator[None]:
         """Serve in a thread, because the page outlasts the swarm's loop. Raises ConfigError."""
+        if address.isdecimal():
+            address = f"127.0.0.1:{address}"
+        host, port = parse_address(address)
+        if not is_loopback(host):
+            raise ConfigError(f"the page of a swarm is only for this computer: use --page {port}")
         with ThreadPoolExecutor(1) as pool:
-            server = pool.submit(trio.run, self._serve, PageServer(f"127.0.0.1:{port}"))
+            server = pool.submit(trio.run, self._serve, PageServer(address))
             try:
-                wait([server, self._loop], return_when=FIRST_COMPLETED)  # type: ignore[misc]
+                wait([server, self._loop], return_when=FIRST_COMPLETED)  # type: ignore[arg-type]
                 if server.done():
                     server.result()
                 yield

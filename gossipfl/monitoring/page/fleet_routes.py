@@ -44,7 +44,7 @@ _LIVE: Final[Headers] = (*CHANGING, ("X-Accel-Buffering", "no"))
 class FleetRoutes:
     """The table of `PageServer.serve`. Other tables can be added to it."""
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 (one keyword for each optional group of routes)
         self,
         fleet: Fleet,
         token: str,

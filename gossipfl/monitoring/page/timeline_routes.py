@@ -53,12 +53,18 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> str:
         return f"With {timeline.hidden_by}, only each device knows whether the cluster helps it."
     if timeline.tested_on:
         return timeline.conclusion or "Whether the cluster helps is tested when this run ends."
-    counts = Counter(each.gain.verdict for each in learners if each.gain and each.is_current)
+    gains = [each.gain for each in learners if each.gain and each.is_current]
+    counts = Counter(gain.verdict for gain in gains)
     total = len(learners)
     helped = counts["gain"]
     worse = counts["worse"]
     equal = counts["no gain"]
     unknown = total - helped - worse - equal
+    # A device's own rows cannot show the worth of a class that they lack.
+    taught = sum(gain.classes_from_others_count > 0 for gain in gains)
+    if taught and not helped and not worse:
+        news = f"The cluster has taught new classes to {_share(taught, total)}"
+        return f"{news}, but has not clearly lowered any device's error."
     if unknown == total:
         return "It is not known yet whether the cluster helps."
     if helped:

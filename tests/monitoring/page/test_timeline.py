@@ -37,6 +37,14 @@ def test_the_verdict_counts_those_of_the_devices(verdicts, sentence):
     assert judge_cluster(devices, Timeline()) == sentence
 
 
+def test_new_classes_are_named_as_a_gain_but_hide_no_loss():
+    def judged(verdict):
+        return judge_cluster([make_device("pi", gain=evolve(GAIN, verdict=verdict))], Timeline())
+
+    assert judged("no gain").startswith("The cluster has taught new classes")
+    assert judged("worse").startswith("Learning alone would be better")
+
+
 def test_the_last_gain_of_a_silent_device_does_not_count():
     silent = make_device("pi", Condition.SILENT, gain=GAIN)
     assert judge_cluster([silent], Timeline()).startswith("It is not known")

@@ -47,7 +47,8 @@ export function drawTimeline({ curves, marks, unit }, width, colourOf) {
       svg("line", { x1: LEFT, x2: right, y1: y(error), y2: y(error) }),
       svg("text", { x: LEFT - 6, y: y(error) + 4, "text-anchor": "end" }, unit === "%" ? `${text}%` : text),
     ]),
-    timeTicks({ since_s, until_s }, right - LEFT).map(([time_s, text]) => svg("text", { x: x(time_s), y: height - 4, "text-anchor": "middle" }, text)),
+    timeTicks({ since_s, until_s }, right - LEFT).filter(([time_s, text]) => x(time_s) + (LETTER * text.length) / 2 < right)
+      .map(([time_s, text]) => svg("text", { x: x(time_s), y: height - 4, "text-anchor": "middle" }, text)),
     shadeBetween(means, x, y),
     drawMarks(marks.filter(({ time_s }) => time_s >= since_s), x, bottom, width),
     curves.map(({ name, points }) => {
