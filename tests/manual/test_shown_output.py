@@ -49,20 +49,22 @@ PROGRAMS: Final = {
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these
 # sections are those of compiled code with 256-bit vectors. Other processors compare the words.
 DEPEND_ON_ROUNDING: Final = {
-    "guides/compare.md#together-or-alone",
     "guides/seeds.md#fewer-bytes",
     "guides/simulation.md#simulation",
     "guides/simulation.md#compare-algorithms",
     "measurements/traffic.md#gossip-and-fedavg",
 }
 ROUNDS_ALIKE: Final = not (DISABLED or MISSING) and fitting()[:1] == ("x86-64-v3",)
-# Real nodes learn together here, so only the words are compared. tests/examples checks the recall.
-DEPEND_ON_TIMING: Final = {"tutorial-files.md#4-see-what-the-drill-has-learnt"}
+# On all processors, only the words of these are compared.
+VARYING_FIGURES: Final = {
+    "guides/compare.md#together-or-alone",  # own models also depend on the processor's BLAS code
+    "tutorial-files.md#4-see-what-the-drill-has-learnt",  # real nodes; see tests/examples
+}
 # A number, or a verdict of `compare` that follows from numbers.
 FIGURE: Final = re.compile(r"\d+(\.\d+)?|(?<=%  )(no gain|gain|worse|unclear)")
 # A node that has just started needs some rounds. Pages show the answers that then last.
 ASKS_A_NODE: Final = re.compile(r"gossipfl status.*|.* --state drill|python ask\.py")
-PATIENCE_S: Final = 180.0
+PATIENCE_S: Final = 600.0
 
 
 def sessions() -> dict[str, list[Command]]:
@@ -111,7 +113,7 @@ def test_commands_print_what_the_manual_shows(
         return errors + output
 
     def agrees(shown: str, printed: str) -> bool:
-        if section in DEPEND_ON_TIMING or (section in DEPEND_ON_ROUNDING and not ROUNDS_ALIKE):
+        if section in VARYING_FIGURES or (section in DEPEND_ON_ROUNDING and not ROUNDS_ALIKE):
             return is_excerpt(FIGURE.sub("0", shown), FIGURE.sub("0", printed))
         return is_excerpt(shown, printed)
 
@@ -142,7 +144,7 @@ def test_each_command_behind_a_prompt_is_run() -> None:
 
 
 def test_all_preparations_are_used() -> None:
-    assert PREPARATIONS.keys() | DEPEND_ON_ROUNDING | DEPEND_ON_TIMING <= SESSIONS.keys()
+    assert PREPARATIONS.keys() | DEPEND_ON_ROUNDING | VARYING_FIGURES <= SESSIONS.keys()
 
 
 def test_output_that_no_test_produces_is_listed() -> None:

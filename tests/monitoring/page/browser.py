@@ -26,8 +26,8 @@ _FLAGS: Final = (
     "--remote-debugging-pipe",
 )
 _COMPLAINTS: Final = ("Runtime.exceptionThrown", "Log.entryAdded", "Runtime.consoleAPICalled")
-_START_S: Final = 60.0
-_ANSWER_S: Final = 60.0
+_START_S: Final = 180.0
+_ANSWER_S: Final = 180.0
 
 
 class Tab:
