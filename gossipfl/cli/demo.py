@@ -63,7 +63,7 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
     one has two weeks of a simulated home, as recorded by Home Assistant. They are tested with the
     two weeks after.
 
-    Each prints the address of its page. In a terminal, the page stays for ten minutes.
+    Each prints the address of its page. Without options in a terminal, it stays for ten minutes.
 
     Without NAME, rooms are shown, or wearables if there are options. In a clone, the first run
     also compiles the numerical code, which takes 10 to 15 seconds.
@@ -83,7 +83,8 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
         from gossipfl.lab.swarm.demo import TESTED_ON
 
         tested_on = TESTED_ON if name == "wearables" else ""
-        with open_page(None if as_json else FREE_PORT, tested_on) as page:
+        may_stay = given_options() <= {"name"}  # a script can run several seeds in a terminal
+        with open_page(None if as_json else FREE_PORT, tested_on, may_stay=may_stay) as page:
             _print(_run(name, keep or Path(temporary), seed, page), as_json=as_json)
 
 

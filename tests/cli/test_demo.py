@@ -77,8 +77,13 @@ def test_chart_and_conclusion_follow_from_the_answers_of_the_nodes(monkeypatch, 
     assert change in " ".join(conclusion.split())
 
 
-@pytest.mark.parametrize("is_terminal", [False, True])
-def test_the_page_stays_until_ctrl_c_only_in_a_terminal(monkeypatch, run, is_terminal):
+@pytest.mark.parametrize(
+    ("is_terminal", "options", "stays"),
+    [(False, [], False), (True, [], True), (True, ["--seed", "0"], False)],
+)
+def test_the_page_stays_only_in_a_terminal_and_without_options(
+    monkeypatch, run, is_terminal, options, stays
+):
     pages = []
     answers = []
 
@@ -93,8 +98,8 @@ def test_the_page_stays_until_ctrl_c_only_in_a_terminal(monkeypatch, run, is_ter
     monkeypatch.setattr(swarm_page, "sys", streams)
     monkeypatch.setattr(swarm_page, "time", SimpleNamespace(sleep=look_and_interrupt))
     monkeypatch.setattr(demo, "_run", lambda *given: pages.append(given[-1]) or REPORT)
-    status, _, errors = run("demo", "wearables")
-    assert (status, answers) == (0, [200] if is_terminal else [])
+    status, _, errors = run("demo", "wearables", *options)
+    assert (status, answers) == (0, [200] if stays else [])
     assert f"Watch them learn at {pages[0].address}" in errors
 
 

@@ -15,7 +15,9 @@ STAY_S: Final = 600.0
 
 
 @contextmanager
-def open_page(address: str | None, tested_on: str = "") -> Iterator["SwarmPage | None"]:
+def open_page(
+    address: str | None, tested_on: str = "", *, may_stay: bool = True
+) -> Iterator["SwarmPage | None"]:
     """Without an address there is no page. It stays after the run only in a terminal."""
     if address is None:
         yield None
@@ -26,7 +28,8 @@ def open_page(address: str | None, tested_on: str = "") -> Iterator["SwarmPage |
     with page.served(address):
         click.echo(f"Watch them learn at {page.address}", err=True)
         yield page
-        if all(stream and stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr)):
+        streams = sys.stdin, sys.stdout, sys.stderr
+        if may_stay and all(stream and stream.isatty() for stream in streams):
             with suppress(KeyboardInterrupt):
                 stays = f"stays for {STAY_S / 60:.0f} minutes, or until Ctrl-C"
                 click.echo(f"\nThe page at {page.address} {stays}.", err=True)

@@ -107,7 +107,6 @@ class Guard:
 
 
 @lru_cache(maxsize=8)
-@lru_cache(maxsize=8)
 def names_this_machine(host: str) -> bool:
     """Whether a Host header has a loopback address or "localhost", with any port."""
     name = host.strip().lower()

@@ -67,12 +67,14 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> str:
         return f"{news}, but has not clearly lowered any device's error."
     if unknown == total:
         return "It is not known yet whether the cluster helps."
-    if helped:
+    if helped and helped >= worse:
         sentence = f"The cluster helps {_share(helped, total)}"
         if worse:
             sentence += f", but {worse} would do better alone"
     elif worse:
         sentence = f"Learning alone would be better for {_share(worse, total)}"
+        if helped:
+            sentence += f", but the cluster helps {helped}"
     else:
         sentence = f"The cluster makes no clear difference to {_share(equal, total)}"
     return f"{sentence}; for {unknown} it is not known yet." if unknown else f"{sentence}."

@@ -29,6 +29,10 @@ GAIN = Gain(verdict="gain", together=0.1, alone=0.3, is_share=True, classes_from
         (["gain", None], "The cluster helps 1 of 2 devices; for 1 it is not known yet."),
         (["gain", "worse"], "The cluster helps 1 of 2 devices, but 1 would do better alone."),
         (["worse", "no gain"], "Learning alone would be better for 1 of 2 devices."),
+        (
+            ["gain", "worse", "worse"],
+            "Learning alone would be better for 2 of 3 devices, but the cluster helps 1.",
+        ),
         (["no gain"] * 2, "The cluster makes no clear difference to both devices."),
     ],
 )
