@@ -33,7 +33,7 @@ from gossipfl.learning.own.lone import translate_inputs
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.sensor import Offset, find_offset
-from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, keep_unmet
+from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.weights import Kind, Weights
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -141,7 +141,10 @@ def fit_ensemble(
     models = {Kind.OWN: own, Kind.SHARED: OwnModel(spec, shared.copy(), term=common)}
     if twin is not None and common is not None:
         kept = keep_unmet(twin, common, history, recipe, elsewhere)
-        models[Kind.TWIN] = OwnModel(spec, kept.parameters(spec), uses_shared=False, term=kept)
+        uses_shared = is_taught(twin, kept, history, elsewhere)
+        models[Kind.TWIN] = OwnModel(
+            spec, kept.parameters(spec), uses_shared=uses_shared, term=kept
+        )
     recent = int(RECENT_SHARE * len(history))
     if evidence.has_rows and spec.loss in VALUE_LOSSES and common and recent >= OLD_ROWS:
         models[Kind.RECENT] = fit(attrs.evolve(history, recent=recent), Kind.OWN)

@@ -28,7 +28,7 @@ from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
-from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, keep_unmet
+from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.unmet.rare import (
     find_rare,
     raise_small_classes,
@@ -81,15 +81,17 @@ def fit_own(
         if fresh.new_errors.sum() + WRONG_ANSWERS_MIN < fit.new_errors.sum() / 2:
             fit = fresh
             own = of_fresh
-    own = keep_unmet(own, common, history, recipe, elsewhere).merged()
+    taught = keep_unmet(own, common, history, recipe, elsewhere).merged()
+    has_rare = bool(find_rare(spec, history.targets).any())
+    uses_shared = fit.uses_shared or has_rare or is_taught(own, taught, history, elsewhere)
     return OwnModel(
         spec,
-        own.parameters(spec),
+        taught.parameters(spec),
         temperature=fit.temperature,
         operations=fit.operations,
-        uses_shared=fit.uses_shared or bool(find_rare(spec, history.targets).any()),
+        uses_shared=uses_shared,
         lone=fit.lone,
-        term=own,
+        term=taught,
         validated=fit.validated,
     )
 

@@ -11,6 +11,7 @@ from gossipfl.learning.own.choice import Candidates
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.twin import fit_twin
+from gossipfl.learning.own.unmet.keeping import Elsewhere
 from gossipfl.learning.trainer.model_rows import ModelRows
 from tests.learning.own.devices import (
     INPUTS,
@@ -147,3 +148,15 @@ def test_classes_that_have_not_occurred_since_a_swap_of_others_are_still_found()
     new.targets[:] = 1 - new.targets
     own = own_model(joined(classes(400, 0), new), learnt(classes(2000, 2)), recent=150)
     assert judged(own, classes(500, 3, among=(2, 3))).accuracy > 0.8
+
+
+@pytest.mark.parametrize(("law", "uses_shared"), [(np.abs, True), (np.positive, False)])
+def test_a_line_that_others_have_bent_owes_its_gain_to_them(monkeypatch, law, uses_shared):
+    monkeypatch.setattr(Candidates, "weigh", lambda *_: np.tile([0, 0, 0, 1], (4, 1)) / 4)
+    spec = values(1, 0).spec
+    features = np.random.default_rng(0).uniform(-2, 2, (400, INPUTS)).astype("f4")
+    rows = ModelRows(spec, features, law(features[:, :1]))
+    warm = rows.take(np.flatnonzero(features[:, 0] > 0))
+    frost = rows.take(np.flatnonzero(features[:, 0] < -0.5))
+    own = fitting.fit_own(History(warm), learnt(rows), RECIPE, elsewhere=Elsewhere(frost))
+    assert own.uses_shared == uses_shared

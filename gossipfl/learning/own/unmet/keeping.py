@@ -83,6 +83,21 @@ def keep_unmet(
     return own.plus(-find_handicaps(own, sample, is_rare)) if is_rare.any() else own
 
 
+def is_taught(before: Term, after: Term, history: History, elsewhere: Elsewhere) -> bool:
+    """Whether `keep_unmet` has given a model other answers to the rows of other devices.
+
+    Values have to move by more than the device's own ones vary, and classes in most rows.
+    """
+    if not elsewhere.drawn or history.spec.loss == "binary":
+        return False
+    features = _some(elsewhere.drawn).features
+    old = before.outputs(features)
+    new = after.outputs(features)
+    if history.spec.loss in VALUE_LOSSES:
+        return bool((np.square(new - old).mean(0) > history.targets.var(0)).any())
+    return bool((new.argmax(1) != old.argmax(1)).mean() > 0.5)
+
+
 @frozen(eq=False)
 class _Pupil:
     """A device.  is_rare: see `find_rare`.  can_bend: whether its model may have hidden units."""
