@@ -2,7 +2,6 @@
 
 import sys
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -90,7 +89,8 @@ SECTIONS: Final = {
     cls=RenamedOption,
     multiple=True,
     metavar="COLUMN=A,B,...",
-    help="States or classes of a column, if the cluster keeps them on the devices; repeatable.",
+    help="States or classes of a column, if the cluster keeps them on the devices; repeatable. "
+    "TARGET+=C adds a class, and keeps the others.",
 )
 @click.option(
     "--show-predictions/--hide-predictions",
@@ -136,12 +136,19 @@ def define(
     from gossipfl.cli.support.devices import Devices
     from gossipfl.operator.definitions import task_list
     from gossipfl.operator.definitions.chips import note_chips
+    from gossipfl.operator.definitions.stated_classes import with_present_classes
     from gossipfl.operator.releases import grouping, publishing
     from gossipfl.operator.viewer.proposals import plan_for, read_offers
 
     operator = Operator(find_cluster(cluster))
     given = _read_corrections({key: flags.pop(key) for key in CORRECTIONS})
-    revised = partial(task_list.revised, given=given, add=add, drop=drop, has_file=like is not None)
+
+    def revised(tasks: "Sequence[Task]") -> "Sequence[Task]":
+        options = given | {"states": with_present_classes(given["states"], tasks)}
+        return task_list.revised(
+            tasks, given=options, add=add, drop=drop, has_file=like is not None
+        )
+
     is_fixed = all(each.is_fixed for each in revised(task_list.tasks_of(operator)))
     if grow and all(each.is_fixed for each in task_list.tasks_of(operator)):
         raise ConfigError(

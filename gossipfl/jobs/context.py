@@ -190,7 +190,8 @@ class JobContext(Context):
         classes = *manifest.schema.classes, *sorted(unknown)
         if len(classes) > CATEGORIES_MAX or any(map(_UNLISTABLE.search, classes)):
             return ""
-        stated = f"{manifest.task_name}={','.join(classes)}"
+        # A whole list would remove the classes that are added before the command runs.
+        stated = f"{manifest.task_name}+={','.join(sorted(unknown))}"
         return f"gossipfl cluster define --categories {shlex.quote(stated)} --yes --now"
 
     @property

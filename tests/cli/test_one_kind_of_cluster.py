@@ -128,6 +128,17 @@ def test_a_class_is_added_and_none_is_lost(ok, way):
     assert operator.manifest.schema.classes == ("low", "mid", "top")
 
 
+def test_an_addition_keeps_all_classes_and_a_list_names_those_that_it_removes(ok, refused):
+    operator = begin(ok, "draft", states="hot ok")
+    define = *DEFINE, "--now", "--like", "rows.csv", "--categories"
+    assert "removes" not in ok(*define, "watts+=shake") + ok(*define, "watts+=dry")
+    assert set(operator.manifest.schema.classes) == {"hot", "ok", "shake", "dry"}
+    said = ok(*define, "watts=hot,ok,wet")
+    assert "removes the classes dry and shake" in said
+    assert "--categories watts+=dry,shake" in said
+    assert "adds only classes" in refused(*define, "air+=low,high")
+
+
 def test_a_wider_range_of_the_target_changes_no_answer(ok):
     operator = begin(ok, "node")
     old = operator.manifest

@@ -14,6 +14,7 @@ from gossipfl.common.options import flag_of
 from gossipfl.microcontrollers.gateway.suitability import obstacle_for_chips
 from gossipfl.operator.definitions.chips import outdated_chips
 from gossipfl.operator.definitions.released_settings import describe_kept, describe_losses
+from gossipfl.operator.definitions.stated_classes import describe_removed
 from gossipfl.operator.definitions.task_list import Plan, Task
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import cluster_flag
@@ -30,6 +31,7 @@ def print_plan(operator: Operator, former: Sequence[Task], plan: Plan) -> None:
     lines += [reporter_of(each.schema).describe() for each in plan.renewed]
     if plan.news:
         lines.append(f"The new definition {first_names(plan.news, NAMED_MAX)}.")
+    lines += describe_removed(former, plan.tasks, cluster_flag(operator.path))
     lines += _describe_training(former, plan.renewed)
     lines += _describe_models(former, plan.tasks)
     lines += describe_kept(operator, new)
