@@ -38,6 +38,8 @@ FLEET: Final = "fleet"
 TIMELINE: Final = "timeline"
 LOOK_S: Final = 1.0
 KEEP_S: Final = 600.0
+# Bytes a second with which the timeline wears the flash: 4.3 MB a day.
+TIMELINE_RATE: Final = 50.0
 # After the start, and after this computer was suspended, devices get this time to be linked.
 START_S: Final = 15.0
 SETTLED_S: Final = 3.0
@@ -294,11 +296,19 @@ class Viewer:
         return True
 
     async def _keep_regularly(self) -> None:
+        kept_s = trio.current_time()
         while True:
             await trio.sleep(KEEP_S)
-            self._keep()
+            self._keep_members()
+            timeline = self.timeline.encode()
+            if len(timeline) <= TIMELINE_RATE * (trio.current_time() - kept_s):
+                self.context.journal.put(Kept(TIMELINE, timeline))
+                kept_s = trio.current_time()
 
     def _keep(self) -> None:
-        self.context.journal.put(Kept(FLEET, self.roster.encode()))
+        self._keep_members()
         self.context.journal.put(Kept(TIMELINE, self.timeline.encode()))
+
+    def _keep_members(self) -> None:
+        self.context.journal.put(Kept(FLEET, self.roster.encode()))
         self.context.journal.put(Kept(MEMBERS, self.links.stored_records()))
