@@ -36,6 +36,10 @@ ENDS: Final = {
     Verdict.EXPOSED: "withdrawn, since a revoked device knows it",
     Verdict.RESTORED: "withdrawn, since this directory may be from a backup",
 }
+RENEW: Final = (
+    "Devices that have not joined yet need a new one from `gossipfl cluster invite{flag}`: replace "
+    "the invitation's file on each prepared card, and in the image."
+)
 
 
 @click.command()
@@ -229,7 +233,8 @@ def _describe_use(operator: Operator, issued: Issued, offer: Offer, terms: Terms
     if terms.has_groups and PEER in offer.roles:
         if offer.former is None and terms.forms_groups:
             yield "Invited devices train only in a group. A node on this computer forms it a minute"
-            yield "after the last one has joined. To form or choose groups before, run"
+            yield "after the last one has joined, or ten minutes after it while an invitation has"
+            yield "open places. To form or choose groups before, run"
         elif offer.former is None:
             yield "Invited devices train only in a group. Check their names, then form it"
         else:
@@ -254,6 +259,9 @@ def _print_list(book: Book) -> None:
         line = f"{issued.number}  {state}, {len(issued.used_by)} of {_count(issued.devices)}"
         names = book.names(issued)
         click.echo(f"{line}: {', '.join(names)}" if names else line)
+    if invitations and invitations[-1].end is Verdict.RESTORED:
+        click.echo("After chmod or chown of its files, the directory also looks like a backup.")
+        click.echo(RENEW.format(flag=cluster_flag(book.operator.path)))
     if not invitations:
         click.echo("No invitations.")
 

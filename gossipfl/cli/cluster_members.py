@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from gossipfl.cli.cluster_invite import RENEW
 from gossipfl.cli.options.fields import NETWORK_KEYS, config_options
 from gossipfl.cli.options.shared import (
     CLUSTER,
@@ -24,12 +25,14 @@ from gossipfl.cli.support.delivering import (
 from gossipfl.cli.support.viewers import describe_viewers
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import read_bytes, write_output
-from gossipfl.errors import ConfigError
+from gossipfl.errors import ConfigError, StateError
 from gossipfl.operator.beside import running_states
 from gossipfl.operator.directory import PEER, Operator
+from gossipfl.operator.invitations.book import Book
 from gossipfl.operator.ledger import Member
 from gossipfl.operator.members.forgetting import forget
 from gossipfl.operator.places import NODES, cluster_flag, find_cluster
+from gossipfl.protocol.invitations.messages import Verdict
 from gossipfl.protocol.security.certificates import SEED
 from gossipfl.protocol.security.identity import decode_public
 from gossipfl.protocol.security.revocations import KEY_STAYS
@@ -157,6 +160,7 @@ def revoke(
         )
     known = read_bytes(output, SIGNED_MAX) if output.exists() else None
     devices = operator.devices
+    were_open = _invitations(operator, end=None)
     device = name if serial is None else serial
     assert device is not None
     if forgets:
@@ -167,6 +171,9 @@ def revoke(
         signed = operator.revoke_serial(device, known)
     subject = name or f"Certificate no. {serial}"
     click.echo(f"{subject} is revoked.")
+    for number in sorted(were_open & _invitations(operator, end=Verdict.EXPOSED)):
+        click.echo(f"This withdraws invitation {number}, with which that device could join again.")
+        click.echo(RENEW.format(flag=cluster_flag(operator.path)))
     has_arrived = deliver(operator, flags, FORGETTING if forgets else REVOCATION)
     write_copy(operator, signed, output, "revocations", has_arrived=has_arrived)
     if forgets and not has_arrived:
@@ -185,6 +192,14 @@ def revoke(
                 _tell_what_stays(operator, member)
             _warn_of_key(operator, member)
     _print_advice(operator)
+
+
+def _invitations(operator: Operator, end: Verdict | None) -> set[int]:
+    """The numbers of those with this end. An unreadable list must not prevent a revocation."""
+    try:
+        return {issued.number for issued in Book(operator).current() if issued.end is end}
+    except StateError:
+        return set()
 
 
 def _tell_what_stays(operator: Operator, revoked: Member) -> None:

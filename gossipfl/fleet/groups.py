@@ -24,8 +24,9 @@ _ENOUGH: Final = f"If fewer than {SIZE_MIN} devices remain, admit another one fi
 _STATES: Final = {
     "none": (
         "It has no group for secure aggregation yet, so it does not train.",
-        f"A group needs {SIZE_MIN} devices with labelled rows. If the node beside the signing key "
-        "forms none within minutes, the operator runs `gossipfl release groups`. If that has been "
+        f"A group needs {SIZE_MIN} devices with labelled rows. The node beside the signing key "
+        "waits ten minutes for more while an invitation is open or a device is off, and else one. "
+        "To form groups now, the operator runs `gossipfl release groups`. If that has been "
         "done, `gossipfl doctor` on this device finds out why they do not arrive.",
     ),
     "other": (

@@ -287,8 +287,10 @@ def judge_certificate(until_s: float, now_s: float) -> State | None:
         return None
     when = "tomorrow" if days == 1 else f"in {days} days"
     ends = "has expired" if until_s <= now_s else f"ends {when}"
+    clock = "Check the date first: a clock that is ahead causes this too. " if days < 0 else ""
     return _troubled(
         f"Its certificate {ends}.",
-        "A node or `gossipfl watch` on the computer with the signing key renews it, unless "
-        "--valid-days has shortened it. Otherwise admit the device again under the same name.",
+        f"{clock}A node or `gossipfl watch` on the computer with the signing key renews the "
+        "certificate, unless --valid-days has shortened it. Otherwise admit the device again "
+        "under the same name.",
     )

@@ -230,8 +230,13 @@ async def ask(
             f"the {kind} in {path.parent} is starting. Ask again in a minute: the first start "
             "takes that long"
         )
-    from gossipfl.runtime.state.commands import start_command
+    from gossipfl.runtime.state.commands import describe_waiting, start_command
 
+    if kind in ("node", "seed") and (waiting := describe_waiting(path.parent, kind)):
+        raise StateError(
+            f"no {kind} runs in {path.parent} as a member: {waiting}. Otherwise start one with "
+            f"{start_command(path.parent, starts)}"
+        )
     raise StateError(
         f"no {kind} runs in {path.parent}. Start one with {start_command(path.parent, starts)}, "
         "or name its directory with --state"

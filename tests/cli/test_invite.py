@@ -3,6 +3,7 @@
 import json
 import os
 import pwd
+import shutil
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -24,6 +25,7 @@ from gossipfl.operator.places import find_cluster
 from gossipfl.operator.releases.grouping import current_groups
 from gossipfl.protocol.invitations.messages import write_knock
 from gossipfl.protocol.invitations.text import MISTYPED, Invitation, write_invitation
+from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.transports.address import parse_address
 
 INVITATION = Invitation(bytes(16), bytes(range(16)))
@@ -310,3 +312,21 @@ def test_secrets_can_be_in_files_that_powershell_has_written(rows, ok, encoding)
     Path("plain").write_bytes("fünf random words are enough".encode())
     ok("cluster", "backup", "home.backup", "--passphrase-file", "marked")
     ok("cluster", "restore", "home.backup", "--passphrase-file", "plain")
+
+
+def test_a_closed_invitation_is_reported_with_cause_and_remedy(rows, run, ok):
+    create(ok, "home")
+    book = Book(Operator(find_cluster(None)))
+    book.redeem(book.issue(9, 3600)[0].key, DeviceKey.generate().public, "pi")
+    assert "invitation" not in run("cluster", "revoke", "first", "--no-mdns")[1]
+    assert "withdraws invitation 1" in run("cluster", "revoke", "pi", "--no-mdns")[1]
+    book.issue(9, 3600)
+    shutil.copytree(book.operator.path, "copy")
+    said = ok("cluster", "invite", "--list", "--cluster", "./copy")
+    assert "chmod" in said
+    assert "each prepared card" in said
+
+
+def test_status_says_that_a_device_may_wait_for_its_admission(ok, refused):
+    ok("key")
+    assert "may be waiting" in refused("status")

@@ -38,12 +38,20 @@ def test_the_original_stays_a_member_and_the_budget_stays_spent(run, inviter, ho
     home.ledger.write_bytes(Account([Entry("course", 5, 0.25)]).encode())
     home.database.touch()
     (home.path / "labels").touch()
-    assert "admitted as pi-2" in run(*REPLACE)[2]
+    said = run(*REPLACE)[2]
+    assert "admitted as pi-2" in said
+    assert "ten more minutes" in said
+    assert "group" not in said
     assert certificate_in(home).name == "pi-2"
     assert len({each.public_key for each in inviter.operator.devices}) == 2
     assert {each.course: each.spent for each in read_account(home).entries}[REPORTS] >= 0.25
     assert (home.path / "labels").exists()
     assert not home.database.exists()
+
+
+def test_the_new_member_is_told_how_it_gets_a_group(run, home, monkeypatch):
+    monkeypatch.setattr("gossipfl.cluster.manifest.Manifest.has_groups", True)
+    assert "release groups --regroup" in run(*REPLACE)[2]
 
 
 def test_a_refusal_keeps_the_key(run, inviter, home, tmp_path):

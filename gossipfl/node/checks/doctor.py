@@ -32,7 +32,7 @@ from gossipfl.protocol.security.revocations import REJOIN
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.conditions.device import DeviceSensors
 from gossipfl.runtime.credentials import READMIT, DeviceCredentials
-from gossipfl.runtime.state.commands import state_flag
+from gossipfl.runtime.state.commands import describe_waiting, state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import ARRIVING, JOINING
 from gossipfl.runtime.state.reading import check_store
@@ -66,6 +66,8 @@ async def examine(config: NodeConfig, now_s: float, listen_s: float = 5.0) -> li
     findings = [check_versions(), kernels, check_clock(now_s), state]
     if home is not None:
         lock = Finding("lock", "ok", "a node runs here" if running else "no node runs here")
+        if not running and (waiting := describe_waiting(home.path)):
+            lock = evolve(lock, text=waiting)
         findings += [_check_space(home), lock, check_database(home.database)]
     if kernels.verdict != "failed":  # they are needed to read a manifest
         from gossipfl.node.checks.learning_check import check_learning

@@ -56,7 +56,8 @@ REFUSALS: Final = {
     Verdict.WITHDRAWN: ("the invitation was withdrawn", _ANOTHER),
     Verdict.EXPOSED: ("the invitation was withdrawn, since a revoked device knows it", _ANOTHER),
     Verdict.RESTORED: (
-        "the invitation was withdrawn, since the cluster's directory may be from a backup",
+        "the invitation was withdrawn, since the cluster's directory may be from a backup "
+        "(chmod or chown of its files looks the same)",
         _ANOTHER,
     ),
     Verdict.CLOCK_BEHIND: (

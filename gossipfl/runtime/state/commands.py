@@ -19,3 +19,14 @@ def start_command(state: Path, words: str = "node") -> str:
     command = f"gossipfl {words}{state_flag(state, words.split()[0])}"
     needs_flags = words == "node" and find_settings_file(state) is None
     return f"`{command}` and its options, such as --data" if needs_flags else f"`{command}`"
+
+
+def describe_waiting(state: Path, program: str = "node") -> str:
+    """A clause for a device with a key and no admission, or "". Joining takes no lock."""
+    if not os.path.exists(state / "device.key") or os.path.exists(state / "admission.join"):
+        return ""
+    return (
+        "this device is not admitted yet. If it was started with --join, it may be waiting for "
+        f"the inviting device. Its log says why: see `journalctl --user-unit gossipfl-{program}` "
+        "(-u for a system service), or the output of its container or terminal"
+    )
