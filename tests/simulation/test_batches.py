@@ -64,7 +64,7 @@ async def test_three_devices_learn_later_rows_and_keep_the_class_of_a_gone_one(
         assert recognises(third, *ALL)
         assert second.agent.context.privacy.book.account.count_batches() == 2
         advice = " ".join(problem["advice"] for problem in third.status()["problems"])
-    assert "state=cutting,idle,jammed,it's blunt" in shlex.split(advice.split("`")[1])
+    assert "state+=it's blunt" in shlex.split(advice.split("`")[1])
 
 
 def test_the_first_model_has_no_number_of_the_first_rows(cluster, monkeypatch):
