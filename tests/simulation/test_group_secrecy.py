@@ -3,6 +3,7 @@
 Clusters are steady where tests count frames, links or bytes, which the pace would move.
 """
 
+from bisect import bisect_right
 from functools import partial
 
 import attrs
@@ -18,6 +19,7 @@ from gossipfl.protocol.wire.definitions import JobFrame
 from gossipfl.protocol.wire.groups import GroupBegin, GroupShare
 from gossipfl.protocol.wire.messages import KnownMoments, MomentsUpdate, MomentsWanted, decode
 from gossipfl.protocol.wire.releases import ReleaseUpdate
+from gossipfl.transports.secure import SecureLink
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups
 from tests.simulation.readings import clouds
@@ -63,6 +65,23 @@ async def live(path, readings, manifest, *, has_seed) -> None:
             await cluster.stop(nodes[0])
             await cluster.start(nodes[0])
             await trio.sleep(15)
+
+
+@pytest.fixture
+def sent(monkeypatch) -> list[bytes]:
+    """All frames by time and link. Within one instant, the order of links is the scheduler's."""
+    found, keys, put = [], [], SecureLink.put
+
+    def noting(link, frame):
+        del keys[len(found) :]  # each run clears the frames
+        key = trio.current_time(), link.local, link.remote_static
+        place = bisect_right(keys, key)
+        keys.insert(place, key)
+        found.insert(place, frame)
+        return put(link, frame)
+
+    monkeypatch.setattr(SecureLink, "put", noting)
+    return found
 
 
 @pytest.fixture
