@@ -8,8 +8,8 @@ import trio
 
 from gossipfl.errors import StateError
 from gossipfl.node.device import Device
-from gossipfl.operator.definitions.extending import NextLook, run_extender
 from gossipfl.operator.directory import Operator
+from gossipfl.operator.first_node.extending import NextLook, run_extender
 from gossipfl.operator.first_node.own_cluster import own_operator
 from gossipfl.operator.members.syncing import DirectorySync
 from gossipfl.runtime.service import running

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterable, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
@@ -10,13 +10,25 @@ from gossipfl.common.files import read_present, write_private
 from gossipfl.errors import StateError
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.ledger import BYTES_MAX, Member
+from gossipfl.protocol.wire.generation import serves_chip
 from gossipfl.protocol.wire.releases import GROUPS
+
+if TYPE_CHECKING:
+    from gossipfl.node.device import Device
 
 # File in the cluster's directory with the public keys of the members that a gateway has served.
 CHIPS: Final = "chips.json"
 # Precedes a second entry for each that was served before secure aggregation began. A later one is
 # a gateway itself, which takes part in a group.
 SINGLE: Final = "single "
+
+
+def note_served_chips(operator: Operator, device: "Device") -> None:
+    """Call `note_chips` with those among the present members."""
+    agent = device.agent
+    records = (each.record for each in agent.peers.overlay.members) if agent else ()
+    pairs = ((each.instance, each.certificate.public_key) for each in records)
+    note_chips(operator, [key.hex() for instance, key in pairs if serves_chip(instance, key)])
 
 
 def note_chips(operator: Operator, keys: Iterable[str]) -> None:

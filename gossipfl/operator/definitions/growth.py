@@ -20,9 +20,8 @@ from gossipfl.data.transforms.statistics import MomentSet
 from gossipfl.errors import ConfigError, DataError, RemoteProtocolError, StateError
 from gossipfl.node.device import Device
 from gossipfl.operator.definitions.changes import changes
-from gossipfl.operator.definitions.chips import outdated_chips
+from gossipfl.operator.definitions.chips import note_served_chips, outdated_chips
 from gossipfl.operator.definitions.collecting import Collecting
-from gossipfl.operator.definitions.extending import note_served_chips
 from gossipfl.operator.definitions.released_settings import describe_losses
 from gossipfl.operator.definitions.task_list import Task, define, extended, schemas_of, tasks_of
 from gossipfl.operator.directory import Operator

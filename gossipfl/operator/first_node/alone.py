@@ -24,12 +24,12 @@ from gossipfl.errors import ConfigError, DataError, StateError, TooFewRows
 from gossipfl.node.device import Device
 from gossipfl.node.offering import Offering
 from gossipfl.operator.definitions.changes import WIDENS
-from gossipfl.operator.definitions.extending import NextLook, pause
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.growth import NAMED_MAX, Growth, define_by_itself, name_columns
 from gossipfl.operator.definitions.proposing import Proposal, about
 from gossipfl.operator.definitions.task_list import Task, plan, tasks_of, used_columns
 from gossipfl.operator.directory import ALONE, VIEWER, Operator
+from gossipfl.operator.first_node.extending import NextLook, pause
 from gossipfl.operator.first_node.founding import has_example, with_tasks
 from gossipfl.operator.first_node.published import can_hide, describe_published
 from gossipfl.operator.places import cluster_flag

@@ -13,10 +13,9 @@ import trio
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.node.device import Device
 from gossipfl.operator.beside import running_states
-from gossipfl.operator.definitions.chips import note_chips
+from gossipfl.operator.definitions.chips import note_served_chips
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.first_node.own_cluster import own_operator
-from gossipfl.protocol.wire.generation import serves_chip
 from gossipfl.runtime.service import wait_for_any
 from gossipfl.runtime.state.home import Home
 
@@ -51,14 +50,6 @@ async def run_extender(operator: Operator, device: Device, next_look: NextLook) 
                 note_served_chips(operator, device)
         pause_s = LOOK_S if growth is None else min(LOOK_S, growth.wait_s)
         await pause(pause_s, QUICK_LOOK_S, requested, None if definitions.requests else looked)
-
-
-def note_served_chips(operator: Operator, device: Device) -> None:
-    """Call `note_chips` with those among the present members."""
-    agent = device.agent
-    records = (each.record for each in agent.peers.overlay.members) if agent else ()
-    pairs = ((each.instance, each.certificate.public_key) for each in records)
-    note_chips(operator, [key.hex() for instance, key in pairs if serves_chip(instance, key)])
 
 
 def _runs_beside_founder(operator: Operator, device: Device) -> bool:
