@@ -175,7 +175,7 @@ def _list_neighbours(status: NodeStatus) -> "Table":
 
 
 def _brief_facts(status: NodeStatus, advice: Sequence[tuple[str, str]]) -> Lines:
-    """What it learns, how well, with whom, and what to do. Nothing that needs attention is cut."""
+    """The lines for a terminal. They leave out nothing that needs attention."""
     machines, rest = split_machines(status.watched, is_brief=True)
     lines = [*machines, *_condition(status, rest, is_brief=True), *_partners(status), ("", "")]
     if subject := status.job.learns or status.job.description:

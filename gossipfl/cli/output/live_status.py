@@ -32,7 +32,7 @@ def live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
 
 
 def brief_live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
-    """The same, with one line for all that is well."""
+    """Like `live_lines`, but all sensors with a valid reading share one line."""
     if (live := watched.live) is None:
         return []
     lost = [source.view for source in live.sources if not source.view.connected]
