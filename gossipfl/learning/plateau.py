@@ -16,6 +16,9 @@ NEGLIGIBLE: Final = 0.001
 # A loss has jumped if it exceeds all those of the plateau by this share.
 JUMP: Final = 0.25
 
+# The lowest mean of a plateau, its highest loss, and the largest change that does not count.
+Level = tuple[float, float, float]
+
 
 class Plateau:
     """Follows one series of losses, which can be negative.
@@ -39,6 +42,15 @@ class Plateau:
     def ends_window(self) -> bool:
         """Whether the latest loss has completed a window."""
         return not self._window
+
+    def snapshot(self) -> Level:
+        """Only a plateau that is reached has a level."""
+        return self._lows[-1], self._highest, self._negligible
+
+    def restore(self, level: Level) -> None:
+        lowest, self._highest, self._negligible = level
+        self._lows.extend([lowest] * (WINDOWS + 1))
+        self.is_reached = True
 
     def note(self, loss: float, untrained_loss: float = 0.0) -> None:
         """Add the finite loss of a round. The first one stands in for an unknown untrained loss."""

@@ -347,3 +347,43 @@ async def test_a_member_that_returns_wakes_others_only_if_it_has_run_apart(
         assert leaver.neighbours()
     assert ("a member has returned" in reasons) != has_restarted
     assert "a member has joined" not in reasons
+
+
+@pytest.mark.parametrize(
+    ("count", "sign", "is_quick"),
+    [(0, 1, False), (300, 1, True), (150, -1, True)],
+    ids=["nothing new", "many rows", "another law"],
+)
+async def test_a_quiet_node_is_quick_after_a_start_only_with_something_new(
+    autojump_clock, tmp_path, rng, count, sign, is_quick
+):
+    cluster, device = alone_with_folder(tmp_path, rng)
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(device)
+        await cluster.cut_power(device)
+        if count:
+            new = clouds(rng, count)
+            add(device, evolve(new, features=sign * new.features))
+        await cluster.start(device)
+        assert (await rounds_in(120, device) > 3 * plateau.WINDOW_ROUNDS) == is_quick
+
+
+@pytest.mark.parametrize("is_behind", [False, True])
+async def test_a_quiet_node_is_quick_after_a_start_if_the_cluster_has_learnt_meanwhile(
+    autojump_clock, tmp_path, rng, is_behind
+):
+    cluster = cluster_of(tmp_path, rng, 2)
+    leaver, other = cluster.devices
+    other.folder = tmp_path / "data"
+    other.folder.mkdir()
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(*cluster.devices)
+        await cluster.cut_power(leaver)
+        if is_behind:
+            new = clouds(rng, 1000)
+            add(other, evolve(new, features=-new.features))
+        await trio.sleep(900)
+        await cluster.start(leaver)
+        assert (await rounds_in(120, leaver) > 4 * plateau.WINDOW_ROUNDS) == is_behind

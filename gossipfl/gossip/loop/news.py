@@ -1,6 +1,7 @@
 """Notices the new rows and members from which a model that has learnt can learn more."""
 
 import math
+from collections.abc import Sequence
 from typing import Final
 
 import trio
@@ -14,6 +15,11 @@ from gossipfl.runtime.progress import Progress
 GROWTH: Final = 0.2
 # Neighbours that return are news at most once in this time, since a bad link does that often.
 RETURNS_S: Final = 3600.0
+# The most members that are stored for the next start. It is the usual size of their table.
+STORED_MAX: Final = 1024
+
+# The numbers of all rows and of samples, and the id and serial number of each member.
+Known = tuple[int, int, Sequence[tuple[Id, int]]]
 
 
 class News:
@@ -27,8 +33,21 @@ class News:
         self._seen = training.inputs.seen or 0
         self._samples = training.learner.samples
         self._serials: dict[Id, int] = {}
+        self._recalled: dict[Id, int] = {}  # known before the start, and not met since
+        self._edition = -1
         self._dead: set[str] = set()  # instances
         self._returned_s = -math.inf
+
+    def snapshot(self) -> Known:
+        members = list((self._serials | self._recalled).items())
+        return self._seen, self._samples, members[:STORED_MAX]
+
+    def restore(self, known: Known) -> None:
+        """What the node knew before its start is no news."""
+        seen, samples, members = known
+        self._seen = min(seen, self._seen)
+        self._samples = min(samples, self._samples)
+        self._recalled = dict(members)
 
     def take(self) -> str:
         """What has happened since the last call, as a clause, or ""."""
@@ -49,6 +68,9 @@ class News:
         return "there are new rows"
 
     def _take_members(self) -> str:
+        if self._members.edition == self._edition:
+            return ""
+        self._edition = self._members.edition
         if self._members.is_full:  # it is a changing sample of a large cluster
             return ""
         has_joined = self._take_joined()
@@ -65,8 +87,10 @@ class News:
 
         Those were admitted before others that it knows. They count only as neighbours or in crowds.
         """
-        known = self._serials
+        known = self._serials | self._recalled
         self._serials = {each.record.id: each.record.certificate.serial for each in self._members}
+        for member in self._recalled.keys() & self._serials.keys():
+            del self._recalled[member]
         unknown = self._serials.keys() - known.keys()
         if not unknown:
             return False
@@ -77,8 +101,8 @@ class News:
     def _take_returned(self) -> bool:
         """Whether a neighbour has run on while it counted as dead, as behind a partition.
 
-        A member that has started again is quick by itself, and its neighbours take part. If it
-        brings something new, the other nodes notice that in their losses or in its summaries.
+        A member that has started again decides for itself whether it is quick. If it brings
+        something new, the other nodes notice that in their losses or in its summaries.
         """
         dead = self._dead
         self._dead = {each.record.instance for each in self._members if each.obituary is not None}

@@ -4,6 +4,7 @@
 2. News, or a jump of the loss that the next round confirms, makes it short again.
 3. A node also makes a round after every few requests, so it takes part while its neighbours learn.
 4. Rounds are quicker than usual only within a share of the processor.
+5. A quiet node that starts again makes one window of quick rounds, to see whether it is behind.
 
 No message states a pace, so neighbours of any version can take part.
 """
@@ -28,7 +29,10 @@ from gossipfl.learning.quality import CONVERGED, IMPROVES, is_useless
 from gossipfl.protocol.coordinator.seed_learner import IdleLearner
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.flags import until_set
+from gossipfl.runtime.state.saved import Kept
 
+# The name under which a quiet node stores its pace.
+QUIET: Final = "quiet"
 # The shortest and the longest pause, as multiples of the usual interval.
 QUICKEST: Final = 1 / 64
 SLOWEST: Final = 64.0
@@ -52,6 +56,9 @@ START_INTERVALS: Final = 32
 REQUESTS_A_ROUND: Final = 2
 # Without a loss, a model learns while its distance from the start grows by this share.
 DISTANCE_GAIN: Final = 0.1
+# A model is behind if the first window after a start moves it by this share of its length. The
+# noise of the exchanges alone moves it by about a tenth.
+BEHIND_SHARE: Final = 0.25
 
 
 def why_fixed(context: Context, learner: Learner) -> str:
@@ -102,6 +109,8 @@ class LearningPace:
         self._linked: list[Neighbour] = []
         self._started_s = trio.current_time()
         self._restart(IMPROVES)
+        self._resume()
+        self._checkpoints.with_model.append(self._store)
 
     @property
     def is_starting(self) -> bool:
@@ -111,10 +120,37 @@ class LearningPace:
 
     def _restart(self, reason: str) -> None:
         self._reason = reason
+        self._is_resuming = False
         self._losses = Plateau()
         self._distances = Plateau(DISTANCE_GAIN)
         self._origin = self._mixer.replica.average.copy()
         self._trickle.reset()
+
+    def _store(self) -> None:
+        if self._losses.is_reached and self._trickle.pause_s >= self._usual_s:
+            state = self._mixer.replica.rounds, self._losses.snapshot(), self._news.snapshot()
+            self._context.journal.put(Kept(QUIET, state, can_wait=True))
+
+    def _resume(self) -> None:
+        """Continue with the stored pace, if it belongs to the stored model."""
+        stored = self._context.saved.kept.get(QUIET)
+        if stored is None or not self._inputs.has_labels:
+            return
+        rounds, level, known = stored
+        if rounds == self._mixer.replica.rounds:
+            self._losses.restore(level)
+            self._news.restore(known)
+            self._is_resuming = True
+            self._reason = "the node has started again"
+
+    def _end_resuming(self) -> None:
+        self._is_resuming = False
+        distance = np.linalg.norm(self._mixer.replica.anchored - self._origin)
+        if distance > BEHIND_SHARE * np.linalg.norm(self._origin):
+            self._restart("the cluster has learnt meanwhile")
+        else:
+            self._trickle.pause_s = self._usual_s
+            self._reason = CONVERGED
 
     def _choose(self) -> tuple[float, str]:
         """The mean pause, and its reason."""
@@ -146,12 +182,15 @@ class LearningPace:
             plateau.note(-float(distance))
         is_quiet = self._trickle.pause_s >= self._usual_s
         self._checks_jump = is_quiet and plateau.has_jumped
-        if is_quiet and plateau.stays_high:
+        if (is_quiet or self._is_resuming) and plateau.stays_high:
             self._restart("the model fits worse than before")
         elif self._is_young() or not plateau.is_reached:
+            self._is_resuming = False
             self._trickle.reset()
             if plateau.ends_window:
                 self._reason = IMPROVES
+        elif self._is_resuming and plateau.ends_window:
+            self._end_resuming()
         elif is_quiet or plateau.ends_window:  # quick rounds are cheap in time, so more must agree
             self._trickle.double()
             self._reason = CONVERGED

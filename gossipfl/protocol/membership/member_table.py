@@ -65,6 +65,7 @@ class MemberTable:
     read: verifies a record like `open_record`, and raises Untrusted.
     is_linked: returns whether this node has a link to the member. Such entries stay in the table.
     is_lost: returns whether the last dial to an instance was not answered.
+    edition: grows with each change of an entry.
     """
 
     _settings: Settings
@@ -77,6 +78,7 @@ class MemberTable:
     _seeds: set[Id] = Factory(set)
     _news: dict[Id, TokenBucket] = Factory(dict)
     _accusations: dict[Id, TokenBucket] = Factory(dict)
+    edition: int = 0
 
     def __len__(self) -> int:
         return len(self._members)
@@ -150,6 +152,7 @@ class MemberTable:
         left = self._make_room() if known is None and full else None
         self._names[record.certificate.name] += known is None
         self._members[record.id] = Member(record, signed_s)
+        self.edition += 1
         if record.certificate.is_seed:
             self._seeds.add(record.id)
         return left
@@ -171,8 +174,12 @@ class MemberTable:
             return Verdict.IGNORED
         if self._is_linked(obituary.accused):
             return Verdict.REFUTED
-        accused.obituary = blob
+        self.set_obituary(accused, blob)
         return Verdict.ACCEPTED
+
+    def set_obituary(self, member: Member, obituary: bytes | None) -> None:
+        member.obituary = obituary
+        self.edition += 1
 
     def note_alive(self, member: Id) -> bytes | None:
         """The member has connected to this node. Returns its obituary, so that the member can
@@ -182,7 +189,7 @@ class MemberTable:
         if entry is None or entry.obituary is None:
             return None
         obituary = entry.obituary
-        entry.obituary = None
+        self.set_obituary(entry, None)
         return obituary
 
     def sample(self, count: int) -> list[Member]:
@@ -225,6 +232,7 @@ class MemberTable:
 
     def _drop(self, member: Id) -> Record:
         record = self._members.pop(member).record
+        self.edition += 1
         self._names[record.certificate.name] -= 1
         self._seeds.discard(member)
         return record

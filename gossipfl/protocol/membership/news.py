@@ -90,7 +90,8 @@ class NewsHandler:
             return None
         # Its address stays in the book, because after a network split both sides declare each other
         # dead.
-        member.obituary = self._own_record.declare_dead(dead, member.record.presence.incarnation)
+        obituary = self._own_record.declare_dead(dead, member.record.presence.incarnation)
+        self._members.set_obituary(member, obituary)
         return member.obituary
 
     def expire(self, now_s: float) -> None:
