@@ -102,7 +102,7 @@ async def live(
     rng = np.random.default_rng(0)
     costs = []
     async with fleet.open():
-        await trio.sleep(START_S)
+        await _wait_for_day(fleet)
         start = _take_counts(fleet, test, "start")
         for hour in range(hours):
             first = FIRST_ROWS + hour * HOURLY_ROWS
@@ -110,7 +110,8 @@ async def live(
             async with trio.open_nursery() as nursery:
                 for file, own in zip(files, rows, strict=True):
                     new = own[first : first + HOURLY_ROWS]
-                    nursery.start_soon(_write_later, rng.uniform(0, HOUR_S), train, file, new)
+                    after_s = rng.uniform(0, HOUR_S)
+                    nursery.start_soon(_write_later, after_s, fleet, train, file, new)
                 for device in leavers:
                     after_s = rng.uniform(0, HOUR_S / 2)
                     nursery.start_soon(_go_and_return, after_s, fleet, fleet.machines[device])
@@ -121,9 +122,22 @@ async def live(
         return Day(start, costs, [_accuracy(machine, test) for machine in fleet.machines])
 
 
-async def _write_later(after_s: float, train: Digits, file: Path, rows: np.ndarray) -> None:
+async def _wait_for_day(fleet: VirtualFleet) -> None:
+    """Most rounds are in the first minutes, so the progress is printed more often there."""
+    devices = len(fleet.machines)
+    start_s = trio.current_time()
+    for after_s in np.geomspace(START_S / 256, START_S, 17).tolist():
+        await trio.sleep_until(start_s + after_s)
+        rounds = fleet.counts["rounds"] / devices
+        progress(f"{devices} devices, second {after_s:.0f}: {rounds:.0f} rounds")
+
+
+async def _write_later(
+    after_s: float, fleet: VirtualFleet, train: Digits, file: Path, rows: np.ndarray
+) -> None:
     await trio.sleep(after_s)
     train.append(file, rows)
+    fleet.watches.report_write(file)
 
 
 async def _go_and_return(after_s: float, fleet: VirtualFleet, machine: Machine) -> None:

@@ -29,6 +29,7 @@ from gossipfl.runtime import file_watch
 from gossipfl.runtime.environment import run_inline
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
 from gossipfl.transports.memory_link import MemoryLink
+from scripts.bench.subjects.device_costs.many.watches import Watches
 from tests.simulation.drafted import NOW_S, Drafted, Machine
 
 SEALING_BYTES: Final = 21
@@ -59,6 +60,7 @@ class VirtualFleet(Drafted):
         super().__init__(folder, patch)
         self.counts = Counter[str]()
         self.hurries = Counter[str]()
+        self.watches = Watches()
         self._off: set[str] = set()
         clock = trio.lowlevel.current_clock()
         patch.setattr(time, "time", lambda: NOW_S + clock.current_time())
@@ -66,6 +68,7 @@ class VirtualFleet(Drafted):
         # As on a device. Polling would take most of the time.
         patch.setattr(Device, "watches_files", True)
         patch.setattr(file_watch, "run_in_thread", run_inline)
+        patch.setattr(file_watch, "_open_watches", self.watches.open)
         patch.setattr(self.network, "is_cut", lambda *ends: not self._off.isdisjoint(ends))
         self._count_bytes(patch)
         self._count_rounds(patch)
