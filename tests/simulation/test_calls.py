@@ -67,6 +67,11 @@ async def test_each_call_reaches_its_machine_task_and_target(autojump_clock, roo
         switched = await call("learn", id=1, value=truth | {"half": True}, **south)
         assert "not true or false" in switched["error"]
         assert (await call("learn", id=1, value=truth, **south))["rows"] == 1
+        lacking = await call("learn", readings=ROW | {"y": None}, value=truth, **south)
+        assert lacking["error"] == "readings: training needs more inputs: give y"
+        for address in {"id": "gossipfl-page-1"}, {"since": at(0), "until": 4e9}:
+            await call("learn", id="gossipfl-page-1", readings=ROW, value=truth, **south)
+            assert (await call("learn", withdraw=True, **address, **south))["withdrawn"] == 1
         job = pi.job_of(BOTH)
         north = targets_at(job, "north", 7)
         await call("learn", time=at(7), value=truth, **south)

@@ -9,7 +9,9 @@ from typing import Any, Final
 
 import trio
 
+from gossipfl.common.listing import join_names
 from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.words import Names
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.results.matching import Cell, Key, Result
@@ -312,9 +314,12 @@ class Endpoint:
         source = self._source
         values = self._read_values(value, may_be_new=True)
         needed = readings_needed(source.schema) if source.has_log else 0
-        lot = [asked for asked in lot if _count_readings(asked) >= needed]
+        newest = lot[-1]
+        lot = [asked for asked in lot if len(_given_names(asked)) >= needed]
         if not lot:
-            raise Refusal(field, "its request lacked readings that training needs", UNFIT)
+            given = Names(_given_names(newest))
+            missing = [name for name in self._reader.inputs if given.find(name) is None]
+            raise Refusal(field, f"training needs more inputs: give {join_names(missing)}", UNFIT)
         names = [*source.written_targets]
         if isinstance(value, dict):  # its keys can state other units
             keys = zip(name_values(value, source.own_targets), names, strict=True)
@@ -360,8 +365,8 @@ class Endpoint:
                     await self._context.run_blocking(self._store.append, unsaved)
 
 
-def _count_readings(asked: Result) -> int:
-    return sum(cell is not None for key, cell in asked.readings[-1].items() if key != MOMENT)
+def _given_names(asked: Result) -> list[str]:
+    return [key for key, cell in asked.readings[-1].items() if key != MOMENT and cell is not None]
 
 
 def _unmatched(result: Result, reason: str) -> Refusal:

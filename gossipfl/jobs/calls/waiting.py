@@ -17,6 +17,8 @@ LOT_MAX: Final = 100
 _AMBIGUOUS: Final[tuple[Row, ...]] = ({},)
 # Begins the id of a lesson that came without one.
 _NAMELESS: Final = "\t"
+# Begins the ids that the page makes for its Undo. The owner never sees them.
+_OF_PAGE: Final = "gossipfl-page-"
 Lot = list[Result]
 
 
@@ -81,8 +83,9 @@ class WaitingIds:
         return lot[-1]
 
     def find_nameless(self, since_s: float, until_s: float) -> list[Result]:
-        """The lessons without an id that were given in this stretch."""
-        nameless = (lot[0] for name, lot in self._learnt.items() if name.startswith(_NAMELESS))
+        """The lessons that were given in this stretch without an id, or on the page."""
+        prefixes = _NAMELESS, _OF_PAGE
+        nameless = (lot[0] for name, lot in self._learnt.items() if name.startswith(prefixes))
         return [lesson for lesson in nameless if since_s <= lesson.since_s <= until_s]
 
     def _meaning(self, name: str) -> Lot:

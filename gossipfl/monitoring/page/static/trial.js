@@ -10,6 +10,13 @@ const RETRY_MS = 5000;
 // Inputs and reasons beyond this number are folded, and classes become a list.
 const SHOWN_MAX = 8;
 const NUMBER = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
+const DECIMAL = /^[-+]?(\d+[.,]?\d*|[.,]\d+)(e[-+]?\d+)?$/i;
+// In 1,500 the comma can also separate thousands.
+const AMBIGUOUS = /^[-+]?[1-9]\d{0,2},\d{3}$/;
+// Begins the id of each lesson; see jobs/calls/waiting.py.
+const LESSON_ID = "gossipfl-page-";
+// A smaller part of a probability is shown as 0 %.
+const SHARE_MIN = 0.005;
 const result = html("div", { id: "trial-answer", "aria-live": "polite" });
 let machine = "";
 let fields = [];
@@ -45,8 +52,8 @@ async function open() {
   rows = model.rows;
   explain = model.inputs.every(({ importance }) => importance !== null);
   const inputs = [...model.inputs].sort((first, second) => second.importance - first.importance);
-  fields = inputs.map((input) => ({ input, element: makeField(input) }));
-  const labels = fields.map(({ input, element }) => html("label", {}, titleOf(input), element));
+  fields = inputs.map(makeField);
+  const labels = inputs.map((input, place) => html("label", {}, titleOf(input), fields[place]));
   const steady = rows > 1 ? ` The model sees these readings in each of its ${rows} rows.` : "";
   const form = html("form", { oninput: askSoon, onsubmit: (event) => event.preventDefault() },
     fold(labels, "inputs", (part) => html("div", { class: "fields" }, part)),
@@ -61,8 +68,25 @@ function fold(items, noun, wrap) {
   return [wrap(items.slice(0, SHOWN_MAX)), html("details", {}, html("summary", {}, `${rest.length} more ${noun}`), wrap(rest))];
 }
 
-function readForm() {
-  return Object.fromEntries(fields.map(({ input, element }) => [input.name, element.value || null]));
+/** The values of fields by their names. `findMistake` must have accepted them. */
+function readFields(elements) {
+  return Object.fromEntries(elements.map((element) => [element.name, readField(element)]));
+}
+
+function readField({ type, value }) {
+  if (type !== "text") return value || null;
+  return value.trim() ? Number(value.replace(",", ".")) : null;
+}
+
+/** A sentence about the first field whose text is not clearly one number, or "". */
+function findMistake(elements) {
+  for (const element of elements) {
+    const text = element.value.trim();
+    if (element.type !== "text" || !text) continue;
+    if (AMBIGUOUS.test(text)) return `${element.name}: “${text}” can mean two numbers. Write ${text.replace(",", "")} or ${text.replace(",", ".")}.`;
+    if (!DECIMAL.test(text) || !Number.isFinite(readField(element))) return `${element.name}: “${text}” is not a number such as 1234.5.`;
+  }
+  return "";
 }
 
 function titleOf({ name, unit }) {
@@ -70,7 +94,8 @@ function titleOf({ name, unit }) {
 }
 
 function makeField({ name, kind, values, example }) {
-  if (kind === "number") return html("input", { name, type: "number", step: "any", value: example });
+  // A field of the type "number" drops keys silently, so that 3,5 becomes 35.
+  if (kind === "number") return html("input", { name, type: "text", autocomplete: "off", value: example });
   if (kind === "flag") return makeChoice(name, ["off", "on"], example ? "on" : "off");
   return makeChoice(name, values, example);
 }
@@ -87,7 +112,8 @@ function askSoon() {
 async function ask() {
   newest += 1;
   const number = newest;
-  const answer = await call("predict", {}, { readings: Array(rows).fill(readForm()), explain, machine });
+  const error = findMistake(fields);
+  const answer = error ? { error } : await call("predict", {}, { readings: Array(rows).fill(readFields(fields)), explain, machine });
   if (number !== newest) return;
   if (answer.error) {
     result.replaceChildren(html("p", { class: "failed" }, answer.error));
@@ -112,7 +138,11 @@ function describe(answer) {
     html("p", { class: "trust" }, trust),
   ];
   if (!answer.contributions) return head;
-  const reasons = Object.entries(answer.contributions).sort((a, b) => Math.abs(b[1]) - Math.abs(a[1]));
+  const reasons = Object.entries(answer.contributions);
+  // Contributions add up to the probability before the node has lowered it.
+  const lowered = isClass ? reasons.reduce((sum, [, size]) => sum + size, answer.baseline) - answer.probability : 0;
+  if (lowered >= SHARE_MIN) reasons.push(["missing or unusual inputs", -lowered]);
+  reasons.sort((a, b) => Math.abs(b[1]) - Math.abs(a[1]));
   const largest = Math.max(...reasons.map(([, size]) => Math.abs(size))) || 1;
   return [
     ...head,
@@ -142,21 +172,40 @@ function makeTeaching({ targets, classes, time_zone }) {
   const outcome = html("p", { role: "status" });
   for (const element of values) element.required = true;
   let taught = "";
+  function report(error, ...success) {
+    outcome.className = error ? "failed" : "";
+    outcome.replaceChildren(...(error ? [error] : success));
+  }
   async function teach(value) {
-    const lesson = { ...(time.value ? { time: time.value } : { readings: readForm() }), value, machine };
+    const mistake = findMistake(time.value ? values : [...fields, ...values]);
+    if (mistake) {
+      taught = "";
+      report(mistake);
+      return;
+    }
+    const lesson = { ...(time.value ? { time: time.value } : { readings: readFields(fields) }), value, machine };
     // A double click teaches once.
     if (!form.reportValidity() || JSON.stringify(lesson) === taught) return;
     taught = JSON.stringify(lesson);
-    const reply = await call("learn", {}, lesson);
-    if (reply.error) taught = "";
-    outcome.className = reply.error ? "failed" : "";
-    outcome.textContent = reply.error ?? `Stored. The model learns ${Object.values(value).join(", ")} for the readings ${lesson.time ? "of that time" : "that you tried"}.`;
+    const address = lesson.time ? lesson : { id: LESSON_ID + crypto.getRandomValues(new BigUint64Array(1))[0], machine };
+    const { error } = await call("learn", {}, { ...lesson, ...address });
+    if (error) taught = "";
+    const receipt = `Stored. The model learns ${Object.values(value).join(", ")} for the readings ${lesson.time ? "of that time" : "that you tried"}. `;
+    report(error, receipt, button("Undo", ({ target }) => undo(address, target)));
+  }
+  async function undo(address, control) {
+    control.disabled = true;
+    const { error } = await call("learn", {}, { ...address, withdraw: true });
+    control.disabled = false;
+    report(error, "Withdrawn. The model no longer trains on it.");
+    if (error) outcome.append(" ", control);
+    else taught = "";
   }
   const hasButtons = targets.length === 1 && classes.length > 0 && classes.length <= SHOWN_MAX;
   const choice = hasButtons
     ? html("div", { class: "actions" }, classes.map((name) => button(name, () => teach({ [targets[0]]: name }))))
     : html("div", { class: "fields" }, values.map((element) => html("label", {}, element.name, element)),
-      button("Teach", () => teach(Object.fromEntries(values.map((element) => [element.name, element.value]))), "main"));
+      button("Teach", () => teach(readFields(values)), "main"));
   const form = html("form", { id: "teach", onsubmit: (event) => event.preventDefault() },
     html("h3", {}, takesReadings ? "Teach it the true result of these readings" : "Teach it a true result"),
     takesReadings ? [choice, earlier] : [timeField, choice], outcome);

@@ -1,0 +1,80 @@
+"""The form in which the owner tries and teaches the model, in a real browser without a node."""
+
+import json
+from contextlib import asynccontextmanager
+
+import pytest
+
+from gossipfl.monitoring.page.call_routes import call_routes
+from tests.monitoring.page.browser import PROGRAM, open_browser
+from tests.monitoring.page.client import serving
+from tests.monitoring.page.rooms import Rooms
+
+pytestmark = [
+    pytest.mark.skipif(PROGRAM is None, reason="no Chromium is installed"),
+    pytest.mark.long,
+]
+
+FLOW = {"name": "flow", "kind": "number", "example": 4, "importance": 1}
+MODEL = {"rows": 1, "inputs": [FLOW], "targets": ["leak"], "classes": []}
+ANSWER = {"target": "leak", "class": "large", "probability": 0.35, "baseline": 0.5}
+ANSWER |= {"contributions": {"flow": 0.42}, "missing": [], "outside": ["flow"]}
+
+
+@asynccontextmanager
+async def trying(lessons):
+    async def call(name, body):
+        if name == "learn":
+            lessons.append(json.loads(body))
+        return {"describe": MODEL, "predict": ANSWER, "learn": {"rows": 1}}[name]
+
+    async with (
+        serving(lambda server: Rooms().routes(server, calls=call_routes(call))) as (_, port),
+        open_browser() as tab,
+    ):
+        await tab.open(f"http://127.0.0.1:{port}/")
+        await tab.wait("document.querySelector('#trial output')")
+        yield tab
+        assert tab.complaints == []
+
+
+async def teach(tab, **texts):
+    for name, text in texts.items():
+        field = f"document.querySelector('#trial [name={name}]')"
+        await tab.run(f"{field}.focus(); {field}.select()")
+        await tab.call("Input.insertText", text=text)
+    await tab.run("document.querySelector('#teach button').click()")
+
+
+async def see(tab, selector, text):
+    await tab.wait(f"document.querySelector('{selector}').textContent.includes('{text}')")
+
+
+async def test_a_typed_number_is_read_as_meant_or_refused_and_can_be_withdrawn():
+    lessons = []
+    async with trying(lessons) as tab:
+        for text in ("1,500", "-12,345", "1.234,5", "1 500", "3 bar", "0x10", "1e999", "NaN"):
+            await teach(tab, flow="1", leak=text)
+            await see(tab, "#teach", f"leak: “{text}”")
+        await teach(tab, flow="1,500", leak="1")
+        for part in ("#teach", "#trial-answer"):
+            await see(tab, part, "flow: “1,500” can mean two numbers. Write 1500 or 1.500.")
+        assert lessons == []
+
+        for text, number in {"0,002": 0.002, " -1.500": -1.5, "2e3": 2000, "0": 0}.items():
+            await teach(tab, flow="3,5", leak=text)
+            await see(tab, "#teach", f"learns {number} for")
+            assert lessons[-1]["readings"] == {"flow": 3.5}
+            assert lessons[-1]["value"] == {"leak": number}
+
+        await tab.run("document.querySelector('#teach [role=status] button').click()")
+        await see(tab, "#teach", "Withdrawn")
+        *_, lesson, withdrawal = lessons
+        assert lesson["id"].startswith("gossipfl-page-")
+        assert withdrawal == {"id": lesson["id"], "machine": lesson["machine"], "withdraw": True}
+
+
+async def test_the_reasons_add_up_to_a_lowered_probability():
+    async with trying([]) as tab:
+        reasons = await tab.run("document.querySelector('#trial ul').textContent")
+        assert reasons == "missing or unusual inputs\N{MINUS SIGN}57 %flow+42 %"
