@@ -40,6 +40,8 @@ if TYPE_CHECKING:
 
 CLASS_COMMAND: Final = re.compile(r"`(gossipfl cluster define --categories [^`]+)`")
 FAULTS: Final = ("silent", "alarm")
+# Characters of a label in a terminal. A longer name would narrow the texts of all lines.
+LABEL_MAX: Final = 16
 # What happens to a release, as the page says it (words.js).
 PHASES: Final = {
     "fetching": "is on its way",
@@ -181,7 +183,13 @@ def _brief_facts(status: NodeStatus, advice: Sequence[tuple[str, str]]) -> Lines
     if subject := status.job.learns or status.job.description:
         lines.append(("learns", subject))
     lines += [(label, text) for label, text in _results(status, rest) if label != "best"]
-    return [*lines, *_budget(status), *advice]
+    lines += [*_budget(status), *advice]
+    return [_with_short_label(label, text) for label, text in lines]
+
+
+def _with_short_label(label: str, text: str) -> tuple[str, str]:
+    """Only the names of machines can be too long."""
+    return (label, text) if len(label) <= LABEL_MAX else ("now", f"{label}: {text}")
 
 
 def _partners(status: NodeStatus) -> Lines:

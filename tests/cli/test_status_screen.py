@@ -68,3 +68,14 @@ def test_what_needs_attention_is_not_folded(show):
     shown = " ".join(show(answer, is_terminal=True).split())
     for text in ("from watch7", "sensors: axis29", "python://: refused", "pulse > 150: nothing"):
         assert text in shown
+
+
+def test_a_long_name_does_not_widen_the_labels_of_a_terminal(show):
+    name = "waterworks-north-building-7-booster-pump-z"
+    prediction = {"target": "activity", "label": "jog", "share": 0.9}
+    answer = wearable() | {"name": name, "predictions": [prediction]}
+    shown = show(answer, is_terminal=True)
+    assert f"{name}: jog" in shown
+    assert f"learns{' ' * 20}" not in shown
+    assert len(shown.splitlines()) < SCREEN_LINES
+    assert show(answer, is_terminal=False).startswith("waterworks-north")
