@@ -56,8 +56,9 @@ SECTIONS: Final = {
 @click.option(
     "--now",
     is_flag=True,
-    help="Define although there is something to wait for. With --yes, it also starts the first "
-    "training run of --privacy.",
+    help="Define without waiting for more rows or devices. If --privacy with --yes switches "
+    "privacy on for a model of 8 or more devices, this also starts their first training run. It "
+    "does not hasten a cluster that is private already.",
 )
 @click.option(
     "--add",

@@ -92,6 +92,7 @@ async def test_a_run_by_hand_gets_the_whole_budget_as_before(autojump_clock, tmp
     async with cluster.open():
         await cluster.start(first, second)
         await trio.sleep(20)
+        assert batches(second)["until"].endswith("more devices join (about 1 min from now)")
         await first.running.take_release(cluster.course(1, steps=10, salt=b"by  hand"))
         await trio.sleep(120)
         assert second.status()["privacy"]["steps"] == 10

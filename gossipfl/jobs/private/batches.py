@@ -1,5 +1,6 @@
 """Begins a batch whenever enough new rows wait, between two fits."""
 
+import math
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -126,7 +127,12 @@ class Batches:
         if members == 1:
             return "a second device has joined"
         last = since + (JOINING_ROUNDS if members < MEMBERS_MIN else COURSE_ROUNDS)
-        return f"round {last:,}, in case more devices join" if self._replica.rounds < last else ""
+        rounds_left = last - self._replica.rounds
+        if rounds_left <= 0:
+            return ""
+        interval_s = self._context.progress.interval_s or self._context.config.usual_interval_s
+        minutes = math.ceil(rounds_left * interval_s / 60)
+        return f"round {last:,}, in case more devices join (about {minutes:,} min from now)"
 
     def _look(self, *, may_begin: bool) -> None:
         """Count the rows that have a budget, and begin or resume a batch. It blocks."""
