@@ -5,6 +5,7 @@ import json
 import pytest
 import trio
 
+from tests.equipment.mosquitto import free_port
 from tests.examples.test_tutorial import Owner
 from tests.manual.pages import DOCS, blocks, typed_lines
 
@@ -15,6 +16,10 @@ RECALL_OVER_90 = r"(?m)^working( +\d+){3} +(9\d|100)\.\d ?%"
 
 def blocks_in(language: str) -> list[str]:
     return [block.text for block in blocks(PAGE) if block.language == language]
+
+
+def test_no_device_takes_the_port_of_watch():
+    assert not any("7480" in command for command in COMMANDS)
 
 
 @pytest.mark.long
@@ -39,6 +44,8 @@ async def test_three_files_lead_to_answers_in_a_program_and_a_backup(folder, env
         await owner.type()
         await owner.sees(RECALL_OVER_90, owner.left.pop(0).removeprefix("gossipfl "))
         assert "working" in await owner.type()
+        await owner.keep_running("watch", f"--page {free_port()}")
+        await owner.logged("watch", "http://")
         answer = json.loads(await owner.type("--silent"))
         assert answer == shown | {"probability": answer["probability"]}
         assert (await owner.run("python3 ask.py")).startswith("working ")

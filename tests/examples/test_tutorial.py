@@ -24,7 +24,7 @@ from tests.manual.pages import DOCS, blocks, is_excerpt, typed_lines
 
 PAGE = DOCS / "tutorial.md"
 COMMANDS = [x for x in typed_lines(PAGE.read_text("utf-8")) if x.startswith("gossipfl ")]
-PORTS = "7411", "7412", "7413", "7480", "8080", "8081", "8082"
+PORTS = "7411", "7412", "7413", "7480", "7481", "8080", "8081", "8082"
 PATIENCE_S = 1800.0  # the open door can take 22 minutes, and its message two more
 
 
