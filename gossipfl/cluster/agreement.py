@@ -46,8 +46,8 @@ Check = Any  # attrs types a validator as a callable of Any
 def _check_name(_: object, attribute: "attrs.Attribute[str]", value: object) -> None:
     if not isinstance(value, str) or not _NAME.fullmatch(value):
         raise ConfigError(
-            f"{attribute.name} is 1 to 63 letters, digits, dots, hyphens or underscores, the first "
-            f"a letter or digit, not {str(value)[:80]!r}"
+            f"{attribute.name} is 1 to 63 letters (a to z, A to Z), digits, dots, hyphens or "
+            f"underscores, the first a letter or digit, not {str(value)[:80]!r}"
         )
 
 

@@ -166,6 +166,7 @@ def test_operator_errors_are_one_line(refused, cluster, arguments, said):
 def test_admission_errors_are_one_line(ok, refused, cluster):
     key, other = (encode_public(DeviceKey.generate().public) for _ in range(2))
     assert "name must be" in refused("cluster", "admit", "a b", "--public-key", key)
+    assert "a to z" in refused("cluster", "admit", "泵一号", "--public-key", key)
     assert "valid_days" in refused(
         "cluster", "admit", "a", "--public-key", key, "--valid-days", "0"
     )

@@ -154,8 +154,8 @@ class Register:
         """
         if not _NAME.fullmatch(name):
             raise ConfigError(
-                f"{name[:80]!r} is not a valid device name: use 1 to 63 letters, digits, hyphens, "
-                "underscores or dots, and begin with a letter or digit"
+                f"{name[:80]!r} is not a valid device name: use 1 to 63 letters (a to z, A to Z), "
+                "digits, hyphens, underscores or dots, and begin with a letter or digit"
             )
         return self._devices / name
 

@@ -28,6 +28,8 @@ ALARMS_MAX: Final = 2
 KIND_MIN: Final = 3
 # Age of the newest reading from which its state is that of the past.
 PAST_S: Final = 86_400.0
+# Below this probability, another class can be about as likely as the predicted one.
+SURE_MIN: Final = 0.6
 _TEXT_MAX: Final = 40
 # The end of "clogged for 10 min". The time since then says more.
 _HOLDING: Final = re.compile(r" for [\d.]+ ?\w+$")
@@ -258,6 +260,8 @@ def _state_of(predictions: Sequence[Prediction], names_states: bool, day: str) -
     if names_states and _is_word(label):
         is_usual = meaning_of(label) is not None
         is_adjective = is_usual or label == UNUSUAL or _ADJECTIVE.fullmatch(label)
+        if not is_usual and first.share is not None and first.share < SURE_MIN:
+            label += " (only a guess)"
         return _State(*(("is", "are") if is_adjective else ("shows", "show")), label, is_usual)
     return _State("has", "have", f"{_shorten(target)} {label}")
 

@@ -29,7 +29,9 @@ NAME = re.compile(r"[A-Za-z0-9_.-]{1,63}")
 
 def _check_name(instance: object, attribute: "attrs.Attribute[str]", value: str) -> None:
     if not isinstance(value, str) or not NAME.fullmatch(value):
-        raise ConfigError("name must be 1 to 63 letters, digits, hyphens, underscores or dots")
+        raise ConfigError(
+            "name must be 1 to 63 letters (a to z, A to Z), digits, hyphens, underscores or dots"
+        )
 
 
 def _check_roles(

@@ -303,3 +303,10 @@ def test_a_young_or_changed_machine_is_not_just_normal(fields, sentence) -> None
     says = evolve(Prediction(target="condition", label="normal", learnt=1.0), **fields)
     devices = (make_device("pump", predictions=(says,)),)
     assert without_well(FleetView(cluster="home", now_s=NOW_S, devices=devices)) == sentence
+
+
+def test_a_fault_that_is_hardly_likelier_than_another_class_is_called_a_guess() -> None:
+    says = evolve(make_prediction("clogged"), share=0.49)
+    devices = (make_device("pump", predictions=(says,)),)
+    view = FleetView(cluster="home", now_s=NOW_S, devices=devices, classes=("ok", "clogged"))
+    assert describe_fleet(view) == "pump is clogged (only a guess)."
