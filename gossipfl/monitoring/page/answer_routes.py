@@ -55,10 +55,12 @@ def describe_answers(found: DeviceAnswers) -> dict[str, Any]:
     order = np.argsort(moments, kind="stable")
     shown = order[-ROWS_SHOWN:]
     basis = found.basis
-    if basis in ("last", "recent"):
+    is_held_out = basis in ("validation", "newest")
+    if not is_held_out:
         basis = "last" if answers.take(np.sort(shown)).is_complete else "recent"
     return {
         "is_dated": answers.is_dated,
+        "is_held_out": is_held_out,
         "rows": name_rows(len(shown), basis),
         "moments": moments[shown].tolist(),
         "targets": _targets(found, answers.take(shown)) if found.is_one_series else [],

@@ -111,5 +111,17 @@ async def test_a_lone_device_shows_its_classes_on_a_phone_once_it_has_answers():
             rooms.fleet.change(room, accuracy=0.95)
         await tab.wait(count("circle"))
         assert await tab.run(count("circle.wrong")) == ROWS_SHOWN // 20
+        assert "picked for each class" in await tab.run(f"{REWARD}.textContent")
         assert await tab.run(count("img, [data-key=alone]")) == 0
         assert await tab.run("document.documentElement.scrollWidth") == 390
+
+
+async def test_cases_from_others_lead_and_a_chart_hides_no_outlier():
+    found = heat()
+    found.answers.targets[-20] = 8500
+    rooms = Rooms(gain=evolve(GAIN, verdict="no gain"), faulty_rows=1)
+    async with showing(rooms, [found], 1280) as tab:
+        text = await tab.run(f"{REWARD}.textContent")
+        assert text.startswith("This device has learnt these cases only from others: outside")
+        for part in ("error 1.64 kW with the cluster", "Faulty rows in the log: 1.", "8,500 ▲"):
+            assert part in text

@@ -8,6 +8,7 @@ const GUTTER = 44;
 const NAMES_GUTTER = 84;
 const FOOT = 20;
 const EDGE = 6;
+const DIGIT = 7;
 const NAME_LENGTH = 12;
 // A line is broken at a pause of this many usual steps.
 const PAUSE_STEPS = 8;
@@ -20,10 +21,26 @@ export function plotLines(lines, frame, least = []) {
   const scale = valueScale(Math.min(...values), Math.max(...values));
   const bottom = frame.height - FOOT;
   const y = (value) => bottom - (bottom - EDGE) * Math.min(1, Math.max(0, (value - scale.low) / (scale.high - scale.low)));
-  const { x, marks } = axis(frame, GUTTER);
-  const levels = scale.ticks.map(([value, text]) => level(y(value), text.replace("-", "−"), GUTTER, frame));
+  const gutter = Math.max(GUTTER, ...scale.ticks.map(([, text]) => DIGIT * (text.length + 1)));
+  const { x, marks } = axis(frame, gutter);
+  const levels = scale.ticks.map(([value, text]) => level(y(value), text.replace("-", "−"), gutter, frame));
   const paths = Object.entries(lines).map(([name, line]) => svg("path", { class: name, d: trace(frame.moments, line, x, y) }));
-  return picture(frame, levels.flat(), marks, paths);
+  const wild = Object.values(lines).flatMap((line) => markWild(frame.moments, line, scale, x, y));
+  return picture(frame, levels.flat(), marks, paths, wild);
+}
+
+/** An arrow at the edge for each point beyond the scale. The furthest one also gets its value. */
+function markWild(moments, values, { low, high }, x, y) {
+  const excesses = values.map((value) => (value === null ? 0 : Math.max(value - high, low - value)));
+  const furthest = excesses.indexOf(Math.max(...excesses));
+  return values.flatMap((value, place) => {
+    if (excesses[place] <= 0) return [];
+    const arrow = value > high ? "▲" : "▼";
+    const number = place === furthest ? value.toLocaleString("en", { maximumSignificantDigits: 4 }) : "";
+    const isLate = x(moments[place]) > x(moments.at(-1)) / 2;
+    const position = { x: x(moments[place]) + (isLate ? 4 : -4), y: y(value) + 4, "text-anchor": isLate ? "end" : "start" };
+    return svg("text", position, isLate ? `${number} ${arrow}` : `${arrow} ${number}`);
+  });
 }
 
 /** A line for each class. Rows stand side by side, whatever their times.  measured, predicted: places in `classes`. */

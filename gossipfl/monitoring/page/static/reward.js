@@ -15,6 +15,7 @@ const errors = html("figure", { class: "errors" });
 let shown = "";
 let asked = "";
 let found = null;
+let faultyRows = 0;
 let isReading = false;
 
 /** The answers are read again when the figures of the device have changed. */
@@ -27,7 +28,8 @@ export function showReward(device) {
   const content = JSON.stringify([device.gain, device.neighbours.length > 0]);
   if (content !== shown) write(device);
   shown = content;
-  read(JSON.stringify([device.gain, device.accuracy, device.error, device.validation_rows, device.rounds > 0]));
+  faultyRows = device.faulty_rows;
+  read(JSON.stringify([device.gain, device.accuracy, device.error, device.validation_rows, device.rounds > 0, faultyRows]));
 }
 
 async function read(figures) {
@@ -57,11 +59,19 @@ function write({ gain, neighbours }) {
 function describe({ verdict, summary, estimate, tested, texts: [together, alone], others }) {
   // The heading of a gain is the estimate, so the sentence needs only its range.
   const opening = HEADINGS[verdict] ? belowHeading(estimate) : estimate.split(", ")[1];
-  return [
-    HEADINGS[verdict] ?? `${summary} than alone`,
-    `${opening ? `${opening}, ` : ""}on ${tested}: ${together} with the cluster, ${alone} alone.`,
-    others && `it ${others}.`,
-  ];
+  const comparison = `${opening ? `${opening}, ` : ""}on ${tested}: error ${together} with the cluster, ${alone} alone.`;
+  // The device's own rows lack these cases, so its errors cannot show that gain.
+  const isUndecided = verdict === "no gain" || verdict === "too few rows";
+  if (others && isUndecided) return [`This device ${others}`, `For its own cases: ${comparison}`];
+  return [HEADINGS[verdict] ?? `${summary} than alone`, comparison, others && `it ${others}.`];
+}
+
+/** Which rows a chart has, and why it can differ from the log. */
+function describeRows({ classes }) {
+  const sentences = [`On ${found.rows}. The model answered each before it learnt from it.`];
+  if (classes && found.is_held_out) sentences.push("They are picked for each class, so adjacent dots can be far apart in the log.");
+  if (!classes && faultyRows) sentences.push(`Faulty rows in the log: ${faultyRows.toLocaleString("en")}. Here they can be left out, or clipped to a plausible value.`);
+  return sentences.join(" ");
 }
 
 function draw() {
@@ -75,7 +85,7 @@ function draw() {
     const keys = classes ? { cells: "label", predicted: "answer", wrong: "wrong" } : { measured: "measured", predicted: "predicted" };
     return html(
       "figure", {}, caption(name, unit, keys), classes ? plotClasses(target, sheet) : plotLines({ measured, predicted }, sheet),
-      html("p", { class: "more" }, `On ${found.rows}. The model answered each before it learnt from it.`),
+      html("p", { class: "more" }, describeRows(target)),
     );
   }));
   if (!found.errors) return;
