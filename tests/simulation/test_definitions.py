@@ -21,6 +21,7 @@ from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.viewer.offers import Standing
+from gossipfl.operator.viewer.opening import ViewerDevice
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.wire.messages import KnownMoments, Request, decode
 from gossipfl.runtime.state.moving import take_admission
@@ -343,3 +344,20 @@ async def test_a_setting_that_a_definition_lacks_never_stops_the_node(cluster, a
         await trio.sleep(200)
         assert a.status()["state"] == "recording"
         assert len(a.found("definition.unusable")) == 1
+
+
+async def test_a_viewer_keeps_its_chart_over_a_restart_with_a_new_definition(
+    cluster, autojump_clock
+):
+    admit(cluster, "a")
+    async with cluster.open():
+        viewer = cluster.watch()
+        await until(lambda: viewer.links.reports, within_s=60)
+        viewer.timeline.settled_s = 0  # the wall clock stands still
+        await viewer.take_definition(cluster.sign(1, FIRST))
+        await until(lambda: viewer.timeline.curves, within_s=120)
+    device = ViewerDevice(viewer.context.config)
+    restored = device.make_viewer().timeline
+    device.close()
+    assert restored.curves["a"].points[0] == viewer.timeline.curves["a"].points[0]
+    assert ("definition", "1") in [(mark.kind, mark.subject) for mark in restored.marks]

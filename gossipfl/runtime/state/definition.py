@@ -39,7 +39,7 @@ EARLIER: Final = "earlier"
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
     *("beyond limits", "delivery", "levels", "watched"),
-    *("members", "fleet", "absences", "mqtt topics", MACHINES, TITLED),
+    *("members", "fleet", "timeline", "absences", "mqtt topics", MACHINES, TITLED),
     *("groups", "own group", "ranges", "concerns", "sizes", "answers", "steady answers"),
     *("device", "stamp", RUNNING),
     *(SIGNED_SUMMARIES, OWN_SUMMARIES),
