@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 
 # Seconds between two messages while nothing urgent changes.
 INTERVAL_S: Final = 90.0
+# A small model learns within one interval, so a new node also reports at these ages of a link.
+EARLY_S: Final = (15.0, 30.0, 45.0)
 # Messages about urgent changes. More would exceed the limit, so they wait for the next interval.
 URGENT_MAX: Final = 6
 URGENT_REPORTS_MAX: Final = 20
@@ -24,10 +26,18 @@ REPEATED_AFTER: Final = 20
 class VitalsFeed:
     """The vitals for one viewer."""
 
-    def __init__(self, now_s: float, interval_s: float = INTERVAL_S) -> None:
-        """interval_s: seconds between two messages; at least INTERVAL_S."""
+    def __init__(
+        self, now_s: float, interval_s: float = INTERVAL_S, *, age_s: float = math.inf
+    ) -> None:
+        """interval_s: seconds between two messages; at least INTERVAL_S.
+
+        age_s: seconds since the node has started with its present definition.
+        """
         self._interval_s = max(INTERVAL_S, interval_s)
         self._due_s = now_s
+        saves_traffic = interval_s > INTERVAL_S
+        waits_s = EARLY_S if age_s < INTERVAL_S and not saves_traffic else ()
+        self._early_s = [now_s + wait_s for wait_s in waits_s]
         self._sent: Codes = {}
         self._count = 0
         self._urgent = TokenBucket(URGENT_MAX, URGENT_PERIOD_S, now_s)
@@ -35,12 +45,14 @@ class VitalsFeed:
     def next(self, vitals: Vitals, now_s: float) -> bytes | None:
         """The message to send now, or None."""
         codes = to_codes(evolve(vitals, interval_s=round(self._interval_s)))
-        if now_s < self._due_s and not self._is_urgent(codes, now_s):
+        if now_s >= self._due_s or self._is_urgent(codes, now_s):
+            self._due_s = now_s + self._interval_s
+        elif now_s < min(self._early_s, default=math.inf):
             return None
+        self._early_s = [time_s for time_s in self._early_s if time_s > now_s]
         known = NOTHING_KNOWN if self._count % REPEATED_AFTER == 0 else self._sent
         self._sent = fitting(codes, known)
         self._count = self._count + 1
-        self._due_s = now_s + self._interval_s
         return encode(self._sent, known)
 
     def _is_urgent(self, codes: Codes, now_s: float) -> bool:

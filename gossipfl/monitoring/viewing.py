@@ -68,10 +68,11 @@ class Viewing:
         self._open_viewed = open_viewed
         self._offer = offer
 
-    async def serve(self, viewer: Neighbour, handle: Handle) -> None:
+    async def serve(self, viewer: Neighbour, handle: Handle, age_s: float) -> None:
         """Serve a viewer until its link ends.
 
         handle: processes the messages that are not about vitals or members.
+        age_s: see `VitalsFeed`.
         """
         viewers = self._mesh.viewers
         if len(viewers) >= VIEWERS_MAX and viewer.id not in viewers:
@@ -83,7 +84,8 @@ class Viewing:
         self._mesh.announce_change()  # a quiet node probes more often while it is watched
         self._observer.emit("viewer.linked", peer=viewer.name, address=viewer.address)
         # The interval is longer if this node may send only few bytes.
-        feed = VitalsFeed(trio.current_time(), self._config.membership.probe_interval_s)
+        interval_s = self._config.membership.probe_interval_s
+        feed = VitalsFeed(trio.current_time(), interval_s, age_s=age_s)
         try:
             with viewer.scope:
                 # This is the first message of the link. Older nodes begin with another one.

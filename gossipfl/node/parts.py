@@ -18,6 +18,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import trio
+
 from gossipfl.errors import GossipFLError
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import Peers
@@ -52,6 +54,7 @@ class Parts:
         self._jobs = jobs
         self._machines = machines
         self._started_s = time.monotonic()
+        self._built_s = trio.current_time()
         self.teaching = ServicePart(context, "labels", self._load_teaching)
         self.vitals = Part(context, "vitals", self._load_vitals)
         self.viewing = Part(context, "viewers", self._load_viewing)
@@ -86,7 +89,7 @@ class Parts:
         except PartUnavailable:
             await viewer.send(Refusal("this node was updated, and needs a restart"))
         else:
-            await viewing.serve(viewer, handle)
+            await viewing.serve(viewer, handle, trio.current_time() - self._built_s)
 
     def _expects_labels(self) -> bool:
         state = self._context.config.state

@@ -17,6 +17,12 @@ def test_ordinary_changes_wait_for_the_interval() -> None:
     assert feed.next(evolve(VITALS, rounds=2), INTERVAL_S)
 
 
+def test_a_new_node_reports_sooner_at_first() -> None:
+    feed = VitalsFeed(0.0, age_s=5.0)
+    sent_s = [now_s for now_s in range(200) if feed.next(evolve(VITALS, rounds=now_s), now_s)]
+    assert sent_s == [0, 15, 30, 45, INTERVAL_S, 2 * INTERVAL_S]
+
+
 def test_a_new_problem_is_sent_at_once() -> None:
     feed, known = VitalsFeed(0.0), {}
     for now_s, troubles in ((0.0, Trouble.NONE), (5.0, Trouble.DISK)):
@@ -45,6 +51,6 @@ def test_a_state_that_changes_all_the_time_costs_little() -> None:
 
 
 def test_devices_with_long_intervals_send_less() -> None:
-    feed = VitalsFeed(0.0, interval_s=900.0)
+    feed = VitalsFeed(0.0, interval_s=900.0, age_s=5.0)
     assert feed.next(VITALS, 0.0)
     assert feed.next(evolve(VITALS, rounds=9), 800.0) is None
