@@ -73,6 +73,7 @@ def test_chart_and_conclusion_follow_from_the_answers_of_the_nodes(monkeypatch, 
     lengths = {line.split()[0]: line.count("█") for line in chart.splitlines()[::2]}
     assert status == 0
     assert lengths == {"alone": 25, "together": round(50 * own), "shared": 45, "pooled": 50}
+    assert "Cost of 20 s, with 100 rounds on the fastest node" in shown
     assert conclusion.startswith("With no server and 80 kB")
     assert change in " ".join(conclusion.split())
 

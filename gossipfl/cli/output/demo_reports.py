@@ -90,7 +90,8 @@ def _print_run(console: Console, run: "ProvenRun") -> None:
         console.print(f"  OTHERS TOOK PART: {', '.join(proof.outsiders)}")
     else:
         console.print("  No server took part: each link joined two of these processes.")
-    console.print(f"  {proof.links} ends of links, {encrypted}: {', '.join(proof.ciphers)}")
+    links = (proof.links + 1) // 2  # both ends log a link
+    console.print(f"  {links} links were opened, {encrypted}: {', '.join(proof.ciphers)}")
     console.print(
         f"  A client without the cluster key connected to {proof.doors} nodes and received "
         f"{proof.stranger_bytes} bytes."
@@ -98,7 +99,9 @@ def _print_run(console: Console, run: "ProvenRun") -> None:
     for engine, count in Counter(run.engines).items():
         console.print(f"  {count} processes trained with {engine.describe()}.")
     sent = fmean(run.sent_bytes)
-    console.print(f"\nCost of {run.rounds} rounds in {run.mesh_s:.0f} s", style="bold")
+    console.print(
+        f"\nCost of {run.mesh_s:.0f} s, with {run.rounds} rounds on the fastest node", style="bold"
+    )
     console.print(
         f"  sent by each process    {sent / 1000:.1f} kB, or {sent / run.model_bytes:.1f} times "
         f"the model's {run.model_bytes / 1000:.1f} kB\n"

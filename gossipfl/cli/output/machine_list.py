@@ -5,6 +5,7 @@ from itertools import groupby
 from typing import Final
 
 from rich.console import Group
+from rich.table import Column
 from rich.text import Text
 
 from gossipfl.cli.output.durations import describe_moment
@@ -51,7 +52,10 @@ def draw_machines(view: FleetView, width: int) -> Group:
     """
     marks = _choose_marks(view)
     steps = WIDE if width >= WIDE_COLUMNS else NARROW
-    table = UncutTable("device", "its model says", _name_days(view))
+    lengths = [len(each.day) for device in view.devices for each in device.predictions]
+    # Hours without rows are spaces, at which a narrower column would wrap.
+    days = Column(_name_days(view), min_width=max(lengths, default=0) // steps)
+    table = UncutTable("device", "its model says", days)
     for device in view.devices:
         rows = [
             (Text(_describe_alarm(each, view.now_s), "bold red"), Text()) for each in device.alarms

@@ -31,8 +31,8 @@ def make_table(left: Sequence[str], right: Sequence[str] = (), **options: Any) -
 class UncutTable(Table):
     """A table without lines that loses no character on a narrow terminal.
 
-    Cells wrap between words, unless their column has `no_wrap`. Columns that still do not fit
-    continue below, beside a copy of the first one.
+    Cells wrap between words, down to `min_width`, unless their column has `no_wrap`. Columns that
+    still do not fit continue below, beside a copy of the first one.
     """
 
     def __init__(self, *columns: Column | str) -> None:
@@ -46,7 +46,9 @@ class UncutTable(Table):
         for number, places in enumerate(_split(sizes, options.max_width)):
             widths = _fit([sizes[place] for place in places], options.max_width)
             columns = (
-                replace(self.columns[place], width=width, no_wrap=False, overflow="fold")
+                replace(
+                    self.columns[place], width=width, min_width=None, no_wrap=False, overflow="fold"
+                )
                 for place, width in zip(places, widths, strict=True)
             )
             part = Table(*columns, box=None, pad_edge=False)
@@ -59,6 +61,7 @@ class UncutTable(Table):
 def _measure(console: Console, column: Column) -> Measurement:
     options = console.options.update_width(_UNLIMITED)
     word, line = measure_renderables(console, options, [column.header, *column.cells])
+    word = max(word, column.min_width or 0)
     return Measurement(line if column.no_wrap else word, line)
 
 

@@ -85,10 +85,10 @@ class ProgressView(LiveTable):
         if point.mean is None and point.loss is not None:
             quality = f"mean loss {point.loss:.4g}"
         parts = (
-            f"round {point.rounds}",
-            f"consensus distance {point.consensus_distance:.3f}",
+            f"slowest node in round {point.rounds}",
+            f"models differ by {point.consensus_distance:.3f} (0 is identical)",
             quality,
-            f"{sent / 1000:.1f} kB sent per node = {sent / self._model_bytes:.2f} of the model",
+            f"{sent / 1000:.1f} kB sent per node, as much as {sent / self._model_bytes:.1f} models",
         )
         return "; ".join(parts)
 

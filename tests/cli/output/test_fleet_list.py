@@ -141,3 +141,14 @@ def test_a_narrow_terminal_shows_every_word_and_number(capsys, monkeypatch, widt
     monkeypatch.setattr("gossipfl.cli.output.fleet_list.WIDTH", width)
     print_fleet(view)
     assert set(capsys.readouterr().out.split()) == words
+
+
+@pytest.mark.parametrize(("width", "cells"), [(80, 24), (100, 48), (120, 48)])
+def test_a_long_name_does_not_wrap_the_day(capsys, monkeypatch, width, cells):
+    monkeypatch.setattr("gossipfl.cli.output.fleet_list.WIDTH", width)
+    day = (0.002,) * 32 + (None,) * 32 + (0.003,) * 32
+    says = Prediction(target="leak", value=0.002, day=day)
+    name = "waterworks-north-building-7-booster-pump-z"
+    device = DeviceView(name=name, serial=1, condition=Condition.LEARNING, predictions=(says,))
+    print_fleet(FleetView(cluster="home", now_s=NOW_S, devices=(device,)))
+    assert "".join(level * (cells // 3) for level in "▁ █") in capsys.readouterr().out
