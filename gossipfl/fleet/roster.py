@@ -309,7 +309,9 @@ class Roster:
         device = self._devices.get(member)
         if device is None:
             return
-        self.revision += not device.has_answered
+        if not device.has_answered:
+            self.revision += 1
+            self.timeline.note_found(now_s)
         device.has_answered = True
         self._note_life(device, now_s)
 

@@ -32,6 +32,10 @@ SOME_UNSHOWN: Final = (
 )
 _ONLY_THERE: Final = "only the device itself shows what its model says, with `gossipfl status`"
 _RELEASE: Final = "Its owner can release its alarms there: `gossipfl disclose alarms`"
+_ALSO_HIDDEN: Final = (
+    'Problems with its rows and its progress in training are hidden too, so "learning" can also '
+    "mean that it waits for rows. `gossipfl status` on the device shows both"
+)
 _MINUTE_S: Final = 60
 # Compressed data without a header.
 RAW: Final = -15
@@ -48,7 +52,7 @@ def explain_unshown(agreement: Agreement) -> str:
     """Why members get no predictions of each other, and how to get them. Empty if they do."""
     if not agreement.protection.is_plain("predictions"):
         reason = "is private" if agreement.promises_privacy else "uses secure aggregation"
-        return f"This cluster {reason}, so {_ONLY_THERE}. {_RELEASE}."
+        return f"This cluster {reason}, so {_ONLY_THERE}. {_RELEASE}. {_ALSO_HIDDEN}."
     if isinstance(agreement, Draft):
         return "The cluster has no model yet, so there are no predictions."
     if not isinstance(agreement, Manifest):

@@ -15,6 +15,10 @@ from gossipfl.fleet.vitals import Vitals
 POINTS_MAX: Final = 60
 MARKS_MAX: Final = 200
 KEPT_S: Final = 30 * 86_400.0
+# The search at a viewer's start ends when no further device has answered for this long.
+SEARCH_S: Final = 3.0
+# A clock that goes back by less than this only replaces the newest point.
+JUMP_S: Final = 1.0
 
 # The share of wrong answers, the root mean squared error, or the loss of an app.
 Measure = Literal["share", "error", "loss"]
@@ -105,7 +109,24 @@ class Timeline:
         if curve.measure != measure or has_other_unit:
             curve = self.curves[name] = Curve(measure)
         curve.unit = unit or curve.unit
+        if curve.points and curve.points[-1].time_s > point.time_s + JUMP_S:
+            self._move_before(point.time_s)
         curve.add(point)
+
+    def _move_before(self, now_s: float) -> None:
+        """The clock was set back, so the whole history moves with it."""
+        newest_s = max(curve.points[-1].time_s for curve in self.curves.values() if curve.points)
+        jump_s = newest_s - now_s + JUMP_S
+        self.settled_s -= jump_s
+        for curve in self.curves.values():
+            curve.points = [point._replace(time_s=point.time_s - jump_s) for point in curve.points]
+        moved = [mark._replace(time_s=mark.time_s - jump_s) for mark in self.marks]
+        self.marks = deque(moved, MARKS_MAX)
+
+    def note_found(self, now_s: float) -> None:
+        """A device has answered for the first time since the viewer's start."""
+        if now_s <= self.settled_s:
+            self.settled_s = now_s + SEARCH_S
 
     def mark(self, time_s: float, kind: Happening, subject: str) -> None:
         if kind == "silent" and subject in self.curves:

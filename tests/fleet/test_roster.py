@@ -235,3 +235,11 @@ def test_the_list_shows_how_the_error_of_a_chip_falls(roster: Roster, capsys) ->
     print_fleet(roster.view(NOW_S + 600))
     (line,) = (each for each in capsys.readouterr().out.splitlines() if "over the rounds" in each)
     assert line == "attic: error over the rounds: 1, 0.875, 0.75, 0.625, 0.5, 0.375"
+
+
+@pytest.mark.parametrize(("later_s", "joined"), [(2, []), (6, ["shed"])])
+def test_a_device_has_joined_if_it_answers_after_the_first_search(roster, later_s, joined):
+    roster.timeline.settled_s = NOW_S + 15
+    send(roster, ATTIC, WELL)
+    send(roster, SHED, WELL, NOW_S + later_s)
+    assert [mark.subject for mark in roster.timeline.marks] == joined

@@ -168,10 +168,10 @@ def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> Repor
 
 def conclude(report: Report) -> str:
     """The sentence above the page's chart."""
-    together = 1 - float(np.mean(report.mesh))
+    shared = 1 - float(np.mean(report.mesh))
     alone = 1 - float(np.mean(report.lone))
-    verdict = "helps" if together < alone else "does not help"
-    errors = f"{percent(together)} wrong answers, against {percent(alone)} alone"
+    verdict = "helps" if shared < alone else "does not help"
+    errors = f"{percent(shared)} wrong with the shared model, {percent(alone)} alone"
     return f"The cluster {verdict}: {errors}."
 
 

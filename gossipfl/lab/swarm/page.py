@@ -123,7 +123,11 @@ class SwarmPage:
             vitals = _vitals_of(status)
             if timeline.hidden_by:
                 vitals = vitals.without_rows()
-            drawn = Vitals(accuracy=scores[status.name]) if timeline.tested_on else vitals
+            drawn = vitals
+            if timeline.tested_on:
+                drawn = Vitals(accuracy=scores[status.name])
+                # A second gain, on other rows, would seem to contradict the chart.
+                vitals = evolve(vitals, gain=None)
             timeline.note(status.name, drawn, now_s)
             devices[status.name] = _show(status, vitals, now_s)
         if swarm.seed and any(swarm.seed.name in each.neighbours for each in devices.values()):

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 import attrs
 
+from gossipfl.common.local_time import local_time
 from gossipfl.fleet.colours import choose_colours
 from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import (
@@ -48,6 +49,7 @@ class Feed:
         news = {
             "cluster": view.cluster,
             "now_s": view.now_s,
+            "utc_offset": f"{local_time(view.now_s):%z}",
             "summary": headline.text,
             "headline": attrs.asdict(headline),
             "alarm": " ".join(describe_faults(view)),

@@ -39,7 +39,7 @@ def describe_timeline(view: FleetView, timeline: Timeline) -> dict[str, Any]:
         "measure": measure,
         "unit": "%" if measure == "share" else unit,
         "curves": [
-            {"name": name, "points": [_brief(point, factor) for point in curve.points]}
+            {"name": name, "points": _describe_points(curve.points, factor)}
             for name, curve in curves.items()
             if curve.measure == measure and curve.unit in ("", unit)
         ],
@@ -60,11 +60,17 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> str:
     worse = counts["worse"]
     equal = counts["no gain"]
     unknown = total - helped - worse - equal
+    not_known = "not known" if timeline.has_ended else "not known yet"
     # A device's own rows cannot show the worth of a class that they lack.
     taught = sum(gain.classes_from_others_count > 0 for gain in gains)
     if taught and not helped and not worse:
-        news = f"The cluster has taught new classes to {_share(taught, total)}"
+        at_least = "at least " if len(gains) < total else ""
+        news = f"The cluster has taught new classes to {at_least}{_share(taught, total)}"
+        if unknown:
+            return f"{news}. Whether it lowers the error is {not_known} for {unknown}."
         return f"{news}, but has not clearly lowered any device's error."
+    if unknown == total and timeline.has_ended:
+        return "This run has not shown whether the cluster helps."
     if unknown == total:
         return "It is not known yet whether the cluster helps."
     if helped and helped >= worse:
@@ -77,7 +83,7 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> str:
             sentence += f", but the cluster helps {helped}"
     else:
         sentence = f"The cluster makes no clear difference to {_share(equal, total)}"
-    return f"{sentence}; for {unknown} it is not known yet." if unknown else f"{sentence}."
+    return f"{sentence}; for {unknown} it is {not_known}." if unknown else f"{sentence}."
 
 
 def _share(count: int, total: int) -> str:
@@ -90,9 +96,16 @@ def _most_frequent(texts: Sequence[str]) -> str:
     return Counter(texts).most_common(1)[0][0] if texts else ""
 
 
-def _brief(point: Point, factor: int) -> list[float | None]:
+def _describe_points(points: Sequence[Point], factor: int) -> list[list[float | None]]:
+    """The page writes the newest errors. Rounded twice, they could differ from the device's."""
+    return [_brief(point, factor, 17 if point is points[-1] else 4) for point in points]
+
+
+def _brief(point: Point, factor: int, digits: int) -> list[float | None]:
     errors = (
-        float(f"{factor * error:.4g}") if error is not None and math.isfinite(error) else None
+        float(f"{factor * error:.{digits}g}")
+        if error is not None and math.isfinite(error)
+        else None
         for error in (point.together, point.alone)
     )
     return [round(point.time_s, 1), *errors]

@@ -17,6 +17,16 @@ from tests.monitoring.page.client import serving
 from tests.monitoring.page.standin import NOW_S, StandIn, make_device
 
 HOSTILE = "<img src=x>"
+LONG_NAMES = [f"waterworks-north-building-7-booster-pump-{letter}" for letter in "xyz"]
+# Texts that leave their picture or cell, or that wrap although they are a number.
+MISFITS = """[...document.querySelectorAll('#together text, td.number, td.state')].filter((e) => {
+    const range = new Range();
+    range.selectNodeContents(e);
+    const text = range.getBoundingClientRect();
+    const box = e.closest('svg, td').getBoundingClientRect();
+    const wraps = e.matches('.number') && range.getClientRects().length > 1;
+    return wraps || text.left < box.left - 1 || text.right > box.right + 1;
+}).map((e) => e.textContent)"""
 GAIN = Gain(verdict="gain", together=0.1, alone=0.3, is_share=True, classes_from_others_count=2)
 
 
@@ -47,6 +57,24 @@ def test_new_classes_are_named_as_a_gain_but_hide_no_loss():
 
     assert judged("no gain").startswith("The cluster has taught new classes")
     assert judged("worse").startswith("Learning alone would be better")
+
+
+def test_a_device_without_a_verdict_does_not_count_as_untaught():
+    devices = [make_device("a", gain=evolve(GAIN, verdict="no gain")), make_device("b")]
+    assert judge_cluster(devices, Timeline()) == (
+        "The cluster has taught new classes to at least 1 of 2 devices. "
+        "Whether it lowers the error is not known yet for 1."
+    )
+
+
+def test_the_history_moves_with_a_clock_that_is_set_back():
+    timeline = Timeline()
+    timeline.mark(5000, "back", "a")
+    for name, time_s in (("a", 5000), ("b", 5010), ("a", 100), ("b", 110)):
+        timeline.note(name, Vitals(error=1.0), time_s)
+    times = [[point.time_s for point in curve.points] for curve in timeline.curves.values()]
+    assert times == [[89, 100], [99, 110]]
+    assert timeline.marks[0].time_s == 89
 
 
 def test_the_last_gain_of_a_silent_device_does_not_count():
@@ -126,4 +154,47 @@ async def test_a_large_fleet_is_folded_and_gives_way_to_alarms_and_protections(t
         assert "%" not in text
         fleet.change("pi-1", alarms=(Alarm(rule="hot", since_s=NOW_S),))
         await tab.wait(f"!({leads})")
+        assert tab.complaints == []
+
+
+@pytest.mark.long
+@pytest.mark.skipif(PROGRAM is None, reason="no Chromium is installed")
+async def test_texts_fit_and_agree_with_each_other(tmp_path):
+    timeline = Timeline(settled_s=0, has_target=True)
+    timeline.mark(NOW_S - 50, "definition", "2")
+    for name in LONG_NAMES:
+        timeline.mark(NOW_S - 55, "joined", name)
+        timeline.note(name, Vitals(error=0.00008), NOW_S - 90)
+        timeline.note(name, Vitals(error=0.0000586), NOW_S)
+    fields = {"hides_alarms": True, "exchanges": 222, "drift": None}
+    fleet = StandIn([make_device(name, **fields) for name in LONG_NAMES])
+    routes = FleetRoutes(fleet, "", timeline=timeline).routes()
+    async with serving(routes) as (_, port), open_browser() as tab:
+
+        async def reload(name: str, width: int = 1280) -> str:
+            await tab.resize(width, 1200)
+            await tab.open(f"http://127.0.0.1:{port}/?{name}")
+            await tab.wait(f"location.search === '?{name}' && document.querySelector('.mean')")
+            await tab.draw(tmp_path / f"{name}.png")
+            return await tab.run("document.body.innerText")
+
+        await tab.call("Emulation.setTimezoneOverride", timezoneId="Pacific/Marquesas")
+        for width in (390, 1280):
+            text = await reload(f"small-{width}", width)
+            assert await tab.run(MISFITS) == []
+        for part in ("3 devices joined", "definition 2", "666 model updates", "UTC−09:30"):
+            assert part in text
+        assert "Drift" not in text
+
+        timeline.has_ended = True
+        for name in LONG_NAMES:
+            fleet.change(name, hides_alarms=False)
+            timeline.note(name, Vitals(accuracy=15 / 16), NOW_S)
+        text = await reload("ended")
+        assert "6.2 %" in text
+        for part in ("6.3 %", "yet", "learning", "Last seen"):
+            assert part not in text
+
+        timeline.tested_on = "other people"
+        assert "together" not in (await reload("demo")).lower()
         assert tab.complaints == []

@@ -17,6 +17,8 @@ const TICKS_MAX = 6;
 const [WILD_SPANS, WILD_SHARE] = [10, 0.02];
 // A wild reading that lasts for up to this share has to be so many times larger than the others. A motor is not, beside its standby.
 const [LASTING_TIMES, LASTING_SHARE] = [1e5, 0.3];
+// Pixels of a digit on an axis.
+const DIGIT = 7;
 const BULK_MIN = 10;
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 6 });
 
@@ -47,6 +49,11 @@ export function valueScale(least, most) {
     ticks.push([count * step, step >= 1e4 ? COMPACT.format(count * step) : (count * step).toFixed(digits)]);
   }
   return { low, high, ticks, digits: step >= 50 ? 0 : digits + 1 };
+}
+
+/** Pixels for the texts of a scale, and their distance from the curves. */
+export function gutterOf({ ticks }) {
+  return DIGIT * (1 + Math.max(0, ...ticks.map(([, text]) => text.length)));
 }
 
 /** Round times of the browser's zone, each with its text and whether a day begins. They stay round when clocks change. */

@@ -1,25 +1,22 @@
 // Shows exchanges in the picture of the links. Devices report how many they have made, but not with which neighbour.
 
 import { find, setText, svg } from "./elements.js";
-import { clock, isCurrent, now } from "./words.js";
+import { isCurrent } from "./words.js";
 
 // Milliseconds for which an exchange is shown, as in together.css.
 const SHOWN_MS = 1800;
 // More moving dots would only be noise.
 const DOTS_MAX = 24;
 let counts = new Map();
-let total = 0;
-let since_s = null;
 
 /** A dot runs to each device whose count has grown, along the links that it can have used. */
 export function showExchanges(devices) {
   const current = devices.filter((device) => isCurrent(device) && device.exchanges !== null);
   const active = current.filter(({ name, exchanges }) => exchanges > counts.get(name));
-  for (const { name, exchanges } of active) total += exchanges - counts.get(name);
   counts = new Map(current.map(({ name, exchanges }) => [name, exchanges]));
-  since_s ??= now();
+  const total = devices.reduce((sum, { exchanges }) => sum + (exchanges ?? 0), 0);
+  setText(find("mesh-exchanges"), total ? `${total.toLocaleString("en")} model update${total === 1 ? "" : "s"} received so far` : "");
   if (!active.length) return;
-  setText(find("mesh-exchanges"), `${total.toLocaleString("en")} model update${total === 1 ? "" : "s"} received since ${clock(since_s)}`);
   const modes = new Map(active.map(({ name, mode }) => [name, mode]));
   const carries = (link, name) => modes.has(name) && (modes.get(name) !== "central" || link.classList.contains("to-seed"));
   const links = [...find("mesh").querySelectorAll(".link:not(.busy)")].filter((link) => carries(link, link.dataset.to) || carries(link, link.dataset.from));

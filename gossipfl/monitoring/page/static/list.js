@@ -22,6 +22,10 @@ export function showList(devices, selected, usual, isLater) {
     if (isLater || state.some((value, part) => value !== row.shown[part])) row.show(...state);
   }
   arrange(find("rows"), devices.map((device) => rows.get(device.name).element));
+  for (const column of ["quality", "drift", "certificate"]) {
+    const isEmpty = [...rows.values()].every((row) => row[column].textContent === NONE);
+    find("devices").classList.toggle(`no-${column}`, isEmpty);
+  }
 }
 
 /** Focuses the link of a device in the list. */

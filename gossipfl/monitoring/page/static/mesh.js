@@ -3,14 +3,15 @@
 import { addressOf } from "./address.js";
 import { find, html, prose, setText, svg } from "./elements.js";
 import { offers } from "./server.js";
-import { INVITE, byName, isCurrent } from "./words.js";
+import { INVITE, byName, isCurrent, shorten } from "./words.js";
 
 // Pixels: of the circle, which grows with each device, and for a name outside it.
 const RADIUS_MIN = 56;
 const RADIUS_STEP = 8;
 const RADIUS_MAX = 116;
 const NAME_ROOM = 88;
-const NAME_LENGTH = 12;
+// Pixels of a wide letter.
+const LETTER = 9.5;
 // More names than this do not fit around the circle, so only some are written.
 const NAMES_MAX = 56;
 // With more devices than this, dots and lines are finer.
@@ -74,10 +75,11 @@ function radiusOf(count) {
 /** The size of a picture that has just room for the devices and their names. Its origin is the centre of the circle. */
 function frame(points) {
   const heights = [...points.values()].map(({ y }) => y);
-  const room = points.size > LEVEL_MAX ? NAME_ROOM : LEVEL_ROOM;
+  const nameRoom = Math.max(NAME_ROOM, ...[...points.keys()].map((name) => LETTER * shorten(name).length));
+  const room = points.size > LEVEL_MAX ? nameRoom : LEVEL_ROOM;
   const top = Math.min(...heights) - room;
   const height = Math.max(...heights) + room - top;
-  const width = 2 * (radiusOf(points.size) + NAME_ROOM);
+  const width = 2 * (radiusOf(points.size) + nameRoom);
   return { width, viewBox: `${-width / 2} ${top} ${width} ${height}` };
 }
 
@@ -157,11 +159,6 @@ function writeTurned(name, x, y, angle, count) {
     "text-anchor": isLeft ? "end" : "start",
     "dominant-baseline": "central",
   }, shorten(name));
-}
-
-/** Keeps the end, in which the names of a fleet usually differ. */
-function shorten(name) {
-  return name.length > NAME_LENGTH ? `${name.slice(0, NAME_LENGTH - 5)}…${name.slice(-4)}` : name;
 }
 
 /** Emphasises one device, its links and its neighbours. */

@@ -16,7 +16,7 @@ import { get, offers } from "./server.js";
 import { readTimeline, showTogether } from "./together.js";
 import { offerTrial } from "./trial.js";
 import { showReleases } from "./steering.js";
-import { setClock } from "./words.js";
+import { describeZones, setClock } from "./words.js";
 
 // Devices from which a search field helps.
 const SEARCH_MIN = 12;
@@ -72,6 +72,7 @@ function receive(news) {
   find("notice").hidden = !news.notice;
   setText(find("budget"), news.privacy);
   find("budget").hidden = !news.privacy;
+  setText(find("zones"), describeZones(news.utc_offset));
   heard_s = news.now_s;
   showHeadline(news.headline);
   document.title = `${news.problems ? `(${news.problems}) ` : ""}${news.cluster} – gossipfl`;

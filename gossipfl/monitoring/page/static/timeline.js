@@ -1,14 +1,17 @@
 // Draws each device's error over time, the means with the cluster and alone, and marks for what has happened.
 
-import { timeTicks, valueScale, withoutWild } from "./axes.js";
+import { gutterOf, timeTicks, valueScale, withoutWild } from "./axes.js";
 import { svg } from "./elements.js";
-import { NONE, clock, reading } from "./words.js";
+import { NONE, clock, fixed, reading, shorten } from "./words.js";
 
-// Pixels around the curves: for values, the newest means, the texts of marks, and times.
+// Least pixels around the curves: for values, the newest means, the texts of marks, and times.
 const [LEFT, RIGHT, TOP, FOOT] = [36, 62, 24, 22];
 const [HEIGHT_MIN, HEIGHT_MAX] = [250, 350];
 // Pixels of a letter, and of the two lines beside a mean.
 const [LETTER, END_HEIGHT] = [6.4, 32];
+// Pixels of a bold digit, of a line of marks' texts, and within which marks of one kind share a text.
+const [END_DIGIT, LINE, NEAR] = [9, 13, 60];
+const LINES_MAX = 3;
 const SPAN_MIN_S = 10;
 const MEAN_STEPS = 90;
 // A smaller share of the devices with an error alone does not speak for the fleet.
@@ -21,42 +24,46 @@ const [TIME, TOGETHER, ALONE] = [0, 1, 2];
 const HAPPENINGS = { joined: "joined", silent: "fell silent", back: "came back" };
 
 export function writeError(error, unit) {
-  return error === null ? NONE : `${unit === "%" ? error.toFixed(1) : reading(error)} ${unit}`.trim();
+  return error === null ? NONE : `${unit === "%" ? fixed(error, 1) : reading(error)} ${unit}`.trim();
 }
 
-export function drawTimeline({ curves, marks, unit }, width, colourOf) {
+export function drawTimeline({ curves, marks, unit, tested_on }, width, colourOf) {
   const height = Math.round(Math.min(HEIGHT_MAX, Math.max(HEIGHT_MIN, width / 2.3)));
-  const [right, bottom] = [width - RIGHT, height - FOOT];
+  const bottom = height - FOOT;
   const first_s = Math.min(...curves.map(({ points }) => points[0][TIME]));
   const until_s = Math.max(...curves.map(({ points }) => points.at(-1)[TIME]), ...marks.map(({ time_s }) => time_s));
   const since_s = Math.min(first_s, until_s - SPAN_MIN_S);
   const means = Array.from({ length: MEAN_STEPS + 1 }, (_, step) => meanAt(curves, first_s + ((until_s - first_s) * step) / MEAN_STEPS));
   const scale = scaleOf(curves);
-  const x = (time_s) => LEFT + ((right - LEFT) * (time_s - since_s)) / (until_s - since_s);
+  const [began, together, alone] = [means[0][TOGETHER], ...means.at(-1).slice(TOGETHER)].map((error) => writeError(error, unit));
+  const left = Math.max(LEFT, gutterOf(scale) + (unit === "%" ? 2 * LETTER : 0));
+  const right = width - Math.max(RIGHT, END_DIGIT * (1 + Math.max(together.length, alone.length)));
+  const x = (time_s) => left + ((right - left) * (time_s - since_s)) / (until_s - since_s);
+  const groups = placeTexts(groupMarks(marks.filter(({ time_s }) => time_s >= since_s), x), x, width);
+  const above = LINE * Math.max(0, ...groups.map(({ line }) => line));
   const y = (error) => bottom - (bottom - TOP) * Math.min(1, (error - scale.low) / (scale.high - scale.low));
   const lines = (points) => [
     svg("path", { class: "alone", d: trace(points, ALONE, x, y) }),
     svg("path", { class: "together", d: trace(points, TOGETHER, x, y) }),
   ];
-  const [began, together, alone] = [means[0][TOGETHER], ...means.at(-1).slice(TOGETHER)].map((error) => writeError(error, unit));
   const label = `The mean error went from ${began} to ${together}. Alone: ${alone}.`;
   const crowd = curves.length <= FEW ? "few" : curves.length > MANY ? "many" : "";
   return svg(
-    "svg", { class: `plot ${crowd}`, viewBox: `0 0 ${width} ${height}`, height, role: "img", "aria-label": label },
+    "svg", { class: `plot ${crowd}`, viewBox: `0 ${-above} ${width} ${height + above}`, height: height + above, role: "img", "aria-label": label },
     scale.ticks.flatMap(([error, text]) => [
-      svg("line", { x1: LEFT, x2: right, y1: y(error), y2: y(error) }),
-      svg("text", { x: LEFT - 6, y: y(error) + 4, "text-anchor": "end" }, unit === "%" ? `${text}%` : text),
+      svg("line", { x1: left, x2: right, y1: y(error), y2: y(error) }),
+      svg("text", { x: left - 6, y: y(error) + 4, "text-anchor": "end" }, unit === "%" ? `${text}%` : text),
     ]),
-    timeTicks({ since_s, until_s }, right - LEFT).filter(([time_s, text]) => x(time_s) + (LETTER * text.length) / 2 < right)
+    timeTicks({ since_s, until_s }, right - left).filter(([time_s, text]) => x(time_s) + (LETTER * text.length) / 2 < right)
       .map(([time_s, text]) => svg("text", { x: x(time_s), y: height - 4, "text-anchor": "middle" }, text)),
     shadeBetween(means, x, y),
-    drawMarks(marks.filter(({ time_s }) => time_s >= since_s), x, bottom, width),
+    groups.map((group) => drawMarks(group, x, bottom)),
     curves.map(({ name, points }) => {
       const last = points.findLast((point) => point[TOGETHER] !== null);
       const dot = last && svg("circle", { cx: x(last[TIME]), cy: y(last[TOGETHER]), r: 2.5 });
       return svg("g", { class: "curve", "data-name": name, "data-colour": colourOf(name) }, svg("title", {}, name), lines(points), dot);
     }),
-    svg("g", { class: "mean" }, lines(means), writeEnds(means.at(-1), unit, right, y)),
+    svg("g", { class: "mean" }, lines(means), writeEnds(means.at(-1), unit, right, y, tested_on ? "shared" : "together")),
   );
 }
 
@@ -102,8 +109,8 @@ function shadeBetween(means, x, y) {
   });
 }
 
-/** The newest means stand beside their lines. The higher one gives way. */
-function writeEnds([, together, alone], unit, right, y) {
+/** The newest means stand beside their lines. The higher one gives way.  model: the word for the mean with the cluster. */
+function writeEnds([, together, alone], unit, right, y, model) {
   const ends = Object.entries({ together, alone }).filter(([, error]) => error !== null).sort((a, b) => a[1] - b[1]);
   let level = Infinity;
   return ends.flatMap(([name, error], place) => {
@@ -111,25 +118,50 @@ function writeEnds([, together, alone], unit, right, y) {
     return [
       svg("circle", { class: name, cx: right, cy: y(error), r: 4 }),
       svg("text", { class: `end ${name}`, x: right + 9, y: level }, writeError(error, unit)),
-      svg("text", { x: right + 9, y: level + 13 }, name),
+      svg("text", { x: right + 9, y: level + 13 }, name === "alone" ? name : model),
     ];
   });
 }
 
-/** Where texts would overlap, a definition or else the newest mark has one. All have a tooltip. */
-function drawMarks(marks, x, bottom, width) {
-  const taken = [];
-  const ordered = marks.toReversed().sort((a, b) => (b.kind === "definition") - (a.kind === "definition"));
-  return ordered.map(({ time_s, kind, subject }) => {
-    const text = kind === "definition" ? `definition ${subject}` : `${subject} ${HAPPENINGS[kind]}`;
-    const half = (LETTER * text.length) / 2;
+/** Marks of one kind that are near each other. Definitions come first, and then the newest. */
+function groupMarks(marks, x) {
+  const groups = [];
+  for (const mark of marks.toReversed()) {
+    const near = groups.find(([newest]) => newest.kind === mark.kind && x(newest.time_s) - x(mark.time_s) < NEAR);
+    if (near) near.push(mark);
+    else groups.push([mark]);
+  }
+  return groups.sort(([a], [b]) => (b.kind === "definition") - (a.kind === "definition"));
+}
+
+function describeMark(kind, subject) {
+  return kind === "definition" ? `definition ${subject}` : `${subject} ${HAPPENINGS[kind]}`;
+}
+
+/** The text of each group takes the lowest line with room. Without one, its `line` is -1. */
+function placeTexts(groups, x, width) {
+  const lines = Array.from({ length: LINES_MAX }, () => []);
+  return groups.map((marks) => {
+    const [{ time_s, kind, subject }] = marks;
+    const count = new Set(marks.map((mark) => mark.subject)).size;
+    const text = describeMark(kind, count > 1 && kind !== "definition" ? `${count} devices` : shorten(subject));
+    const half = (LETTER * (text.length + 1)) / 2;
     const middle = Math.min(width - half, Math.max(half, x(time_s)));
-    const fits = taken.every(([from, to]) => middle + half < from || middle - half > to);
-    if (fits) taken.push([middle - half, middle + half]);
-    return svg(
-      "g", { class: "happening", "data-kind": kind }, svg("title", {}, `${clock(time_s)} ${text}`),
-      svg("circle", { cx: x(time_s), cy: TOP - 5, r: 2.5 }),
-      fits ? [svg("line", { x1: x(time_s), x2: x(time_s), y1: TOP - 5, y2: bottom }), svg("text", { x: middle, y: 11, "text-anchor": "middle" }, text)] : null,
-    );
+    const line = lines.findIndex((taken) => taken.every(([from, to]) => middle + half < from || middle - half > to));
+    lines[line]?.push([middle - half, middle + half]);
+    return { marks, text, middle, line };
   });
+}
+
+function drawMarks({ marks, text, middle, line }, x, bottom) {
+  const tooltip = marks.map(({ time_s, kind, subject }) => `${clock(time_s)} ${describeMark(kind, subject)}`).join("\n");
+  const newest = x(marks[0].time_s);
+  return svg(
+    "g", { class: "happening", "data-kind": marks[0].kind }, svg("title", {}, tooltip),
+    marks.map(({ time_s }) => svg("circle", { cx: x(time_s), cy: TOP - 5, r: 2.5 })),
+    line < 0 ? null : [
+      svg("line", { x1: newest, x2: newest, y1: TOP - 5, y2: bottom }),
+      svg("text", { x: middle, y: 11 - LINE * line, "text-anchor": "middle" }, text),
+    ],
+  );
 }

@@ -11,8 +11,9 @@ import { NONE, byName, isCurrent, percent } from "./words.js";
 const PAUSE_MS = 50;
 // More devices than colours share one.
 const COLOURS = 8;
+const DIGIT_REM = 0.66;
 const MEASURES = { share: "Wrong answers", error: "Typical error", loss: "Loss" };
-const HIDDEN = "Errors, gains and learnt classes stay on each device, because they describe its rows. Its own page and `gossipfl status` show them there.";
+const HIDDEN = "Errors, gains, learnt classes, progress in training and problems with rows stay on each device, because they describe its rows. Its own page and `gossipfl status` show them there.";
 const EMPTY = "No device has measured its error yet. That needs a model, and rows with a label that it has not learnt from.";
 const UNNAMED = "A device's own page names the classes and ranges that it has learnt only from others. It shares only the number of these classes.";
 const TESTED = "The demo tests with rows that no device has. A real device measures its gain on its own rows, where it can be smaller.";
@@ -108,12 +109,17 @@ function drawTable() {
     const row = rows.get(name);
     const [, together = null, alone = null] = newest.get(name) ?? [];
     const { verdict, summary } = !isCurrent(device) ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
-    const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), summary, describeLearnt(gain)];
+    const staysUnknown = timeline.has_ended && !timeline.tested_on && verdict === UNKNOWN.verdict;
+    const reason = gain ? "too few rows to tell" : "not measured";
+    const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), staysUnknown ? reason : summary, describeLearnt(gain)];
     texts.forEach((text, column) => setText(row.cells[column + 1], text));
     row.lastChild.classList.toggle("none", texts.at(-1) === NONE);
     Object.assign(row.dataset, { colour: colourOf(name), verdict });
     return row;
   }));
+  const lengths = [...find("learnt-rows").querySelectorAll(".number")].map((cell) => cell.textContent.length);
+  find("learnt").style.setProperty("--number", `${DIGIT_REM * Math.max(0, ...lengths)}rem`);
+  setText(find("learnt-model"), timeline.tested_on ? "Shared" : "Together");
   setText(find("learnt-note"), timeline.tested_on ? TESTED : learners.some(({ gain }) => namesIn(gain).length) ? "" : UNNAMED);
 }
 

@@ -7,6 +7,7 @@ export const NONE = "–";
 // Devices that answer report at least every 90 s.
 const REPORTED_S = 150;
 const CERTIFICATE_WARNING_DAYS = 14;
+const NAME_LENGTH = 12;
 export const INVITE = "To add a device, run `gossipfl cluster invite` where the cluster was made.";
 
 // Making a format takes longer than using it a hundred times.
@@ -34,6 +35,24 @@ export function setClock(now_s) {
 
 export function now() {
   return Date.now() / 1000 + ahead_s;
+}
+
+/** Names the time zones of the server and the browser if they differ.  offset: the server's, such as "+0530". */
+export function describeZones(offset) {
+  const minutes = 60 * Number(offset.slice(1, 3)) + Number(offset.slice(3, 5));
+  const server = nameZone(offset.startsWith("-") ? -minutes : minutes);
+  const browser = nameZone(-new Date(now() * 1000).getTimezoneOffset());
+  return server === browser ? "" : `Times in the sentences at the top are in ${server}. Charts, lists and forms use your browser's ${browser}.`;
+}
+
+function nameZone(minutes) {
+  const hours = new Date(Math.abs(minutes) * MINUTE_S * 1000).toISOString().slice(11, 16);
+  return minutes ? `UTC${minutes < 0 ? "−" : "+"}${hours}` : "UTC";
+}
+
+/** Keeps the end, in which the names of a fleet usually differ. */
+export function shorten(name) {
+  return name.length > NAME_LENGTH ? `${name.slice(0, NAME_LENGTH - 5)}…${name.slice(-4)}` : name;
 }
 
 /** How long ago, or the day if it is longer than a day. */
@@ -135,8 +154,15 @@ export function traffic(device) {
   return sent === null && received === null ? null : (sent ?? 0) + (received ?? 0);
 }
 
+/** Rounds an exact half to the even digit, as the server's sentences do. `toFixed` rounds it up. */
+export function fixed(value, digits) {
+  const isHalf = (value * 2 ** (digits + 1)) % 2 === 1;
+  const even = (2 * Math.round((value * 10 ** digits) / 2)) / 10 ** digits;
+  return (isHalf ? even : value).toFixed(digits);
+}
+
 export function percent(share, digits = 0) {
-  return share === null ? NONE : `${(100 * share).toFixed(digits)} %`;
+  return share === null ? NONE : `${fixed(100 * share, digits)} %`;
 }
 
 export function significant(value) {
