@@ -3,6 +3,8 @@
 Clusters are steady where tests count rounds, and state their times in rounds.
 """
 
+from unittest.mock import AsyncMock
+
 import numpy as np
 import pytest
 import trio
@@ -387,3 +389,21 @@ async def test_a_quiet_node_is_quick_after_a_start_if_the_cluster_has_learnt_mea
         await trio.sleep(900)
         await cluster.start(leaver)
         assert (await rounds_in(120, leaver) > 4 * plateau.WINDOW_ROUNDS) == is_behind
+
+
+@pytest.mark.parametrize("is_crowd", [False, True])
+async def test_quick_rounds_in_a_crowd_collect_changes(
+    autojump_clock, tmp_path, rng, monkeypatch, is_crowd
+):
+    monkeypatch.setattr(pace, "YOUNG_ROUNDS", 400)
+    monkeypatch.setattr(pace, "CROWD", 0 if is_crowd else 1)
+    cluster = cluster_of(tmp_path, rng, 2)
+    device = cluster.devices[0]
+    async with cluster.open():
+        await cluster.start()
+        await until(lambda: device.running.model.rounds, within_s=30)
+        refresh = AsyncMock()
+        device.running.model.training.inputs.after_refresh = refresh
+        rounds = await rounds_in(7, device)
+    assert rounds > 50
+    assert refresh.await_count == pytest.approx(2 if is_crowd else rounds, abs=1)

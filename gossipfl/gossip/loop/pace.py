@@ -59,6 +59,10 @@ DISTANCE_GAIN: Final = 0.1
 # A model is behind if the first window after a start moves it by this share of its length. The
 # noise of the exchanges alone moves it by about a tenth.
 BEHIND_SHARE: Final = 0.25
+# While a crowd joins, statistics or summaries change before each round, and to follow them costs
+# as much as twenty rounds. So with over this many members, they are collected for some seconds.
+CROWD: Final = 16
+COLLECTING_S: Final = 3.0
 
 
 def why_fixed(context: Context, learner: Learner) -> str:
@@ -104,6 +108,7 @@ class LearningPace:
         self._used_s: float | None = None
         self._paid_s = -math.inf
         self._rows_tried_s = -math.inf
+        self._refreshed_s = -math.inf
         self._requests = 0
         self._checks_jump = False
         self._linked: list[Neighbour] = []
@@ -200,6 +205,16 @@ class LearningPace:
         rounds = self._mixer.replica.rounds
         is_stuck = is_useless(progress.validation_loss, progress.constant_loss, rounds)
         return self._inputs.has_labels and rounds < (USELESS_ROUNDS if is_stuck else YOUNG_ROUNDS)
+
+    def take_refresh(self) -> bool:
+        """Whether this round follows the latest rows, statistics and summaries."""
+        now_s = trio.current_time()
+        is_quick = self._trickle.pause_s < COLLECTING_S
+        is_crowd = len(self._peers.overlay.members) > CROWD
+        if is_quick and is_crowd and now_s - self._refreshed_s < COLLECTING_S:
+            return False
+        self._refreshed_s = now_s
+        return True
 
     def take_fresh(self) -> list[Neighbour]:
         """The neighbours that were not linked, or were suspected, since the last call."""

@@ -3,8 +3,8 @@
 All start at once, and the day begins half an hour later. In each hour, each device gets new rows,
 and a tenth of the devices are switched off for half an hour. Each does so at a time of its own.
 
-This can take hours. SIGUSR1 ends the running fleet after the present virtual hour. Then the same
-hours of both fleets are compared, and scaled to a day.
+This can take hours. SIGUSR1 ends the large fleet after the present virtual hour. Then the small
+one runs for the same hours, and both are scaled to a day.
 """
 
 import signal
@@ -60,17 +60,18 @@ def measure(figures: Figures, quick: bool) -> None:
     train, test = map(read_digits, pen_digits_files())
     signal.signal(signal.SIGUSR1, lambda *_: ENDS_EARLY.set())
     days = {}
-    for devices in (few, many):
+    pooled = {}
+    for devices in (many, few):
         day = simulate(partial(live, train=train, test=test, devices=devices, hours=hours))
         days[devices] = day
         hours = len(day.hours)
         ENDS_EARLY.clear()
-        pooled = _pooled_accuracy(train, test, devices, hours)
-        figures.note(f"pooled-{devices}", [pooled], "%")
+        pooled[devices] = _pooled_accuracy(train, test, devices, hours)
+        figures.note(f"pooled-{devices}", [pooled[devices]], "%")
     figures.note("hours", [hours], "hours")
     for devices, day in days.items():
         _note_day(figures, day, devices, hours)
-    figures.add("below-pooled", pooled - fmean(days[many].accuracies), "points", "<=", 2)
+    figures.add("below-pooled", pooled[many] - fmean(days[many].accuracies), "points", "<=", 2)
     for name in ("bytes", "rounds"):
         ratio = days[many].daily(name, hours) / days[few].daily(name, hours)
         figures.add(f"{name}-ratio", ratio, "x", "<=", 2)
