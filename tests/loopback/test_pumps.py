@@ -19,6 +19,6 @@ def test_the_others_teach_a_new_pump_what_clogged_means(tmp_path, monkeypatch) -
     trio.run(demonstration.run, 0.0)
     assert demonstration.is_recognised
     (view,) = (view for view, event in shown if event == pumps.TAUGHT)
-    assert "pump3 is clogged " in describe_fleet(view)
+    assert "pump3 is clogged since " in describe_fleet(view).replace(" (only a guess)", "")
     assert sources["pump3"].startswith("modbus://127.0.0.1:")
     assert all("off" in each.predictions[0].day for each in view.devices)  # the last day is shown

@@ -1,6 +1,6 @@
 // Draws a few lines, or classes, over moments that need not be evenly spaced.
 
-import { timeTicks, valueScale, withoutWild } from "./axes.js";
+import { gutterOf, timeTicks, valueScale, withoutWild } from "./axes.js";
 import { svg } from "./elements.js";
 
 // Pixels for the values at the left, for the names of classes, and for the moments below.
@@ -8,7 +8,6 @@ const GUTTER = 44;
 const NAMES_GUTTER = 84;
 const FOOT = 20;
 const EDGE = 6;
-const DIGIT = 7;
 const NAME_LENGTH = 12;
 // A line is broken at a pause of this many usual steps.
 const PAUSE_STEPS = 8;
@@ -21,7 +20,7 @@ export function plotLines(lines, frame, least = []) {
   const scale = valueScale(Math.min(...values), Math.max(...values));
   const bottom = frame.height - FOOT;
   const y = (value) => bottom - (bottom - EDGE) * Math.min(1, Math.max(0, (value - scale.low) / (scale.high - scale.low)));
-  const gutter = Math.max(GUTTER, ...scale.ticks.map(([, text]) => DIGIT * (text.length + 1)));
+  const gutter = Math.max(GUTTER, gutterOf(scale));
   const { x, marks } = axis(frame, gutter);
   const levels = scale.ticks.map(([value, text]) => level(y(value), text.replace("-", "−"), gutter, frame));
   const paths = Object.entries(lines).map(([name, line]) => svg("path", { class: name, d: trace(frame.moments, line, x, y) }));
