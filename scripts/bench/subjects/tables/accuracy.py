@@ -10,7 +10,6 @@ shares of the classes, or of low and high values (Dirichlet 0.5).
 
 import hashlib
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -253,22 +252,29 @@ def main() -> None:
     parser.add_argument(
         "folder", type=Path, nargs="?", metavar="FOLDER", help="tables with a column `target`"
     )
+    parser.add_argument(
+        "--once", action="store_true", help="test each table once, and leave out PyTorch"
+    )
+    parser.add_argument("--workers", type=int, help="number of processes; default: all cores")
     arguments = parser.parse_args()
+    is_once = arguments.once or arguments.quick
     figures = Figures()
     results = []
-    with tempfile.TemporaryDirectory() as simulated, ProcessPoolExecutor(os.cpu_count()) as pool:
+    with tempfile.TemporaryDirectory() as simulated, ProcessPoolExecutor(arguments.workers) as pool:
         if arguments.folder is None:
             write_simulated(Path(simulated))
         paths = sorted((arguments.folder or Path(simulated)).glob("*.csv*"))
         if not paths:
             parser.error(f"{arguments.folder} has no .csv file")
-        paths, parts = (paths[:QUICK], 1) if arguments.quick else (paths, PARTS)
+        if arguments.quick:
+            paths = paths[:QUICK]
+        parts = 1 if is_once else PARTS
         measure = partial(measure_table, environment("tables", *RIVALS), parts)
         progress(f"{len(paths)} tables, of which each can take minutes")
         for path, found in zip(paths, pool.map(measure, paths), strict=True):
             print_table(path.name.partition(".")[0], found)
             results.append(found)
     report(results, parts, figures)
-    if SMOKE or not arguments.quick:
+    if SMOKE or not is_once:
         figures.add("step-over-pytorch", step_speed(), "x", ">=", 5)
     figures.finish()
