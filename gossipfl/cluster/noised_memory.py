@@ -18,12 +18,14 @@ class NoisedMemory:
     """All that it holds may leave the device.
 
     shares: f64[cells] of the newest batch. None before the first one of this definition.
+    distils: whether that is a later batch of values; see privacy/batches/distilling.py.
     """
 
     def __init__(self, manifest: Manifest, stored: Any = None) -> None:
         """stored: a result of `encode`. Sums of other classes or scales stay as their summaries."""
         schema = manifest.schema
         self.shares: Exact | None = None
+        self.distils = False
         self._codec = SummaryCodec(schema)
         self._cells = cells_of(manifest)
         self._layout = key_of(schema.names, schema.classes, schema.input_scale, schema.target_scale)
@@ -31,15 +33,17 @@ class NoisedMemory:
         self._earlier: list[Summary] = []
         if stored is None:
             return
-        layout, sums, shares, earlier, whole = stored
+        layout, sums, shares, distils, earlier, whole = stored
         self._earlier = self._codec.decode(earlier if layout == self._layout else whole)
         if layout == self._layout:
             self._sums += np.frombuffer(sums, "<f8").reshape(self._cells.shape)
             self.shares = np.array(shares) if shares else None
+            self.distils = distils
 
     def add(self, rows: Dataset, cost: float, random_bytes: RandomBytes) -> None:
         """Call it once for a batch, after it has paid this cost."""
-        sums, counts = noised_sums(self._cells, rows, cost, random_bytes)
+        self.distils = self._cells.has_values and self.shares is not None
+        sums, counts = noised_sums(self._cells, rows, cost, random_bytes, distils=self.distils)
         self._sums += sums
         self.shares = counts / len(rows)
 
@@ -50,4 +54,4 @@ class NoisedMemory:
         """Plain values for the node's store."""
         shares = [] if self.shares is None else self.shares.tolist()
         summaries = map(self._codec.encode, (self._earlier, self.summaries()))
-        return self._layout, self._sums.astype("<f8").tobytes(), shares, *summaries
+        return self._layout, self._sums.astype("<f8").tobytes(), shares, self.distils, *summaries

@@ -123,7 +123,7 @@ def test_messages_follow_from_noised_sums_alone(tmp_path, rng, sent, monkeypatch
     monkeypatch.setattr("gossipfl.protocol.security.xeddsa.randombytes", bytes)
     if is_control:
         monkeypatch.setattr(private, "rehearse", private.rehearse_in_steps)
-        monkeypatch.setattr(private, "rehearse_in_steps", lambda *_: None)
+        monkeypatch.setattr(private, "rehearse_in_steps", lambda *_, **__: None)
     readings = [clouds(rng, 80, share=1), clouds(rng, 160, share=0)]
     pair = enumerate((readings, others(readings, rng)))
     first, second = [frames(sent, partial(live, tmp_path / str(i), rows)) for i, rows in pair]

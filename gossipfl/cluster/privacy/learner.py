@@ -6,6 +6,7 @@ import msgpack
 import numpy as np
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget
+from gossipfl.cluster.privacy.batches.distilling import distil
 from gossipfl.cluster.privacy.ledger import Book, Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.noise import Vector as Sums
@@ -96,6 +97,7 @@ class PrivateLearner:
         self._has_fixed_rows = False
         self._batch: BatchBudget | None = None
         self._rehearsed: tuple[ModelRows, float] | None = None
+        self._must_distil = False
         self._drawn: ModelRows | None = None
         self._velocity = np.zeros(spec.parameters, np.float32)
         self._restored: Momentum | None = None
@@ -142,9 +144,13 @@ class PrivateLearner:
     def _is_alone(self) -> bool:
         return self._terms.alone or isinstance(self._noise, OwnNoise)
 
-    def rehearse_in_steps(self, rehearsal: Rehearsal | None) -> None:
-        """Its gradients get no noise, so it must not depend on any row. Not during another call."""
+    def rehearse_in_steps(self, rehearsal: Rehearsal | None, *, distils: bool = False) -> None:
+        """Its gradients get no noise, so it must not depend on any row. Not during another call.
+
+        distils: whether its rows get the values of the model at the next step.
+        """
         self._rehearsed = None
+        self._must_distil = distils
         if rehearsal is not None:
             self._rehearsed = self._read(rehearsal.rows, None)[0], rehearsal.share
 
@@ -260,6 +266,11 @@ class PrivateLearner:
 
     def _with_rehearsed(self, parameters: Vector, noisy: Sums) -> tuple[Sums, float]:
         """The sum in which drawn rows replace a share of the real ones, and that share."""
+        if self._rehearsed is not None and self._must_distil:
+            rows, share = self._rehearsed
+            distilled = distil(rows, parameters)
+            self._rehearsed = None if distilled is None else (distilled, share)
+            self._must_distil = False
         if self._rehearsed is None:
             return noisy, 0.0
         rows, share = self._rehearsed

@@ -80,7 +80,7 @@ class NoisedSummaries(Rehearsing):
         if memory.shares is not None:
             devices = [own, *map(self._codec.decode, contents.values())]
             rehearsal = rehearse_batch(self._manifest, devices, memory.shares, self._rng())
-            self._private.rehearse_in_steps(rehearsal)
+            self._private.rehearse_in_steps(rehearsal, distils=memory.distils)
         return choose_published(self._codec, own, (), CONTENT_MAX)
 
     def _publish(self, summaries: Sequence[Summary]) -> None:

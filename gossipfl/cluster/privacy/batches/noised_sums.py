@@ -38,11 +38,12 @@ def add_unit_vectors(vectors: Exact) -> Exact:
 
 
 def noised_sums(
-    cells: Cells, rows: Dataset, cost: float, random_bytes: RandomBytes
+    cells: Cells, rows: Dataset, cost: float, random_bytes: RandomBytes, *, distils: bool = False
 ) -> tuple[Exact, Exact]:
     """Estimates `Cells.add_up` for this cost of each row, as mu squared.
 
     The second result f64[cells] has the counts, also those that are too small for sums.
+    distils: whether the batch rehearses the model's values instead of drawn ones.
     """
     sums = np.zeros(cells.shape)
     sigma = 1 / math.sqrt(COUNT_SHARE * cost)
@@ -62,7 +63,7 @@ def noised_sums(
         centre = middle + unit * mean
         sums[cell] = count * np.hstack([1, centre, covariances + cells.products(centre)])
     # Drawn values are coarse, so a small batch should rather not seem to lack a range.
-    unseen = sigma if cells.has_values else 0.0
+    unseen = sigma if cells.has_values and not distils else 0.0
     return sums, np.where(counts > COUNT_THRESHOLD * sigma, counts, unseen)
 
 
