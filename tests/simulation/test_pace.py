@@ -353,8 +353,8 @@ async def test_a_member_that_returns_wakes_others_only_if_it_has_run_apart(
 
 @pytest.mark.parametrize(
     ("count", "sign", "is_quick"),
-    [(0, 1, False), (300, 1, True), (150, -1, True)],
-    ids=["nothing new", "many rows", "another law"],
+    [(0, 1, False), (300, 1, True), (150, -1, True), (-10, 1, True)],
+    ids=["nothing new", "many rows", "another law", "deleted rows"],
 )
 async def test_a_quiet_node_is_quick_after_a_start_only_with_something_new(
     autojump_clock, tmp_path, rng, count, sign, is_quick
@@ -364,7 +364,9 @@ async def test_a_quiet_node_is_quick_after_a_start_only_with_something_new(
         await cluster.start()
         await become_quiet(device)
         await cluster.cut_power(device)
-        if count:
+        if count < 0:
+            device.readings = device.readings.take(np.arange(1000 + count))
+        elif count:
             new = clouds(rng, count)
             add(device, evolve(new, features=sign * new.features))
         await cluster.start(device)

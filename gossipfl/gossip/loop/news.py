@@ -18,8 +18,8 @@ RETURNS_S: Final = 3600.0
 # The most members that are stored for the next start. It is the usual size of their table.
 STORED_MAX: Final = 1024
 
-# The numbers of all rows and of samples, and the id and serial number of each member.
-Known = tuple[int, int, Sequence[tuple[Id, int]]]
+# The present rows, the rows and samples of the latest news, and each member's id and serial number.
+Known = tuple[int, int, int, Sequence[tuple[Id, int]]]
 
 
 class News:
@@ -40,11 +40,14 @@ class News:
 
     def snapshot(self) -> Known:
         members = list((self._serials | self._recalled).items())
-        return self._seen, self._samples, members[:STORED_MAX]
+        present = self._training.inputs.seen or 0
+        return present, self._seen, self._samples, members[:STORED_MAX]
 
     def restore(self, known: Known) -> None:
-        """What the node knew before its start is no news."""
-        seen, samples, members = known
+        """What the node knew before its start is no news, but deleted rows are."""
+        present, seen, samples, members = known
+        if self._seen < present:
+            self._progress.announce("rows were corrected")
         self._seen = min(seen, self._seen)
         self._samples = min(samples, self._samples)
         self._recalled = dict(members)

@@ -131,18 +131,22 @@ class LearningPace:
         self._origin = self._mixer.replica.average.copy()
         self._trickle.reset()
 
+    @property
+    def _basis(self) -> tuple[int, float]:
+        """A stored pace holds only for the same model, and if no further past is forgotten."""
+        return self._mixer.replica.rounds, self._context.config.forget_before_s
+
     def _store(self) -> None:
         if self._losses.is_reached and self._trickle.pause_s >= self._usual_s:
-            state = self._mixer.replica.rounds, self._losses.snapshot(), self._news.snapshot()
+            state = self._basis, self._losses.snapshot(), self._news.snapshot()
             self._context.journal.put(Kept(QUIET, state, can_wait=True))
 
     def _resume(self) -> None:
-        """Continue with the stored pace, if it belongs to the stored model."""
         stored = self._context.saved.kept.get(QUIET)
         if stored is None or not self._inputs.has_labels:
             return
-        rounds, level, known = stored
-        if rounds == self._mixer.replica.rounds:
+        basis, level, known = stored
+        if basis == self._basis:
             self._losses.restore(level)
             self._news.restore(known)
             self._is_resuming = True

@@ -227,9 +227,9 @@ class Rounds:
         """Train, unless this node pauses, and judge the result."""
         replica = self._mixer.replica
         if not self._pauses.is_quiet:
+            shared = partial(self._learner.complete, replica.average)
+            await self._inputs.review(shared, replica.rounds)
             if self._pace is None or self._pace.take_refresh():
-                shared = partial(self._learner.complete, replica.average)
-                await self._inputs.review(shared, replica.rounds)
                 await self._inputs.refresh()
             self._following.weigh()
         if self._progress.pause is not None or not self._following.trains:
