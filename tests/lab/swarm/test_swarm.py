@@ -19,7 +19,7 @@ from tests.simulation.cluster import MANIFEST
 async def test_errors_name_a_node_that_does_not_respond(autojump_clock, monkeypatch, tmp_path):
     async def hang(member: Member, *_: object) -> None:
         member.condition = Condition.UP
-        member.process = await trio.lowlevel.open_process(["sleep", "60"])
+        member.process = await trio.lowlevel.open_process(["sleep", "3600"])
 
     monkeypatch.setattr(Member, "start", hang)
     swarm = Swarm(tmp_path, MANIFEST, [()])
