@@ -2,17 +2,21 @@
 
 import math
 from collections import deque
+from itertools import pairwise
 from typing import Final
 
 # Losses are averaged over a window of this many rounds.
 WINDOW_ROUNDS: Final = 20
-# A model improves while its lowest mean has fallen by a share within this many windows. Noise sets
-# a new low ever more seldom, so it does not pass for progress for long.
+# A model improves while its lowest mean has fallen by a share within this many windows.
 WINDOWS: Final = 5
 GAIN_MIN: Final = 0.01
 # The loss on a few separable rows falls towards 0 without end. So changes below this share of an
 # untrained model's loss do not count.
 NEGLIGIBLE: Final = 0.001
+# Nor do changes within this many standard errors of a window's mean, up to the second share of an
+# untrained model's loss. Without that limit, a very noisy loss would hide real progress.
+NOISE_ERRORS: Final = 3.0
+NOISE_MAX: Final = 0.005
 # A loss has jumped if it exceeds all those of the plateau by this share.
 JUMP: Final = 0.25
 
@@ -70,10 +74,17 @@ class Plateau:
         mean = sum(self._window) / WINDOW_ROUNDS
         lows.append(min([mean, *lows]))
         has_fallen = self._exceeds(lows[0], lows[-1], self._gain_min)
-        self.is_reached = len(lows) > WINDOWS and not has_fallen
+        improves = has_fallen and lows[0] - lows[-1] > self._noise()
+        self.is_reached = len(lows) > WINDOWS and not improves
         if not self.is_reached:
             self._highest = max(self._window)
         self._window = []
+
+    def _noise(self) -> float:
+        """It is estimated from successive differences, so a trend adds little to it."""
+        steps = [later - earlier for earlier, later in pairwise(self._window)]
+        error = math.hypot(*steps) / math.sqrt(2 * len(steps) * WINDOW_ROUNDS)
+        return min(NOISE_ERRORS * error, NOISE_MAX / NEGLIGIBLE * self._negligible)
 
     def _exceeds(self, loss: float, other: float, share: float) -> bool:
         return loss - other > max(share * abs(other), self._negligible)

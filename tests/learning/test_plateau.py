@@ -32,6 +32,20 @@ def test_a_noisy_loss_that_falls_is_progress(scale):
     assert not reached.any()
 
 
+@pytest.mark.parametrize(
+    ("level", "noise", "is_progress"), [(0.04, 0.01, False), (0.04, 0, True), (0.4, 0.01, True)]
+)
+def test_a_slow_fall_is_progress_unless_it_is_tiny_and_within_the_noise(level, noise, is_progress):
+    losses = level * 0.999 ** ROUNDS[:300] + noise * (-1) ** ROUNDS[:300]
+    reached, _ = follow([1.0, *losses])
+    assert reached[-1] != is_progress
+
+
+def test_much_noise_hides_no_clear_progress():
+    reached, _ = follow([1.0, *(0.6 * 0.999**ROUNDS + 0.3 * (-1) ** ROUNDS)[:300]])
+    assert not reached.any()
+
+
 def test_one_round_shows_a_jump():
     _, jumped = follow([*NOISE, 3.0])
     assert jumped[-1]

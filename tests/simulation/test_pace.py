@@ -17,9 +17,10 @@ from gossipfl.fleet.view import Condition
 from gossipfl.gossip.loop import pace
 from gossipfl.learning import plateau
 from gossipfl.learning.learner import NOT_JUDGED, Fit
+from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.transports.faults import Faults
-from tests.simulation.cluster import Cluster, SteadyCluster, until
+from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.multicast import MulticastDiscovery
 from tests.simulation.readings import clouds, skewed
@@ -74,7 +75,9 @@ async def bytes_a_day(cluster: Cluster, hours: float) -> float:
 
 
 def alone_with_folder(tmp_path, rng) -> tuple[Cluster, Device]:
-    cluster = SteadyCluster(tmp_path, [clouds(rng, 1000)], **DEFAULTS)
+    # With the few rows of MANIFEST's rounds, one loss would show a change only by luck.
+    manifest = evolve(MANIFEST, training=TrainingSettings(learning_rate=0.2))
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 1000)], manifest=manifest, **DEFAULTS)
     [device] = cluster.devices
     device.folder = tmp_path / "data"
     device.folder.mkdir()
@@ -373,9 +376,9 @@ async def test_a_quiet_node_is_quick_after_a_start_only_with_something_new(
         assert (await rounds_in(120, device) > 3 * plateau.WINDOW_ROUNDS) == is_quick
 
 
-@pytest.mark.parametrize("is_behind", [False, True])
+@pytest.mark.parametrize(("is_behind", "unlinked_s"), [(False, 0), (True, 0), (True, 900)])
 async def test_a_quiet_node_is_quick_after_a_start_if_the_cluster_has_learnt_meanwhile(
-    autojump_clock, tmp_path, rng, is_behind
+    autojump_clock, tmp_path, rng, is_behind, unlinked_s
 ):
     cluster = cluster_of(tmp_path, rng, 2)
     leaver, other = cluster.devices
@@ -389,7 +392,12 @@ async def test_a_quiet_node_is_quick_after_a_start_if_the_cluster_has_learnt_mea
             new = clouds(rng, 1000)
             add(other, evolve(new, features=-new.features))
         await trio.sleep(900)
+        cluster.network.partition([leaver.address], [other.address])
         await cluster.start(leaver)
+        await trio.sleep(unlinked_s)
+        cluster.network.heal()
+        await until(leaver.neighbours, within_s=300)
+        await until(lambda: reason(leaver) == "the node has started again", within_s=6)
         assert (await rounds_in(120, leaver) > 4 * plateau.WINDOW_ROUNDS) == is_behind
 
 

@@ -170,7 +170,7 @@ class EpochRounds(Rounds):
         ready.sort(key=lambda peer: (peer.follows, self._rng.random()))
         chosen = ready[: 1 if self._is_plain else EXCHANGES_MAX]
         if self._pace is not None:
-            self._pace.take_fresh()
+            self._pace.take_new_links()
             self._pace.exchanges_a_round = max(1, len(chosen))
         return chosen
 

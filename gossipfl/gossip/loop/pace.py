@@ -20,6 +20,7 @@ from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.loop.news import News
 from gossipfl.gossip.loop.rest import pace_probes
+from gossipfl.gossip.loop.resuming import Resuming
 from gossipfl.gossip.loop.seed_fallback import SeedFallback
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.learning.divergence import USELESS
@@ -29,10 +30,7 @@ from gossipfl.learning.quality import CONVERGED, IMPROVES, is_useless
 from gossipfl.protocol.coordinator.seed_learner import IdleLearner
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.flags import until_set
-from gossipfl.runtime.state.saved import Kept
 
-# The name under which a quiet node stores its pace.
-QUIET: Final = "quiet"
 # The shortest and the longest pause, as multiples of the usual interval.
 QUICKEST: Final = 1 / 64
 SLOWEST: Final = 64.0
@@ -44,8 +42,8 @@ PROCESSOR_SHARE: Final = 0.1
 CREDIT_S: Final = 10.0
 DEBT_S: Final = 300.0
 # Some networks begin with a plateau. So a model is quick for its first rounds in any case, and for
-# more of them while a constant predicts as well.
-YOUNG_ROUNDS: Final = 400
+# more of them while a constant predicts as well. To slow down takes 100 further rounds.
+YOUNG_ROUNDS: Final = 300
 USELESS_ROUNDS: Final = 2000
 # Own models take seconds of the share, so they wait for these rounds, but no longer than this
 # number of usual intervals.
@@ -56,9 +54,6 @@ START_INTERVALS: Final = 32
 REQUESTS_A_ROUND: Final = 2
 # Without a loss, a model learns while its distance from the start grows by this share.
 DISTANCE_GAIN: Final = 0.1
-# A model is behind if the first window after a start moves it by this share of its length. The
-# noise of the exchanges alone moves it by about a tenth.
-BEHIND_SHARE: Final = 0.25
 # While a crowd joins, statistics or summaries change before each round, and to follow them costs
 # as much as twenty rounds. So with over this many members, they are collected for some seconds.
 CROWD: Final = 16
@@ -104,6 +99,7 @@ class LearningPace:
         self._inputs = model.training.inputs
         self._fallback = fallback
         self._news = News(context.progress, peers, model.training)
+        self._resuming = Resuming(context, model.mixer.replica, self._news)
         self._trickle = Trickle(QUICKEST * self._usual_s, SLOWEST * self._usual_s)
         self._used_s: float | None = None
         self._paid_s = -math.inf
@@ -114,7 +110,8 @@ class LearningPace:
         self._linked: list[Neighbour] = []
         self._started_s = trio.current_time()
         self._restart(IMPROVES)
-        self._resume()
+        if self._inputs.has_labels and self._resuming.restore(self._losses):
+            self._begin_check()
         self._checkpoints.with_model.append(self._store)
 
     @property
@@ -125,37 +122,26 @@ class LearningPace:
 
     def _restart(self, reason: str) -> None:
         self._reason = reason
-        self._is_resuming = False
+        self._resuming.rounds_left = 0
         self._losses = Plateau()
         self._distances = Plateau(DISTANCE_GAIN)
         self._origin = self._mixer.replica.average.copy()
         self._trickle.reset()
 
-    @property
-    def _basis(self) -> tuple[int, float]:
-        """A stored pace holds only for the same model, and if no further past is forgotten."""
-        return self._mixer.replica.rounds, self._context.config.forget_before_s
-
     def _store(self) -> None:
         if self._losses.is_reached and self._trickle.pause_s >= self._usual_s:
-            state = self._basis, self._losses.snapshot(), self._news.snapshot()
-            self._context.journal.put(Kept(QUIET, state, can_wait=True))
+            self._resuming.store(self._losses)
 
-    def _resume(self) -> None:
-        stored = self._context.saved.kept.get(QUIET)
-        if stored is None or not self._inputs.has_labels:
+    def _begin_check(self) -> None:
+        self._resuming.begin_check()
+        self._trickle.reset()
+        self._reason = "the node has started again"
+
+    def _continue_check(self) -> None:
+        self._resuming.rounds_left -= 1
+        if self._resuming.rounds_left:
             return
-        basis, level, known = stored
-        if basis == self._basis:
-            self._losses.restore(level)
-            self._news.restore(known)
-            self._is_resuming = True
-            self._reason = "the node has started again"
-
-    def _end_resuming(self) -> None:
-        self._is_resuming = False
-        distance = np.linalg.norm(self._mixer.replica.anchored - self._origin)
-        if distance > BEHIND_SHARE * np.linalg.norm(self._origin):
+        if self._resuming.is_behind:
             self._restart("the cluster has learnt meanwhile")
         else:
             self._trickle.pause_s = self._usual_s
@@ -191,15 +177,15 @@ class LearningPace:
             plateau.note(-float(distance))
         is_quiet = self._trickle.pause_s >= self._usual_s
         self._checks_jump = is_quiet and plateau.has_jumped
-        if (is_quiet or self._is_resuming) and plateau.stays_high:
+        if (is_quiet or self._resuming.rounds_left) and plateau.stays_high:
             self._restart("the model fits worse than before")
         elif self._is_young() or not plateau.is_reached:
-            self._is_resuming = False
+            self._resuming.rounds_left = 0
             self._trickle.reset()
             if plateau.ends_window:
                 self._reason = IMPROVES
-        elif self._is_resuming and plateau.ends_window:
-            self._end_resuming()
+        elif self._resuming.rounds_left:
+            self._continue_check()
         elif is_quiet or plateau.ends_window:  # quick rounds are cheap in time, so more must agree
             self._trickle.double()
             self._reason = CONVERGED
@@ -220,11 +206,15 @@ class LearningPace:
         self._refreshed_s = now_s
         return True
 
-    def take_fresh(self) -> list[Neighbour]:
+    def take_new_links(self) -> list[Neighbour]:
         """The neighbours that were not linked, or were suspected, since the last call."""
         living = self._mesh.living
         fresh = [neighbour for neighbour in living if neighbour not in self._linked]
         self._linked = living
+        if fresh and self._resuming.awaits_link:
+            self._resuming.awaits_link = False
+            if self._losses.is_reached:
+                self._begin_check()
         return fresh
 
     async def wait(self, asked: Neighbour | None) -> None:

@@ -169,7 +169,7 @@ class Rounds:
         if not self._fallback.replaces_neighbours() and not is_quiet:
             candidates = prefer_training(self._candidates(), lambda peer: peer.follows, self._rng)
             silent = [peer for peer in candidates if self._is_silent(peer)]
-            fresh = [] if self._pace is None else self._pace.take_fresh()
+            fresh = [] if self._pace is None else self._pace.take_new_links()
             neighbour = choose_neighbour(fresh or silent, self._is_ready, self._rng)
             neighbour = neighbour or choose_neighbour(candidates, self._is_ready, self._rng)
             if neighbour is not None:
