@@ -177,9 +177,8 @@ class Peers:
         return min(1.0, away_share + resting_share)
 
     def _is_away(self, entry: Member) -> bool:
-        if self.mesh.find(entry.record.id) is not None:
-            return False
-        return entry.obituary is not None or self.book.is_gone(entry.record.instance)
+        seems_away = entry.obituary is not None or self.book.is_gone(entry.record.instance)
+        return seems_away and self.mesh.find(entry.record.id) is None
 
     def records(self) -> list[Record]:
         """The records of all known members that are not revoked."""

@@ -75,6 +75,7 @@ class Rehearsing:
         self._codec = SummaryCodec(self._manifest.schema)
         self._own = Remembering(context, device, self._codec)
         self._state: object = None
+        self._decoded: dict[bytes, list[Summary]] = {}
         self._may_publish = False
         self._rounds_since_start = 0
         self._first_round = SCREENING_ROUNDS
@@ -135,7 +136,7 @@ class Rehearsing:
         """Returns the summaries to publish, and whether there is something to store. It blocks."""
         readings = {name: rows.readings for name, rows in self._inputs.machines.items()}
         has_news = self._own.update(readings, self._inputs.screening)
-        others = {owner: self._codec.decode(contents[owner]) for owner in sorted(contents)}
+        others = self._decode(contents)
         own = self._own_summaries()
         has_news |= self._note_classes([own, *others.values()])
         past = [memory.past for memory in self._own.memories.values()]
@@ -156,6 +157,14 @@ class Rehearsing:
             return [], has_news
         preceding = [others[owner] for owner in others if owner < self._context.own_key]
         return choose_published(self._codec, own, preceding, CONTENT_MAX), has_news
+
+    def _decode(self, contents: Mapping[bytes, bytes]) -> dict[bytes, list[Summary]]:
+        """By owner, in order. Each content is decoded only once."""
+        self._decoded = {
+            content: self._decoded.get(content) or self._codec.decode(content)
+            for content in contents.values()
+        }
+        return {owner: self._decoded[contents[owner]] for owner in sorted(contents)}
 
     def _own_summaries(self) -> list[Summary]:
         """Without those of a machine with an open question or broken labels."""

@@ -92,6 +92,8 @@ def draw_rows(
     features = []
     targets = []
     for summary, size in zip(summaries, sizes, strict=True):
+        if features and not size:  # a large fleet has more summaries than a claim has rows
+            continue
         drawn = _draw_inputs(summary, coverage, size, rng)
         features.append(drawn)
         labels = np.full(size, summary.label, np.int64)
