@@ -20,6 +20,8 @@ from gossipfl.learning.rehearsal.summary import Summary
 USUAL: Final = 0.5
 # The most that an input counts which is constant on this device, such as the number of its site.
 CONSTANT_MAX: Final = 1.25
+# What an input counts that varies on this device and that the other summary lacks: grade 1.
+LACKING: Final = 1.25
 # The most that any other input counts. It suffices for the highest grade.
 SCORE_MAX: Final = 100.0
 # Another summary counts as at most this many times as wide, so that a vague one cannot cover all.
@@ -33,10 +35,13 @@ class Gap:
     """From a summary to the nearest one of its class.
 
     kind: a hash of the class, of the input that differs most, and of its direction.
+    lacking: the number of varying inputs that the other summary lacks. The nearest one is among
+        those that lack the fewest, because an unknown input can hide any distance.
     """
 
     distance: float = 0.0
     kind: int = 0
+    lacking: int = 0
 
     @property
     def grade(self) -> int:
@@ -64,7 +69,7 @@ class Novelty:
 
     def _nearest(self, summary: Summary) -> Gap:
         gaps = (gaps[summary] for gaps in self._gaps.values() if summary in gaps)
-        return min(gaps, key=lambda gap: gap.distance, default=Gap())
+        return min(gaps, key=lambda gap: (gap.lacking, gap.distance), default=Gap())
 
     def _compare(self, content: bytes) -> dict[Summary, Gap]:
         others = self._codec.decode(content)
@@ -85,18 +90,20 @@ def _stack(summaries: Sequence[Summary]) -> tuple[Exact, Exact]:
 
 
 def _gap(summary: Summary, others: Sequence[Summary], blur: Exact) -> Gap:
-    """blur: f64[inputs], a deviation that is added to the summary's. Unknown inputs count 0."""
+    """blur: f64[inputs], a deviation that is added to the summary's."""
     means, variances = _stack(others)
     own = summary.variance + np.square(blur)
     varies = own > 0
     variances = np.where(varies, np.minimum(variances, WIDER_MAX**2 * own), variances)
     scores = (summary.mean - means) / (np.sqrt(own + variances) + noise_floor(means))
     sizes = np.minimum(np.abs(scores), np.where(varies, SCORE_MAX, CONSTANT_MAX))
+    is_lacking = np.isnan(means) & varies & ~np.isnan(summary.mean)
+    sizes[is_lacking] = LACKING
+    lacking = is_lacking.sum(1)
     by_chance = math.sqrt(2 * math.log(len(blur)) / summary.count)  # the largest of all inputs
     excess = np.fmax(sizes - max(USUAL, by_chance), 0)
     distances = np.linalg.norm(excess, axis=1)
-    nearest = distances.argmin()
+    nearest = np.lexsort((distances, lacking))[0]
     column = excess[nearest].argmax()
-    return Gap(
-        float(distances[nearest]), key_of(summary.label, column, scores[nearest, column] > 0)
-    )
+    kind = key_of(summary.label, column, scores[nearest, column] > 0)
+    return Gap(float(distances[nearest]), kind, int(lacking[nearest]))

@@ -49,3 +49,31 @@ def test_a_new_range_of_inputs_counts_for_values_too():
     calm, alike, storm = (summaries_of(turbine(rng, 0, high), rng) for high in (12, 12, 30))
     assert not gap_of(alike, calm, schema=TURBINES).grade
     assert gap_of(storm, calm, schema=TURBINES).grade
+
+
+def without(summaries, *is_unknown: bool) -> list:
+    nan = np.float32("nan")
+    return [
+        evolve(
+            x, mean=np.where(is_unknown, nan, x.mean), variance=np.where(is_unknown, 0, x.variance)
+        )
+        for x in summaries
+    ]
+
+
+def test_a_summary_that_lacks_an_input_hides_no_novelty():
+    usual = around((0, 0))
+    own = around((0, 30), seed=1)
+    gap = gap_of(own, usual)
+    assert gap.grade >= 5
+    for older in (without(usual, False, True), without(usual, True, True)):
+        assert gap_of(own, usual, older) == gap_of(own, [*older, *usual]) == gap
+
+
+def test_an_input_that_all_others_lack_is_a_slight_novelty_and_hides_no_larger_one():
+    usual = around((0, 0))
+    older = without(usual, False, True)
+    far = around((30, 0))
+    assert gap_of(usual, older).grade == 1
+    assert gap_of(far, older).kind == gap_of(far, usual).kind
+    assert not gap_of(older, older).grade
