@@ -43,6 +43,7 @@ class Sharing:
         self._spreading = Spreading(self.moments)
         self._news = trio.Event()
         self._own_key = context.own_key[:OWNER_BYTES]
+        # What this node has published, with any version. A full set can lack it.
         self._own: Moments | None = None
         self._exact: Moments | None = None
         self._is_hidden = self.pooled and not agreement.protection.is_plain("statistics")
@@ -128,28 +129,30 @@ class Sharing:
         known = self.moments.of(own.owner)
         if known is not None:
             # After a restart, only the rounded numbers are known.
-            is_same = attrs.evolve(published, version=known.version).digest() == known.digest()
-            if is_same:
+            if _has_same_numbers(published, known):
+                self._own = known
                 self._exact = self._exact or own
                 return
             if not own.is_news(self._exact or known):
                 return
         self._exact = own
-        self.moments.publish(published)
-        self._own = self.moments.of(own.owner)
+        self._publish(published)
+
+    def _publish(self, own: Moments) -> None:
+        self._own = own
+        self.moments.publish(own)
         self._announce()
 
     def withdraw(self) -> None:
         """Make our published statistics harmless. The set only grows, so they become a copy."""
-        known = self.moments.of(self._own_key)
+        known = self.moments.of(self._own_key) or self._own
         others = [each for each in self.moments.entries() if each.owner != self._own_key]
-        if known is None or known.count == COUNT_MIN or not others:
+        if known is None or not others:
             return
-        largest = max(others, key=lambda each: each.count)
-        self.moments.publish(attrs.evolve(largest, owner=self._own_key, count=COUNT_MIN))
-        self._own = self.moments.of(self._own_key)
         self._exact = None
-        self._announce()
+        if known.count > COUNT_MIN:
+            largest = max(others, key=lambda each: each.count)
+            self._publish(attrs.evolve(largest, owner=self._own_key, count=COUNT_MIN))
 
     def add(self, summed: Moments) -> None:
         """Publish the statistics of this node's group."""
@@ -169,9 +172,12 @@ class Sharing:
         if self._own is None or self._repeated == REPEATED_MAX:
             return False
         held = self.moments.of(self._own.owner)
-        if held is None or held.digest() == self._own.digest():
+        if held is None or _has_same_numbers(held, self._own):
             return False
         self._repeated += 1
         self.moments.publish(self._own)
-        self._own = self.moments.of(self._own.owner)
         return True
+
+
+def _has_same_numbers(first: Moments, second: Moments) -> bool:
+    return attrs.evolve(first, version=second.version).digest() == second.digest()
