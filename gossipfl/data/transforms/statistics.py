@@ -106,7 +106,8 @@ class Moments:
         floor = noise_floor(known.mean.astype(np.float64))
         spread = np.maximum(np.sqrt(known.variance), floor)
         moved = np.abs(self.mean - known.mean) > NEWS_SHIFT * spread
-        widened = np.abs(np.sqrt(self.variance) - spread) > NEWS_SHIFT * spread
+        new_spread = np.maximum(np.sqrt(self.variance), floor)
+        widened = np.abs(new_spread - spread) > NEWS_SHIFT * spread
         grown = not known.count / NEWS_GROWTH < self.count < known.count * NEWS_GROWTH
         return grown or bool((moved | widened).any())
 
@@ -219,6 +220,8 @@ class MomentSet:
     same sample of a large cluster, and joining early is no advantage. For each group that is
     constant in that sample, it also keeps the first owner on which it varies, up to `limit` more.
     The order of additions does not matter, if the `missed` entries are added again.
+
+    Known limit: a group that is constant on each owner gets the scale of the sample alone.
     """
 
     def __init__(self, groups: int, limit: int = 64, given: "Scale | None" = None) -> None:

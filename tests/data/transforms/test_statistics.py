@@ -161,6 +161,15 @@ def test_only_relevant_changes_are_published(changes, news):
     assert moments(1, **{"count": 100, "variance": 4.0, **changes}).is_news(known) is news
 
 
+@pytest.mark.parametrize("mean", [0.0, 5000.0])
+def test_a_constant_column_is_news_only_when_it_moves_or_begins_to_vary(mean):
+    known = moments(1, 100, mean, variance=0)
+    assert not moments(1, 110, mean, variance=0).is_news(known)
+    assert moments(1, 110, mean + 1, variance=0).is_news(known)
+    assert moments(1, 110, mean, variance=1).is_news(known)
+    assert known.is_news(moments(1, 110, mean, variance=1))
+
+
 def test_only_missing_entries_are_sent():
     ours, theirs = MomentSet(2), MomentSet(2)
     for i in range(5):
