@@ -177,7 +177,11 @@ async def test_viewers_and_early_releases_get_no_frame(autojump_clock, tmp_path,
         assert not messages_in(sent)
 
 
-async def test_an_entry_waits_until_the_daily_limit_allows_it(autojump_clock, tmp_path, rng):
+async def test_an_entry_waits_until_the_daily_limit_allows_it(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    """As in a large set, the entry does not fit into the greeting."""
+    monkeypatch.setattr("gossipfl.protocol.gossip.spreading.MOMENTS_MAX", 1)
     cluster = cluster_of(2, tmp_path, rng, bytes_per_day=200_000)
     owner, keeper = cluster.devices
     async with cluster.open():

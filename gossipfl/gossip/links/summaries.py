@@ -307,6 +307,8 @@ class SummarySharing:
         if limit and link.postponed_bytes and not limit.budget.has_spare(link.postponed_bytes):
             link.announces_s = now_s + POSTPONED_S
             return []
+        if link.postponed_bytes:  # `plan` then announces what does not fit into the greeting
+            link.contact.known.clear()
         link.announces_s = math.inf
         link.postponed_bytes = 0
         return [self._spreading.greet(link.contact)]

@@ -19,9 +19,15 @@ from gossipfl.common.records import frozen
 GRADE_MAX: Final = 7
 _KINDS: Final = 512
 _FIRST_NOVELTY: Final = 2**32 - (GRADE_MAX + 1) * _KINDS
+# The grade of the first owner of a class or range. No novelty displaces it.
+_ESSENTIAL: Final = GRADE_MAX + 1
+# The places for such owners. With withdrawals, their digests stay below `spreading.KNOWN_MAX`.
+ESSENTIAL_MAX: Final = 128
 
 # Whether an entry is from a former cluster, its serial number, and its owner.
 Seniority = tuple[bool, int, bytes]
+# The best place of an entry in a queue, its negated grade there, and its seniority.
+_Rank = tuple[float, int, Seniority]
 
 
 def novelty_topic(grade: int, kind: int) -> int:
@@ -44,7 +50,10 @@ class Candidate:
 
 
 class Room:
-    """kept: the owners of the candidates that fit."""
+    """kept: the owners of the candidates that fit.
+
+    Only the first owners of classes and ranges can exceed `count_max`.
+    """
 
     def __init__(self, candidates: Iterable[Candidate], count_max: int, bytes_max: int) -> None:
         self._count_max = count_max
@@ -55,12 +64,12 @@ class Room:
             for topic in candidate.topics:
                 self._queues.setdefault(topic, []).append(candidate.seniority)
         self.kept: list[bytes] = []
-        self._ranks: list[tuple[float, int, Seniority]] = []
+        self._ranks: list[_Rank] = []
         # The bytes before each kept entry, and those of all.
         self._used = [0]
         sizes = {self._rank(candidate): candidate.size for candidate in by_admission}
         for rank, size in sorted(sizes.items()):
-            if self._fits(len(self.kept), size):
+            if self._fits(rank, size):
                 _, _, (_, _, owner) = rank
                 self.kept.append(owner)
                 self._ranks.append(rank)
@@ -72,18 +81,21 @@ class Room:
 
     def would_keep(self, candidate: Candidate) -> bool:
         """Whether a further one would get a place."""
-        return self._fits(bisect_left(self._ranks, self._rank(candidate)), candidate.size)
+        return self._fits(self._rank(candidate), candidate.size)
 
-    def _fits(self, place: int, size: int) -> bool:
-        return place < self._count_max and self._used[place] + size <= self._bytes_max
+    def _fits(self, rank: _Rank, size: int) -> bool:
+        _, negated_grade, _ = rank
+        count_max = ESSENTIAL_MAX if negated_grade == -_ESSENTIAL else self._count_max
+        place = bisect_left(self._ranks, rank)
+        return place < count_max and self._used[place] + size <= self._bytes_max
 
-    def _rank(self, candidate: Candidate) -> tuple[float, int, Seniority]:
+    def _rank(self, candidate: Candidate) -> _Rank:
         ranks = (self._rank_in(topic, candidate.seniority) for topic in candidate.topics)
         return *min(ranks, default=(math.inf, 0)), candidate.seniority
 
     def _rank_in(self, topic: int, seniority: Seniority) -> tuple[float, int]:
         place = bisect_left(self._queues.get(topic, ()), seniority)
         grade = grade_of(topic)
-        if not place and not grade:  # no novelty displaces the only entry of a class
-            grade = GRADE_MAX + 1
+        if not place and not grade:
+            grade = _ESSENTIAL
         return place, -grade

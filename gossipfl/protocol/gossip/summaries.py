@@ -27,7 +27,7 @@ CONTENT_MAX: Final = 32_000
 TOPICS_MAX: Final = 64
 VERSION_MAX: Final = 2**62
 BYTES_MAX: Final = 256_000
-# Entries with content, empty ones, and those that are only passed on.
+# Entries with content (see `Room` for more), empty ones, and those that are only passed on.
 ENTRIES_MAX: Final = 32
 EMPTY_MAX: Final = 28
 PASSING_MAX: Final = 8
@@ -202,7 +202,7 @@ class SummarySet:
         known = self.held.get(owner) or self._passing.get(owner)
         if self._is_forgotten(entry) or (known is not None and not self._replaces(entry, known)):
             return False
-        if owner in self._dropped and _recency(entry) < _recency(self._dropped[owner]):
+        if owner in self._dropped and not self._may_return(entry, self._dropped[owner]):
             return False
         dropped = self._dropped.pop(owner, None)
         had_place = owner in self._chosen or (dropped is not None and dropped.had_place)
@@ -240,8 +240,12 @@ class SummarySet:
         return not self.is_foreign(entry) and self._membership.is_forgotten(entry.serial)
 
     def _replaces(self, fresh: Entry, known: Entry) -> bool:
-        if self.is_foreign(known):
-            return True
+        return self.is_foreign(known) or self._is_valid_update(fresh, known)
+
+    def _may_return(self, fresh: Entry, dropped: _Dropped) -> bool:
+        return fresh.checksum == dropped.checksum or self._is_valid_update(fresh, dropped)
+
+    def _is_valid_update(self, fresh: Entry, known: Entry | _Dropped) -> bool:
         if fresh.serial in self._membership.revocations.serials:
             return False
         return _recency(fresh) > _recency(known)

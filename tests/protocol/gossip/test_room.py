@@ -79,6 +79,21 @@ def test_a_member_that_names_all_topics_takes_one_place():
     assert kept == {*range(1, ENTRIES_MAX), 50}
 
 
+def test_the_only_owners_of_128_classes_reach_a_neighbour():
+    sets = [set_of(*(sign(x, topics=(0, x)) for x in range(130, 0, -1))), set_of(sign(200))]
+    Line(sets).settle()
+    assert serials(sets[0]) == serials(sets[1]) == {*range(1, 129)}
+    assert len(sets[0].left_out()) == 3
+
+
+def test_a_revoked_key_cannot_replace_its_dropped_entry_which_can_still_return():
+    genuine = sign(50)
+    summaries = set_of(genuine, *map(sign, range(1, 1 + ENTRIES_MAX)), revoked=[50])
+    assert not summaries.add(summaries.decode(sign(50, b"new", (0, 1), version=2)))
+    summaries.add(summaries.decode(sign(5, b"", (), version=2)))
+    assert summaries.add(summaries.decode(genuine))
+
+
 def test_an_entry_without_a_place_stays_at_home_until_one_is_free():
     sets = [set_of(sign(9999)), set_of(), set_of()]
     line = Line(sets)
