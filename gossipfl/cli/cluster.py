@@ -472,9 +472,7 @@ def _fold_members(members: Sequence[Member], view: FleetView) -> list[Member]:
     ]
     folding = fold_devices([*view.devices, *unseen])
     listed = [member for name in folding.listed for member in active if member.name == name]
-    if folding.folded:
-        return listed
-    return listed + [member for member in members if member not in listed]
+    return listed + [member for member in members if member not in active]
 
 
 def _print_problems(operator: Operator, view: FleetView | None, *, people: bool) -> None:

@@ -78,3 +78,24 @@ def test_cluster_show_folds_only_devices_that_are_known_to_be_well(
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
     cluster.show.callback(None, str(operator.path))
     assert numbers_in(capsys.readouterr().out) == expected
+
+
+def test_cluster_show_folds_no_viewer_and_no_revoked_device(tmp_path, capsys, monkeypatch):
+    operator = Operator.create(tmp_path / "home", MANIFEST)
+    for number, role in enumerate(["peer"] * 22 + ["viewer"]):
+        operator.admit(f"pump-{number}", DeviceKey(bytes([number]) * 32).public, (role,))
+    operator.revoke("pump-21")
+    monkeypatch.setattr(cluster, "ask_fleet", lambda _: fleet_of(21))
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    cluster.show.callback(None, str(operator.path))
+    output = capsys.readouterr().out
+    assert numbers_in(output)[LISTED_MAX:] == [21, 22]
+    assert "And 1 more" in output
+
+
+def test_watch_names_a_folded_device_with_a_weak_class(capsys, monkeypatch):
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    view = fleet_of(30)
+    *others, last = view.devices
+    print_fleet(evolve(view, devices=(*others, evolve(last, weakest_share=0.1))))
+    assert "pump-26: The model misses most rows" in capsys.readouterr().out

@@ -12,7 +12,7 @@ from rich.text import Text
 from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.machine_list import draw_headline, draw_machines
 from gossipfl.cli.output.terminal import UncutTable, make_console
-from gossipfl.common.listing import NAMES_MAX
+from gossipfl.common.listing import NAMES_MAX, first_names
 from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.quality import remark_on
@@ -45,6 +45,7 @@ def print_fleet(view: FleetView) -> None:
     # Advice can have a command to copy.
     console.print(draw_headline(headline), soft_wrap=True)
     folded = set(fold_devices(view.devices).folded if sys.stdout.isatty() else ())
+    weak = _describe_weak([machine for machine in view.devices if machine.device_name in folded])
     listed = (machine for machine in view.devices if machine.device_name not in folded)
     view = evolve(view, devices=tuple(listed))
     if any(device.predictions or device.alarms or device.silences for device in view.devices):
@@ -56,13 +57,24 @@ def print_fleet(view: FleetView) -> None:
         console.print(_list_devices(devices, view.now_s), "")
     remarks = _list_remarks(view, headline)
     below = describe_folded(len(folded)) if folded else _describe_links(devices)
-    for text in filter(None, (below, *remarks, view.unshown, view.notice)):
+    for text in filter(None, (below, *remarks, weak, view.unshown, view.notice)):
         console.print(text, markup=False)
 
 
 def describe_folded(count: int) -> str:
     """The line below a folded list."""
     return f"And {count:,} more without a known problem. Add `| more` to list all."
+
+
+def _describe_weak(machines: Sequence[DeviceView]) -> str:
+    """One remark for all folded machines, because a shared model can be weak on all of them."""
+    names = [machine.name for machine in machines if machine.is_current and remark_on(machine)]
+    if not names:
+        return ""
+    return (
+        f"{first_names(names, NAMES_MAX)}: The model misses most rows of one of the classes. "
+        "`gossipfl status` there names it."
+    )
 
 
 def _list_devices(devices: Sequence[DeviceView], now_s: float) -> Table:
