@@ -1,20 +1,25 @@
 """Invited devices that reach only a seed or another member, in virtual time."""
 
 from contextlib import asynccontextmanager, suppress
+from functools import partial
+from unittest.mock import AsyncMock, Mock
 
+import numpy as np
 import pytest
 import trio
 
 from gossipfl.errors import PeerError, Unreachable
-from gossipfl.gossip.links import knocks
-from gossipfl.gossip.links.passages import FIRST_S, OPENINGS_MAX
+from gossipfl.gossip.links import knocks, passages
+from gossipfl.gossip.links.passages import FIRST_S, OPENINGS_MAX, QUEUED_MAX, Passages
 from gossipfl.node import device as device_module
-from gossipfl.node.joining.request import Request, Search
+from gossipfl.node.joining.request import Busy, Request, Search, ask
 from gossipfl.operator.invitations.book import Book
 from gossipfl.protocol.invitations.messages import write_knock
 from gossipfl.protocol.invitations.passing import Kind, Step, read_step
+from gossipfl.protocol.invitations.text import Invitation
 from gossipfl.protocol.security.admission import open_with
 from gossipfl.protocol.security.identity import DeviceKey
+from gossipfl.transports.memory import MemoryNetwork
 from tests.simulation.drafted import Drafted
 
 
@@ -110,11 +115,36 @@ async def test_strangers_get_nothing_and_cost_little(tmp_path, monkeypatch, auto
         await trio.sleep(2)
         site.steps.clear()
         async with trio.open_nursery() as nursery:
-            for _ in range(30):
+            for _ in range(50):
                 nursery.start_soon(site.knock, seen, *[bytes(48)] * 10)
-        assert site.steps.count(Kind.OPEN) == OPENINGS_MAX
+            await trio.sleep(2)
+            assert site.steps.count(Kind.OPEN) <= 3 * OPENINGS_MAX
+        assert site.steps.count(Kind.OPEN) == OPENINGS_MAX + QUEUED_MAX
         assert await site.join(invitation) == "far"
         assert not site.hall.found("link.down")
+
+
+@pytest.mark.parametrize("places", [0, 1], ids=["full member", "full inviting node"])
+async def test_a_device_without_a_place_sees_a_busy_node(
+    monkeypatch, autojump_clock, nursery, places
+):
+    monkeypatch.setattr(passages, "PASSAGES_MAX", places)
+    member = Passages(None, lambda step: step)
+    inviter = Passages(lambda *_: trio.Event().wait(), lambda step: step)
+    to_member = Mock(post=lambda step, *_: member.take(to_inviter, step, nursery))
+    to_inviter = AsyncMock()
+    to_inviter.send.side_effect = partial(inviter.take, to_member, nursery=nursery)
+    inviter.take(Mock(), Step(Kind.OPEN), nursery)
+
+    async def accept(link):
+        await member.pass_on(link, await link.receive(), to_inviter)
+
+    network = MemoryNetwork(np.random.default_rng(0))
+    await nursery.start(network.transport("member").serve, accept)
+    request = Request(Invitation(bytes(16), bytes(16)), DeviceKey.generate(), "far")
+    async with await network.transport("far").dial("member") as link:
+        with pytest.raises(Busy):
+            await ask(link, request)
 
 
 async def test_a_member_that_repeats_an_announcement_blocks_nothing(

@@ -23,11 +23,15 @@ from gossipfl.transports.relay import RelayLink
 # Passages at a time, at each end, and new ones in a second.
 PASSAGES_MAX: Final = 16
 OPENINGS_MAX: Final = 4
+# Links that wait for a passage. With the passages, they leave room below the limit of links.
+QUEUED_MAX: Final = 32
 # Frames of one passage. A device sends two, which a network can duplicate.
 FROM_DEVICE_FRAMES: Final = 4
 TO_DEVICE_FRAMES: Final = JOIN_FILE_MAX // PART_BYTES + 3
-# Seconds for the inviting node's first frame, which proves the secret, and for each further one.
-FIRST_S: Final = 10.0
+# Seconds for a free place, and then for the inviting node's first frame, which proves the secret.
+# A device gives up earlier, and so knows that the node is busy.
+FIRST_S: Final = 11.0
+# Seconds for each further frame.
 FRAME_S: Final = 60.0
 
 Answer = Callable[[Link, bytes], Awaitable[None]]
@@ -41,12 +45,13 @@ class Passages:
         self._frame_of = frame_of
         self._numbers = cycle(range(2**16))
         self._openings = TokenBucket(OPENINGS_MAX, 1.0, trio.current_time())
+        self._queued = 0
         self._carried: dict[Key, trio.MemorySendChannel[bytes]] = {}
         self._answered: dict[Key, _InviterEnd] = {}
 
     async def pass_on(self, link: Link, knock: bytes, inviter: Neighbour) -> None:
         """Carry a device's link until either end is done. Never raises for their faults."""
-        if len(self._carried) >= PASSAGES_MAX or not self._openings.take(1, trio.current_time()):
+        if not await self._await_place():
             return
         number = next(self._numbers)
         self._carried[inviter, number], answers = trio.open_memory_channel[bytes](1)
@@ -78,6 +83,22 @@ class Passages:
         with suppress(PeerError):
             await send(Kind.DEVICE_GONE)
 
+    async def _await_place(self) -> bool:
+        """Whether a passage may open now. A device takes a hang-up for an unknown invitation."""
+        if self._queued >= QUEUED_MAX:
+            return False
+        self._queued += 1
+        try:
+            with trio.move_on_after(FIRST_S):
+                while True:
+                    has_room = len(self._carried) < PASSAGES_MAX
+                    if has_room and self._openings.take(1, trio.current_time()):
+                        return True
+                    await trio.sleep(1 / OPENINGS_MAX)
+            return False
+        finally:
+            self._queued -= 1
+
     def take(self, neighbour: Neighbour, step: Step, nursery: trio.Nursery) -> None:
         """Steps of a passage that has ended are ignored."""
         key = neighbour, step.passage
@@ -108,7 +129,9 @@ class Passages:
         carrier, number = key
         closing = self._frame_of(Step(Kind.ANSWERED, number))
         answer = self._answer
-        if answer is None or len(self._answered) >= PASSAGES_MAX:
+        if len(self._answered) >= PASSAGES_MAX:
+            return  # the device takes silence for a busy node, and the carrier ends the passage
+        if answer is None:
             carrier.post(closing, nursery, WAITING_MAX)
             return
         end = _InviterEnd(carrier, lambda body: self._frame_of(Step(Kind.TO_DEVICE, number, body)))
