@@ -9,6 +9,7 @@ from gossipfl.cli.support.systemd import Manager
 from gossipfl.cluster.privacy.ledger import REPORTS, Account, Entry
 from gossipfl.config import NodeConfig
 from gossipfl.node.joining.joining import join_cluster
+from gossipfl.operator.invitations.book import Offer
 from gossipfl.protocol.invitations.text import write_invitation
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import read_account
@@ -62,6 +63,13 @@ def test_a_refusal_keeps_the_key(run, inviter, home, tmp_path):
     Path("invitation").write_text(write_invitation(Inviter(tmp_path / "other").invite()))
     assert "another cluster" in run(*REPLACE)[2]
     assert [certificate_in(home).name] == inviter.names() == ["pi"]
+
+
+def test_an_invitation_that_would_revoke_the_original_is_refused(refused, inviter, home):
+    _, invitation = inviter.book.issue(1, 3600, offer=Offer(former=inviter.operator.members[0]))
+    Path("invitation").write_text(write_invitation(invitation))
+    assert "would revoke a member" in refused(*REPLACE)
+    assert [member.revoked for member in inviter.operator.members] == [False]
 
 
 def test_repeating_it_completes_it_after_any_failed_write(run, inviter, home, monkeypatch):

@@ -19,7 +19,7 @@ from gossipfl.fleet.notes.sentences import SENTENCES
 from tests.cli.test_invite import PATIENCE_S, node, patient_queries, rows  # noqa: F401
 from tests.manual.pages import DOCS, blocks, join_continued
 
-INVITE, CARD, CONTAINERFILE, CONTAINER, MEND = (
+INVITE, CARD, CONTAINERFILE, CONTAINER, MEND, MEND_CONTAINER = (
     join_continued(block.text).strip()
     for block in blocks(DOCS / "guides/one-image.md")
     if block.language != "console"
@@ -111,6 +111,15 @@ class Copy:
             assert self.process.poll() is None, log
             assert time.monotonic() < end_s, log
             time.sleep(0.2)
+
+
+def test_a_container_is_mended_in_its_own_volume():
+    start = shlex.split(CONTAINER.splitlines()[1])
+    name = start[start.index("--name") + 1]
+    volume = start[start.index("--volume") + 1]
+    stop, mend, restart = MEND_CONTAINER.splitlines()
+    assert (stop, restart) == (f"podman stop {name}", f"podman start {name}")
+    assert mend.split()[-6:] == ["--volume", volume, start[-1], *MEND.split()[1:]]
 
 
 @pytest.mark.long

@@ -28,7 +28,10 @@ def replace_key(given: Path, flags: dict[str, Any]) -> None:
     services = list(find_services(home.path)) if is_running else []
     remedy = f"{how_to_stop(home.path)}, and repeat this command"
     if is_running and not services:
-        raise ConfigError(f"gossipfl runs in {home.path}: {remedy}")
+        raise ConfigError(
+            f"gossipfl runs in {home.path}: {remedy}. "
+            "For a container, run it in a new one with the same volume"
+        )
     reply = admit_new_key(settings, invitation, say)
     with ExitStack() as stopped:
         for manager, service in services:

@@ -38,6 +38,11 @@ def admit_new_key(
     config: NodeConfig, invitation: Invitation, say: Callable[[str], None]
 ) -> "Reply":
     """The node can still run. Raises ConfigError, StateError, Unreachable or Untrusted."""
+    if invitation.replaces:
+        raise ConfigError(
+            "this invitation would revoke a member, and was not tried: get one from "
+            "`gossipfl cluster invite` without --replace"
+        )
     home = Home(config.state)
     settle_move(home)
     if not home.admission.exists() or (home.path / "enrolment").exists():
