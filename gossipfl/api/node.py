@@ -1,5 +1,6 @@
 """Runs this device's node inside a program."""
 
+import logging
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -26,7 +27,7 @@ from gossipfl.data.readers.device_formats import beside_node
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
-from gossipfl.node.joining.joining import join_cluster
+from gossipfl.node.joining.joining import ADMITTED, join_cluster
 from gossipfl.node.model_loading import answered_model, find_model, former_model, with_known_format
 from gossipfl.node.saved_settings.device_files import machines_of
 from gossipfl.node.settings import given_config, replaced_lists
@@ -52,6 +53,11 @@ Time = datetime | float | str | None
 def _check_blocking() -> None:
     if trio.lowlevel.in_trio_run():
         raise StateError("this call blocks: in trio, make it with `trio.to_thread.run_sync`")
+
+
+def _log_joining(sentence: str) -> None:
+    level = logging.INFO if sentence.startswith(ADMITTED) else logging.WARNING
+    logging.getLogger("gossipfl").log(level, sentence)
 
 
 class Node:
@@ -158,7 +164,7 @@ class Node:
     def _open(self, report: Callable[[dict[str, Any]], None]) -> Device:
         keep_kernels_in(self._config.state)
         if self._join is not None:
-            join_cluster(self._config, self._join, lambda _: None)
+            join_cluster(self._config, self._join, _log_joining)
         config = with_calls(self._config)
         if config.may_be_alone or config.model_options:
             from gossipfl.operator.first_node.founding import (

@@ -158,8 +158,9 @@ def run_device(
 def take_join(settings: NodeConfig, join: Path, *, role: str) -> None:
     """Take the value of --join.  role: that which an invitation must have."""
     from gossipfl.node.joining.joining import join_cluster
+    from gossipfl.node.joining.patience import COMMAND, SERVICE, is_service
 
-    join_cluster(settings, join, say, role)
+    join_cluster(settings, join, say, role, SERVICE if is_service() else COMMAND)
 
 
 def say(text: str) -> None:

@@ -16,7 +16,7 @@ from gossipfl.common.encodings import as_utf8
 from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError, Unreachable, Untrusted
-from gossipfl.node.joining.patience import BRIEF, COMMAND, SERVICE, Patience, is_service
+from gossipfl.node.joining.patience import BRIEF, COMMAND, Patience, is_service
 from gossipfl.protocol.invitations.messages import NAME_MAX, write_knock
 from gossipfl.protocol.invitations.text import (
     JOIN_COMMANDS,
@@ -50,6 +50,8 @@ if TYPE_CHECKING:
 # In a state directory: the knocks of the last invitations that have admitted this device.
 USED: Final = "used-invitations"
 KNOCKS_MAX: Final = 16
+# Begins the only sentence of `join_cluster` that reports no obstacle.
+ADMITTED: Final = "this device is admitted"
 
 
 def read_join(value: Path) -> Invitation | bytes:
@@ -81,10 +83,12 @@ def join_cluster(
     given: Path | Invitation | bytes,
     say: Callable[[str], None],
     role: str = PEER,
+    patience: Patience = COMMAND,
 ) -> None:
     """Take the value of --join, unless the device has used it and has left that cluster since.
 
     say: gets sentences on the progress.  role: that of the program which is to run.
+    patience: applies if the device cannot start without an answer.
     Raises ConfigError, StateError, Unreachable or Untrusted.
     """
     home = Home(config.state)
@@ -129,7 +133,7 @@ def join_cluster(
     if isinstance(value, bytes):
         take_admission(home, value)
     else:
-        _take_invitation(home, config, value, say, role)
+        _take_invitation(home, config, value, say, role, patience)
     # A move waits for the start, which can fail. Until then, the terms stay the same.
     present = _cluster_in(home, home.admission)
     record_decision(home, option, f"in {present} after {_cluster_in(home, way_back)}")
@@ -142,7 +146,12 @@ def _cluster_in(home: Home, join_file: Path) -> str:
 
 
 def _take_invitation(
-    home: Home, config: NodeConfig, invitation: Invitation, say: Callable[[str], None], role: str
+    home: Home,
+    config: NodeConfig,
+    invitation: Invitation,
+    say: Callable[[str], None],
+    role: str,
+    patience: Patience,
 ) -> None:
     """A member asks only for its own replacement or after its revocation, and once.
 
@@ -150,11 +159,10 @@ def _take_invitation(
     """
     is_used = _is_used(home, invitation)
     stored = _find_stored(home, invitation.cluster_id)
-    has_expired = stored is not None and _has_expired(home, stored)
-    if stored is None or (not is_used and (invitation.replaces or has_expired)):
-        _ask(home, config, invitation, say, role, SERVICE if is_service() else COMMAND)
+    if stored is None or (not is_used and invitation.replaces):
+        _ask(home, config, invitation, say, role, patience)
         return
-    if has_expired or (not is_used and _is_revoked(home, stored)):
+    if _has_expired(home, stored) or (not is_used and _is_revoked(home, stored)):
         try:
             _ask(home, config, invitation, say, role, BRIEF)
             return
@@ -193,7 +201,7 @@ def _ask(
     note_inviter(home, invitation.cluster_id, reply.address)
     take_admission(home, reply.join_file)
     note_used(home, invitation)
-    say(f"this device is admitted as {open_with(key, reply.join_file).certificate_of(key).name}")
+    say(f"{ADMITTED} as {open_with(key, reply.join_file).certificate_of(key).name}")
 
 
 def check_role(invitation: Invitation, role: str) -> None:

@@ -39,10 +39,16 @@ FRAME_S: Final = 60.0
 ADDRESSES_MAX: Final = 512
 # These refusals can end by themselves. Releases up to 0.8 send the first one when they are busy.
 TRANSIENT: Final = (Verdict.NOT_STORED, Verdict.CLOCK_BEHIND)
+# Seconds after which such a refusal is outdated, unless the node has repeated it.
+TRANSIENT_S: Final = 60.0
 
 
 class Busy(Unreachable):
     """A node has accepted the link and is slow, or has proved the invitation and then hung up."""
+
+
+class HungUp(Unreachable):
+    """A node has accepted the link, and has closed it without an answer."""
 
 
 @frozen
@@ -87,6 +93,9 @@ class Search:
         self._discovery = discovery
         self._faults: dict[str, str] = {}  # the latest one of each address
         self._reply: Reply | None = None
+        self._reply_s = 0.0
+        self._given: tuple[str, ...] = ()  # the addresses that are not from mDNS
+        self._hung_up: set[str] = set()  # at their latest attempt
         self._busy_address = ""
         self._open_links = 0
         self._spacing = trio.Lock()
@@ -103,8 +112,9 @@ class Search:
         listener: where members can call a seed.
         Raises Untrusted for a refusal, and Unreachable if no node answers.
         """
+        self._given = (*peers, *self._request.invitation.addresses)
         async with trio.open_nursery() as nursery:
-            self._try(nursery, (*peers, *self._request.invitation.addresses))
+            self._try(nursery, self._given)
             if self._discovery is not None:
                 nursery.start_soon(self._discover, nursery, self._discovery)
             if listener is not None:
@@ -113,7 +123,8 @@ class Search:
             while not self._is_late() or self._open_links:  # noqa: ASYNC110
                 await trio.sleep(max(self._deadline_s - trio.current_time(), PAUSE_S))
             nursery.cancel_scope.cancel()
-        if self._reply is None:
+        reply = self._current_reply()
+        if reply is None:
             fault = self._obstacle()
             if listener is not None:
                 fault += (
@@ -125,10 +136,15 @@ class Search:
                 "or add the address of a seed or member with --peer HOST:PORT. The other way is a "
                 "join file, which needs no link: see `gossipfl cluster admit --help`"
             )
-        if self._reply.verdict is not Verdict.ADMITTED:
-            reason, remedy = REFUSALS[self._reply.verdict]
+        if reply.verdict is not Verdict.ADMITTED:
+            reason, remedy = REFUSALS[reply.verdict]
             raise Untrusted(f"{reason}: {remedy}")
-        return self._reply
+        return reply
+
+    def _current_reply(self) -> Reply | None:
+        is_transient = self._reply is not None and self._reply.verdict in TRANSIENT
+        is_old = trio.current_time() > self._reply_s + TRANSIENT_S
+        return None if is_transient and is_old else self._reply
 
     def _is_late(self) -> bool:
         return trio.current_time() >= self._deadline_s
@@ -139,10 +155,15 @@ class Search:
         self._deadline_s = max(self._deadline_s, end_s)
 
     def _obstacle(self) -> str:
-        if self._reply is not None and self._reply.verdict in TRANSIENT:
-            return REFUSALS[self._reply.verdict][0]
+        reply = self._current_reply()
+        if reply is not None and reply.verdict in TRANSIENT:
+            return REFUSALS[reply.verdict][0]
+        if self._busy_address:
+            return self._faults[self._busy_address]
         first = next(iter(self._faults.values()), "no node of its cluster was found")
-        return self._faults.get(self._busy_address, first)
+        hang_ups = (fault for address, fault in self._faults.items() if address in self._hung_up)
+        hang_up = next(hang_ups, first)
+        return first if hang_up == first else f"{hang_up}; {first}"
 
     async def _report(self, say: Callable[[str], None]) -> None:
         await trio.sleep(NOTICE_S)
@@ -176,6 +197,9 @@ class Search:
                         await self._ask(link, link.peer, search)
             except (PeerError, ConfigError) as error:
                 self._faults[address] = str(error)
+                self._hung_up.discard(address)
+                if isinstance(error, HungUp):
+                    self._hung_up.add(address)
                 if isinstance(error, Busy):
                     self._busy_address = address
             await trio.sleep(pause_s)
@@ -185,7 +209,8 @@ class Search:
             with trio.fail_after(HANDSHAKE_S):
                 return await self._transport.dial(address)
         except (Unreachable, trio.TooSlowError) as error:
-            self._allow_absence(self._began_s)
+            if address in self._given:  # mDNS also lists members that are switched off
+                self._allow_absence(self._began_s)
             raise Unreachable(str(error) or f"{address} does not answer in time") from error
 
     async def _ask(self, link: Link, address: str, search: trio.CancelScope) -> None:
@@ -200,6 +225,7 @@ class Search:
             self._open_links -= 1
         if not search.cancel_called:
             self._reply = evolve(reply, address=address)
+            self._reply_s = trio.current_time()
         if reply.verdict not in TRANSIENT:
             search.cancel()
 
@@ -249,8 +275,8 @@ async def ask(link: Link, request: Request) -> Reply:
     except trio.TooSlowError as error:
         raise Busy(f"{link.peer} is busy, and does not answer in time") from error
     except Unreachable as error:
-        reason = "does not know it, or has no link to the inviting node"
-        raise Unreachable(f"{link.peer} {reason}") from error
+        reason = "does not know it, has no link to the inviting node, or is overloaded"
+        raise HungUp(f"{link.peer} {reason}") from error
     except Untrusted as error:
         raise Untrusted(f"{link.peer} cannot prove that it has issued it") from error
     verdict, lengths = messages.read_answer(await _receive(secure))

@@ -6,6 +6,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import asynccontextmanager, suppress
 from itertools import pairwise
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -13,6 +14,8 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl import Node
+from gossipfl.cli.support.running import take_join
 from gossipfl.cluster import archive
 from gossipfl.config import NodeConfig
 from gossipfl.errors import PeerError, StateError, Unreachable
@@ -23,7 +26,7 @@ from gossipfl.operator.invitations.book import Offer
 from gossipfl.operator.invitations.service import InvitationService
 from gossipfl.operator.members.merging import Signed, merge
 from gossipfl.protocol.invitations.messages import Verdict
-from gossipfl.protocol.invitations.text import Invitation
+from gossipfl.protocol.invitations.text import PEER, Invitation, write_invitation
 from gossipfl.protocol.security.admission import open_with
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.observer import Observer
@@ -187,6 +190,33 @@ async def test_an_unknown_invitation_is_tried_for_a_minute_with_backoff(site, au
     assert len({round(pause_s, 6) for pause_s in pauses_s}) == len(pauses_s)
 
 
+@pytest.mark.parametrize(("given", "waited_s"), [(("inviter",), 60), (("dead", "inviter"), 600)])
+async def test_only_a_given_address_that_is_dead_extends_the_wait(
+    site, autojump_clock, nursery, given, waited_s
+):
+    async def discover(_, note):
+        note(SimpleNamespace(addresses=["dead"]))
+        await trio.sleep_forever()
+
+    nursery.start_soon(site.serve, HOUR_S)
+    await trio.sleep(1)
+    request = Request(Invitation(bytes(16), bytes(16), given), DeviceKey.generate(), "pi")
+    search = Search(request, site.network.transport("device"), SimpleNamespace(run=discover))
+    with pytest.raises(Unreachable, match="inviter does not know it"):
+        await search.run((), id)
+    assert trio.current_time() == pytest.approx(waited_s, abs=10)
+
+
+async def test_a_service_drops_the_refusal_of_a_node_that_has_gone(site, autojump_clock):
+    async with site.asking(site.invite(), patience=SERVICE):
+        site.now_s -= HOUR_S
+        await site.serve(30)
+        await trio.sleep(120)
+        site.now_s += HOUR_S
+        await site.serve(30)
+    assert ["clock" in notice for notice in site.said] == [True, False]
+
+
 async def test_a_newcomer_does_not_ask_all_members_at_once(site, autojump_clock):
     async def discover(_, note):
         note(SimpleNamespace(addresses=[f"member{number}" for number in range(200)]))
@@ -238,8 +268,22 @@ def test_a_member_whose_clock_is_far_ahead_starts_after_a_brief_wait(
     monkeypatch.setattr(FETCH, fetch)
     config = NodeConfig(state=site.folder / "device")
     invitation = site.invite()
-    join_cluster(config, invitation, id)
+    take_join(config, Path(write_invitation(invitation)), role=PEER)
     fetch.side_effect = Unreachable("no device answers")
-    join_cluster(config, invitation, site.said.append)
-    assert "starts with its former certificate" in site.said[0]
-    assert [call.args[0].patience for call in fetch.call_args_list] == [patience, BRIEF]
+    for used_or_not in (invitation, site.invite()):
+        join_cluster(config, used_or_not, site.said.append)
+        assert "starts with its former certificate" in site.said.pop()
+    assert [call.args[0].patience for call in fetch.call_args_list] == [patience, BRIEF, BRIEF]
+
+
+def test_a_program_in_a_unit_waits_like_a_command_and_logs_why(site, monkeypatch, caplog):
+    async def fetch(request, _, say):
+        assert request.patience == COMMAND
+        say("waiting")
+        raise Unreachable("no device answers")
+
+    monkeypatch.setenv("SYSTEMD_EXEC_PID", str(os.getpid()))
+    monkeypatch.setattr(FETCH, fetch)
+    with pytest.raises(Unreachable):
+        Node(site.folder / "device", join=write_invitation(site.invite())).start()
+    assert "waiting" in caplog.messages
