@@ -14,6 +14,7 @@ from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.config import PRESETS
 from gossipfl.data.dataset import Dataset
 from gossipfl.fleet.view import Condition
+from gossipfl.gossip.links import membership
 from gossipfl.gossip.loop import pace
 from gossipfl.learning import plateau
 from gossipfl.learning.learner import NOT_JUDGED, Fit
@@ -417,3 +418,19 @@ async def test_quick_rounds_in_a_crowd_collect_changes(
         rounds = await rounds_in(7, device)
     assert rounds > 50
     assert refresh.await_count == pytest.approx(2 if is_crowd else rounds, abs=1)
+
+
+@pytest.mark.parametrize("is_large", [False, True])
+async def test_a_quiet_node_of_a_large_fleet_holds_news_of_members(
+    autojump_clock, tmp_path, rng, monkeypatch, is_large
+):
+    monkeypatch.setattr(membership, "LARGE_FLEET", 0 if is_large else 1)
+    cluster = cluster_of(tmp_path, rng, 2)
+    mover, other = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(mover, other)
+        mover.running.peers.membership.announce((mover.address, "elsewhere:7411"))
+        await trio.sleep(0.2)
+        assert bool(other.count("member.moved")) != is_large
+        await until(lambda: other.count("member.moved"), within_s=41)

@@ -20,6 +20,8 @@ from gossipfl.runtime.context import Context
 PROBE_CONNECTIONS_MAX: Final = 8
 # Minimum time between two bundles of news: when many nodes start, all have news of all others.
 NEWS_S: Final = 0.1
+# With more members, some device is always going or returning. A quiet node then holds its news.
+LARGE_FLEET: Final = 32
 
 
 @define(eq=False)
@@ -53,8 +55,21 @@ class MembershipService:
 
     @property
     def _due_s(self) -> float:
-        news_s = self._sent_s + NEWS_S if self._news else math.inf
-        return min(self.overlay.wake_s, news_s)
+        return min(self.overlay.wake_s, self._news_s)
+
+    @property
+    def _news_s(self) -> float:
+        if not self._news:
+            return math.inf
+        soonest_s = self._sent_s + NEWS_S
+        return max(soonest_s, self._news.held_until_s) if self._holds_news else soonest_s
+
+    @property
+    def _holds_news(self) -> bool:
+        """A topology needs all nodes to agree on the members soon."""
+        is_quiet = self.overlay.detector.pace > 1
+        is_large = len(self.overlay.members) > LARGE_FLEET
+        return is_quiet and is_large and not self._context.config.topology
 
     def linked(self, neighbour: Neighbour) -> None:
         instance = bytes.fromhex(neighbour.hello.instance)
@@ -91,6 +106,7 @@ class MembershipService:
 
         Raises RemoteProtocolError when the neighbour repeatedly sends false records.
         """
+        self._news.note_received(neighbour.id, message)
         effects = self.overlay.receive(neighbour.id, message, trio.current_time())
         answers = [
             effect for effect in effects if isinstance(effect, Send) and effect.to == neighbour.id
@@ -130,6 +146,8 @@ class MembershipService:
                         neighbour.end(reason, is_broken=True)
                 case LogEvent():
                     self._report(effect)
+        if self._news and self._holds_news:
+            self._news.hold(trio.current_time(), self._context.rng.random())
         self._send_news()
         self._wake_earlier()
 
@@ -153,7 +171,7 @@ class MembershipService:
 
     def _send_news(self) -> None:
         now_s = trio.current_time()
-        if not self._news or now_s < self._sent_s + NEWS_S:
+        if now_s < self._news_s:
             return
         self._sent_s = now_s
         for send in self._news.take():

@@ -12,9 +12,9 @@ from gossipfl.runtime.state.saved import Kept
 
 # The name under which a quiet node stores its pace.
 QUIET: Final = "quiet"
-# A model is behind if a check moves it by this share of its length. The noise of the exchanges
-# alone moves it by about a tenth.
-BEHIND_SHARE: Final = 0.25
+# A model is behind if a check moves it by this share of its length. In a large fleet, the models
+# of two nodes differ by up to a third in any case.
+BEHIND_SHARE: Final = 0.5
 
 
 class Resuming:

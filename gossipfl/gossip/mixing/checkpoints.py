@@ -195,7 +195,8 @@ class Checkpoints:
         self.write_members()
 
     def write_members(self) -> None:
-        self._journal.put(Kept(MEMBERS, self._overlay.remember(), can_wait=True))
+        records = self._overlay.remember(self._mixer.warmth)
+        self._journal.put(Kept(MEMBERS, records, can_wait=True))
 
 
 def restore_replica(replica: Replica, saved: ModelCheckpoint) -> None:

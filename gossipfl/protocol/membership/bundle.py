@@ -4,12 +4,21 @@ When many members start together, each has news about all others. Single message
 more than everything else that the nodes send.
 """
 
+import math
+from typing import Final
+
 from attrs import field
 
 from gossipfl.common.records import define
+from gossipfl.errors import Untrusted
 from gossipfl.protocol.membership.effects import Send
-from gossipfl.protocol.membership.records import Id
+from gossipfl.protocol.membership.records import Id, read_obituary
 from gossipfl.protocol.wire.messages import MEMBERS_MAX, RECORDS_MAX, Members, Message
+
+# The most seconds for which announcements are held. With a random part of them, most cross each
+# link only once. Obituaries can wait until they share a message.
+RECORDS_HELD_S: Final = 40.0
+OBITUARIES_HELD_S: Final = 300.0
 
 
 @define
@@ -23,6 +32,15 @@ class _Waiting:
         for member, incarnation in message.known:
             self.known[member] = max(incarnation, self.known.get(member, 0))
         self.obituaries |= dict.fromkeys(message.obituaries)
+
+    def discard(self, message: Members) -> None:
+        for member, incarnation in message.known:
+            if self.known.get(member) == incarnation:
+                del self.known[member]
+        if self.obituaries and message.obituaries:
+            deaths = set(map(_death_in, message.obituaries))
+            others = (blob for blob in self.obituaries if _death_in(blob) not in deaths)
+            self.obituaries = dict.fromkeys(others)
 
     def messages(self) -> list[Members]:
         """The announcements in as few messages as possible."""
@@ -39,9 +57,14 @@ class _Waiting:
 
 
 class Bundle:
-    """The announcements that wait for each neighbour."""
+    """The announcements that wait for each neighbour.
+
+    held_until_s: when they are due, if the node holds its news.
+    """
 
     def __init__(self) -> None:
+        self.held_until_s = -math.inf
+        self._longest_s = math.inf
         self._waiting: dict[Id, _Waiting] = {}
 
     def __len__(self) -> int:
@@ -58,8 +81,31 @@ class Bundle:
         self._waiting.setdefault(to, _Waiting()).add(message)
         return True
 
+    def hold(self, now_s: float, share: float) -> None:
+        """Call it after `add`.  share: a random number from 0 to 1."""
+        has_records = any(waiting.known for waiting in self._waiting.values())
+        longest_s = RECORDS_HELD_S if has_records else OBITUARIES_HELD_S
+        if longest_s < self._longest_s:
+            self._longest_s = longest_s
+            self.held_until_s = now_s + share * longest_s
+
+    def note_received(self, peer: Id, message: Message) -> None:
+        """A neighbour does not need the announcements that it has sent itself."""
+        if isinstance(message, Members) and peer in self._waiting:
+            self._waiting[peer].discard(message)
+
     def take(self) -> list[Send]:
         """Remove and return all waiting messages."""
         waiting = self._waiting
         self._waiting = {}
+        self._longest_s = math.inf
         return [Send(to, message) for to, each in waiting.items() for message in each.messages()]
+
+
+def _death_in(blob: bytes) -> tuple[Id, int] | bytes:
+    """Several neighbours of a member can sign an obituary for the same death."""
+    try:
+        obituary = read_obituary(blob)
+    except Untrusted:
+        return blob
+    return obituary.accused, obituary.incarnation

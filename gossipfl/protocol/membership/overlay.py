@@ -43,6 +43,8 @@ REPLACED_MAX: Final = 4
 # Records that one neighbour may request per shuffle interval.
 SERVED_MAX: Final = 512
 STORED_MAX: Final = 64
+# Seconds between the times at which stored records become due for a dial.
+ORDER_S: Final = 1e-6
 # A node with more links than HUB_LINKS, such as a seed, forwards news to FORWARDED_MAX random
 # links. Forwarding to all would cost O(n²) messages. Shuffles repair what is missed.
 HUB_LINKS: Final = 64
@@ -113,20 +115,30 @@ class Overlay:
         self.own_record.announce(addresses, now_s)
         return self._forward(Members(((self.own_record.id, self.own_record.incarnation),)))
 
-    def remember(self) -> tuple[bytes, ...]:
-        """The records to store for the next start: those of neighbours first, then some others."""
-        near = [entry for peer in self._links if (entry := self.members.get(peer)) is not None]
-        others = [entry for entry in self.members.sample(STORED_MAX) if entry not in near]
-        return tuple(entry.record.signed for entry in [*near, *others][:STORED_MAX])
+    def remember(self, exchanges: Callable[[bytes], int] = lambda key: 0) -> tuple[bytes, ...]:
+        """The records to store for the next start, those of the most used links first.
+
+        exchanges: returns the number of all exchanges with the owner of a public key.
+        """
+        drawn = {entry.record.id for entry in self.members.sample(STORED_MAX)}
+
+        def rank(record: Record) -> tuple[int, bool, bool]:
+            count = exchanges(record.certificate.public_key)
+            return count, record.id in self._links, record.id in drawn
+
+        living = (entry.record for entry in self.members if entry.obituary is None)
+        records = sorted(living, key=rank, reverse=True)[:STORED_MAX]
+        return tuple(record.signed for record in records if any(rank(record)))
 
     def recall(self, records: tuple[bytes, ...], now_s: float) -> None:
         """Load stored records.
 
-        Their age is unknown, so they are valid for half a lifetime.
+        Their age is unknown, so they are valid for half a lifetime. They are dialled in their
+        order, so the node returns to its former neighbours, with which it has anchors.
         """
-        for start in range(0, len(records), RECORDS_MAX):
-            part = records[start : start + RECORDS_MAX]
-            self._news.receive(Members(records=tuple((r, LIFETIME_S // 2) for r in part)), now_s)
+        for place, record in enumerate(records):
+            message = Members(records=((record, LIFETIME_S // 2),))
+            self._news.receive(message, now_s + place * ORDER_S)
 
     def linked(self, peer: Id, instance: bytes, now_s: float) -> list[Effect]:
         """A new link is ready. The reply has this node's record, the known members and the peer's

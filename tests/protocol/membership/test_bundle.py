@@ -4,6 +4,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gossipfl.protocol.membership.bundle import Bundle
+from gossipfl.protocol.membership.effects import Send
+from gossipfl.protocol.membership.records import Obituary, sign_obituary
 from gossipfl.protocol.wire.messages import MEMBERS_MAX, Members, Ping, decode, encode
 
 ids = st.integers(0, 200).map(lambda number: number.to_bytes(8, "big"))
@@ -54,3 +56,33 @@ def test_many_announcements_become_few_messages():
         bundle.add(b"b" * 8, Members(((number.to_bytes(8, "big"), 1),)))
     assert len(bundle) == 1
     assert len(bundle.take()) == 3
+
+
+def test_a_neighbour_does_not_get_back_what_it_has_announced():
+    informed, other, dead, moved, outdated = (bytes([number]) * 8 for number in range(5))
+    ours, theirs = (sign_obituary(bytes(32), Obituary(dead, 1, by)) for by in (informed, other))
+    news = Members(((moved, 2), (outdated, 2)), obituaries=(ours,))
+    bundle = Bundle()
+    bundle.add(informed, news)
+    bundle.add(other, news)
+    bundle.note_received(informed, Members(((moved, 2), (outdated, 1)), obituaries=(theirs, b"?")))
+    assert bundle.take() == [Send(informed, Members(((outdated, 2),))), Send(other, news)]
+
+
+def test_an_obituary_waits_for_a_record_and_further_news_postpone_nothing():
+    death = Members(obituaries=(b"dead",))
+    record = Members(((b"a" * 8, 1),))
+    bundle = Bundle()
+    for now_s, message, due_s in [
+        (0, death, 150),
+        (9, death, 150),
+        (10, record, 30),
+        (20, record, 30),
+    ]:
+        bundle.add(b"b" * 8, message)
+        bundle.hold(now_s, 0.5)
+        assert bundle.held_until_s == due_s
+    bundle.take()
+    bundle.add(b"b" * 8, death)
+    bundle.hold(100, 0.5)
+    assert bundle.held_until_s == 250

@@ -332,3 +332,18 @@ def test_a_hub_announces_a_new_member_to_some_links_and_shuffles_inform_the_othe
     assert len(living(newcomer)) == SHUFFLE_SAMPLE
     network.shuffle(300)
     assert sum(newcomer.id in living(other) for other in others) > 2 * FORWARDED_MAX
+
+
+def test_after_a_start_a_node_first_dials_those_with_which_it_has_exchanged_most():
+    network = DirectNetwork(8)
+    network.ring()
+    own, *others = network.all
+    former = others[4], others[2], others[3]
+    exchanges = {member.key.public: 9 - place for place, member in enumerate(former)}
+    restarted = FakeMember(network.cluster, own.name, own.key, Settings(), 0.0)
+    restarted.overlay.recall(own.overlay.remember(lambda key: exchanges.get(key, 0)), 0.0)
+    assert len(restarted.overlay.members) == len(others)
+    for member in former:
+        instance, address = restarted.book.due(10.0)
+        assert address == f"{member.name}:1"
+        restarted.book.note_tried(instance, 10.0)
