@@ -434,3 +434,28 @@ async def test_a_quiet_node_of_a_large_fleet_holds_news_of_members(
         await trio.sleep(0.2)
         assert bool(other.count("member.moved")) != is_large
         await until(lambda: other.count("member.moved"), within_s=41)
+
+
+@pytest.mark.parametrize(
+    ("exchanges", "high_rounds", "wakes"), [(99, 5, True), (0, 5, False), (0, 25, True)]
+)
+async def test_beside_a_new_link_only_a_lasting_jump_wakes_a_node(
+    autojump_clock, tmp_path, rng, monkeypatch, exchanges, high_rounds, wakes
+):
+    cluster = cluster_of(tmp_path, rng, 2)
+    device = cluster.devices[0]
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(*cluster.devices)
+        learner = device.running.model.training.learner
+        losses = [0.6] * high_rounds
+        usual_fit = learner.fit
+
+        def fit(*arguments):
+            device.running.peers.mesh.peers[0].warmth = exchanges
+            result = usual_fit(*arguments)
+            return evolve(result, loss=result.loss + losses.pop()) if losses else result
+
+        monkeypatch.setattr(learner, "fit", fit)
+        await until(lambda: not losses, within_s=600)
+        assert (reason(device) == "the model fits worse than before") == wakes

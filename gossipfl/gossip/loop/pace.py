@@ -54,6 +54,9 @@ START_INTERVALS: Final = 32
 REQUESTS_A_ROUND: Final = 2
 # Without a loss, a model learns while its distance from the start grows by this share.
 DISTANCE_GAIN: Final = 0.1
+# With fewer exchanges, a link's anchor is still near the initial model, and can raise the loss.
+# A jump then has to outlast this many quick rounds.
+WARMING_ROUNDS: Final = 20
 # While a crowd joins, statistics or summaries change before each round, and to follow them costs
 # as much as twenty rounds. So with over this many members, they are collected for some seconds.
 CROWD: Final = 16
@@ -123,6 +126,7 @@ class LearningPace:
     def _restart(self, reason: str) -> None:
         self._reason = reason
         self._resuming.rounds_left = 0
+        self._warming_rounds = 0
         self._losses = Plateau()
         self._distances = Plateau(DISTANCE_GAIN)
         self._origin = self._mixer.replica.average.copy()
@@ -168,6 +172,10 @@ class LearningPace:
         progress = self._progress
         if progress.trouble not in (None, USELESS):
             return
+        if self._warming_rounds:
+            self._warming_rounds -= 1
+            self._checks_jump = True
+            return
         if self._inputs.has_labels and math.isfinite(progress.loss):
             plateau = self._losses
             plateau.note(progress.loss, progress.constant_loss or 0.0)
@@ -177,8 +185,11 @@ class LearningPace:
             plateau.note(-float(distance))
         is_quiet = self._trickle.pause_s >= self._usual_s
         self._checks_jump = is_quiet and plateau.has_jumped
-        if (is_quiet or self._resuming.rounds_left) and plateau.stays_high:
+        minds_jumps = is_quiet or self._resuming.rounds_left > 0
+        if minds_jumps and plateau.stays_high:
             self._restart("the model fits worse than before")
+        elif minds_jumps and plateau.has_jumped and self._has_new_link():
+            self._warming_rounds = WARMING_ROUNDS
         elif self._is_young() or not plateau.is_reached:
             self._resuming.rounds_left = 0
             self._trickle.reset()
@@ -189,6 +200,9 @@ class LearningPace:
         elif is_quiet or plateau.ends_window:  # quick rounds are cheap in time, so more must agree
             self._trickle.double()
             self._reason = CONVERGED
+
+    def _has_new_link(self) -> bool:
+        return any(neighbour.warmth < WARMING_ROUNDS for neighbour in self._mesh.peers)
 
     def _is_young(self) -> bool:
         progress = self._progress

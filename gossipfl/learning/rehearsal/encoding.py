@@ -128,7 +128,7 @@ class SummaryCodec:
         """None for a class that the schema lacks."""
         match fields:
             case [int(label), int(count_bits), bytes(numbers), bytes(packed)]:
-                level, steepest = np.split(unpack_floats(numbers, 2 * self._values), 2)
+                level, steepest = unpack_floats(numbers, 2 * self._values).reshape(2, self._values)
                 steps = np.frombuffer(packed, np.int8).reshape(-1, len(mean))
             case _:
                 raise ValueError("no summary")
