@@ -123,6 +123,11 @@ class LearningPace:
         usual_rounds = (trio.current_time() - self._started_s) / self._usual_s
         return self._mixer.replica.rounds < START_ROUNDS and usual_rounds < START_INTERVALS
 
+    @property
+    def is_slowing(self) -> bool:
+        """Whether the model no longer improves, but the rounds are still quicker than usual."""
+        return self._trickle.shortest_s < self._choose()[0] < self._usual_s
+
     def _restart(self, reason: str) -> None:
         self._reason = reason
         self._resuming.rounds_left = 0

@@ -29,7 +29,9 @@ from gossipfl.runtime.environment import has_threads, run_inline
 from gossipfl.runtime.flags import until_set
 from gossipfl.runtime.service import running
 
+# The least seconds between two evaluations, and the same while the rounds slow down.
 EVALUATION_INTERVAL_S: Final = 1.0
+SLOWING_EVALUATION_S: Final = 5.0
 # A node without any neighbour starts to train after this: the first time if it knows no address to
 # connect to. mDNS finds others within a second.
 ALONE_S = 1.5
@@ -312,7 +314,9 @@ class Rounds:
 
     async def _evaluate(self) -> None:
         """Judge the model and report the round, at most once a second unless an app trains."""
-        if self._app is None and trio.current_time() - self._evaluated_s < EVALUATION_INTERVAL_S:
+        is_slowing = self._pace is not None and self._pace.is_slowing
+        interval_s = SLOWING_EVALUATION_S if is_slowing else EVALUATION_INTERVAL_S
+        if self._app is None and trio.current_time() - self._evaluated_s < interval_s:
             return
         self._evaluated_s = trio.current_time()
         try:
