@@ -89,7 +89,7 @@ def draw_rows(
 ) -> Dataset:
     """This number of labelled rows from a mixture of summaries, with the weights f64[summaries]."""
     sizes = rng.multinomial(count, weights / weights.sum())
-    features = []
+    features: list[Floats] = []
     targets = []
     for summary, size in zip(summaries, sizes, strict=True):
         if features and not size:  # a large fleet has more summaries than a claim has rows
