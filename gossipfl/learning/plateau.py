@@ -56,12 +56,15 @@ class Plateau:
         self._lows.extend([lowest] * (WINDOWS + 1))
         self.is_reached = True
 
+    def is_far_above(self, loss: float) -> bool:
+        return self.is_reached and self._exceeds(loss, self._highest, JUMP)
+
     def note(self, loss: float, untrained_loss: float = 0.0) -> None:
         """Add the finite loss of a round. The first one stands in for an unknown untrained loss."""
         if not self._lows and not self._window:
             self._negligible = NEGLIGIBLE * max(abs(loss), untrained_loss)
         had_jumped = self.has_jumped
-        self.has_jumped = self.is_reached and self._exceeds(loss, self._highest, JUMP)
+        self.has_jumped = self.is_far_above(loss)
         self.stays_high = had_jumped and self.has_jumped
         if self.stays_high or not self.has_jumped:
             self._highest = max(self._highest, loss)

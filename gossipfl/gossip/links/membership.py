@@ -62,14 +62,18 @@ class MembershipService:
         if not self._news:
             return math.inf
         soonest_s = self._sent_s + NEWS_S
-        return max(soonest_s, self._news.held_until_s) if self._holds_news else soonest_s
+        is_held = self._holds_news and math.isfinite(self._news.held_until_s)
+        return max(soonest_s, self._news.held_until_s) if is_held else soonest_s
 
     @property
     def _holds_news(self) -> bool:
-        """A topology needs all nodes to agree on the members soon."""
+        """Topologies, groups, seeds and viewers need to know the members soon."""
+        context = self._context
+        if context.config.topology or context.agreement.has_groups or context.is_seed:
+            return False
         is_quiet = self.overlay.detector.pace > 1
         is_large = len(self.overlay.members) > LARGE_FLEET
-        return is_quiet and is_large and not self._context.config.topology
+        return is_quiet and is_large and not self._mesh.viewers
 
     def linked(self, neighbour: Neighbour) -> None:
         instance = bytes.fromhex(neighbour.hello.instance)

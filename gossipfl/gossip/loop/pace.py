@@ -177,10 +177,11 @@ class LearningPace:
         progress = self._progress
         if progress.trouble not in (None, USELESS):
             return
-        if self._warming_rounds:
+        if self._warming_rounds and self._losses.is_far_above(progress.loss):
             self._warming_rounds -= 1
             self._checks_jump = True
             return
+        self._warming_rounds = 0
         if self._inputs.has_labels and math.isfinite(progress.loss):
             plateau = self._losses
             plateau.note(progress.loss, progress.constant_loss or 0.0)

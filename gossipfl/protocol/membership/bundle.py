@@ -59,11 +59,11 @@ class _Waiting:
 class Bundle:
     """The announcements that wait for each neighbour.
 
-    held_until_s: when they are due, if the node holds its news.
+    held_until_s: when they are due after a `hold`. Otherwise it is infinite.
     """
 
     def __init__(self) -> None:
-        self.held_until_s = -math.inf
+        self.held_until_s = math.inf
         self._longest_s = math.inf
         self._waiting: dict[Id, _Waiting] = {}
 
@@ -78,6 +78,8 @@ class Bundle:
             return False
         if message.asks or message.wanted or message.records:
             return False
+        if any(accused == to for accused, _ in map(_death_in, message.obituaries)):
+            return False  # it has to refute that soon
         self._waiting.setdefault(to, _Waiting()).add(message)
         return True
 
@@ -87,7 +89,7 @@ class Bundle:
         longest_s = RECORDS_HELD_S if has_records else OBITUARIES_HELD_S
         if longest_s < self._longest_s:
             self._longest_s = longest_s
-            self.held_until_s = now_s + share * longest_s
+            self.held_until_s = min(self.held_until_s, now_s + share * longest_s)
 
     def note_received(self, peer: Id, message: Message) -> None:
         """A neighbour does not need the announcements that it has sent itself."""
@@ -98,14 +100,15 @@ class Bundle:
         """Remove and return all waiting messages."""
         waiting = self._waiting
         self._waiting = {}
+        self.held_until_s = math.inf
         self._longest_s = math.inf
         return [Send(to, message) for to, each in waiting.items() for message in each.messages()]
 
 
-def _death_in(blob: bytes) -> tuple[Id, int] | bytes:
+def _death_in(blob: bytes) -> tuple[bytes, int]:
     """Several neighbours of a member can sign an obituary for the same death."""
     try:
         obituary = read_obituary(blob)
     except Untrusted:
-        return blob
+        return blob, -1
     return obituary.accused, obituary.incarnation

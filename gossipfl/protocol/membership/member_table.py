@@ -110,9 +110,9 @@ class MemberTable:
     def is_full(self) -> bool:
         """Whether a new member would replace one that is presumably alive."""
         excess = len(self._members) - self._settings.members_max
-        return excess >= 0 and not any(map(self._is_gone, self))
+        return excess >= 0 and not any(map(self.is_gone, self))
 
-    def _is_gone(self, member: Member) -> bool:
+    def is_gone(self, member: Member) -> bool:
         return member.obituary is not None or self._is_lost(member.record.instance)
 
     def living(self) -> list[Id]:
@@ -194,7 +194,7 @@ class MemberTable:
 
     def sample(self, count: int) -> list[Member]:
         """Up to `count` random members that are presumably alive and reachable."""
-        found = [each for each in self if not self._is_gone(each)]
+        found = [each for each in self if not self.is_gone(each)]
         if len(found) <= count:
             return found
         return [found[place] for place in self._rng.choice(len(found), count, replace=False)]
@@ -225,7 +225,7 @@ class MemberTable:
         without a link.
         """
         loose = [each for m, each in self._members.items() if not self._is_linked(m)]
-        chosen = [each for each in loose if self._is_gone(each)] or loose
+        chosen = [each for each in loose if self.is_gone(each)] or loose
         if not chosen:
             return None
         return self._drop(chosen[int(self._rng.integers(len(chosen)))].record.id)

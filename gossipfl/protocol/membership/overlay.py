@@ -126,9 +126,14 @@ class Overlay:
             count = exchanges(record.certificate.public_key)
             return count, record.id in self._links, record.id in drawn
 
-        living = (entry.record for entry in self.members if entry.obituary is None)
-        records = sorted(living, key=rank, reverse=True)[:STORED_MAX]
-        return tuple(record.signed for record in records if any(rank(record)))
+        # Each start prolongs the stored records, so those of retired devices would never expire.
+        present = (
+            entry.record
+            for entry in self.members
+            if entry.record.id in self._links or not self.members.is_gone(entry)
+        )
+        records = sorted(present, key=rank, reverse=True)[:STORED_MAX]
+        return tuple(record.signed for record in records)
 
     def recall(self, records: tuple[bytes, ...], now_s: float) -> None:
         """Load stored records.

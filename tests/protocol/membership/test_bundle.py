@@ -86,3 +86,11 @@ def test_an_obituary_waits_for_a_record_and_further_news_postpone_nothing():
     bundle.add(b"b" * 8, death)
     bundle.hold(100, 0.5)
     assert bundle.held_until_s == 250
+    bundle.add(b"b" * 8, record)
+    bundle.hold(249, 0.5)
+    assert bundle.held_until_s == 250
+
+
+def test_a_member_gets_its_own_obituary_at_once():
+    obituary = sign_obituary(bytes(32), Obituary(b"a" * 8, 1, b"b" * 8))
+    assert not Bundle().add(b"a" * 8, Members(obituaries=(obituary,)))

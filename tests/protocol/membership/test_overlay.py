@@ -347,3 +347,12 @@ def test_after_a_start_a_node_first_dials_those_with_which_it_has_exchanged_most
         instance, address = restarted.book.due(10.0)
         assert address == f"{member.name}:1"
         restarted.book.note_tried(instance, 10.0)
+
+
+def test_a_former_neighbour_that_has_left_is_not_stored():
+    network = DirectNetwork(3)
+    network.ring()
+    own, retired, other = network.all
+    own.overlay.unlinked(retired.id)
+    own.book.note_goodbye(retired.own_record.instance.hex())
+    assert own.overlay.remember(lambda key: 100) == (other.own_record.record,)
