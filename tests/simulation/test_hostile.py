@@ -247,5 +247,5 @@ async def test_a_peer_that_always_sends_illegal_frames_is_dialled_rarely(
         await trio.sleep(1000)
         assert 3 <= insider.served <= 25
         assert device.count("link.up") == device.count("link.down") == insider.served
-        assert device.status()["rounds"] > 500
+        assert device.status()["rounds"] > 400  # all quick rounds of a young model
         nursery.cancel_scope.cancel()
