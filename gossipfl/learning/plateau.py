@@ -13,7 +13,7 @@ GAIN_MIN: Final = 0.01
 # The loss on a few separable rows falls towards 0 without end. So changes below this share of an
 # untrained model's loss do not count.
 NEGLIGIBLE: Final = 0.001
-# Nor do changes within this many standard errors of a window's mean, up to the second share of an
+# Nor do changes within this many standard errors of a window's mean, up to NOISE_MAX of an
 # untrained model's loss. Without that limit, a very noisy loss would hide real progress.
 NOISE_ERRORS: Final = 3.0
 NOISE_MAX: Final = 0.005
@@ -84,7 +84,7 @@ class Plateau:
         self._window = []
 
     def _noise(self) -> float:
-        """It is estimated from successive differences, so a trend adds little to it."""
+        """The largest fall that counts as noise. Successive differences leave out most trend."""
         steps = [later - earlier for earlier, later in pairwise(self._window)]
         error = math.hypot(*steps) / math.sqrt(2 * len(steps) * WINDOW_ROUNDS)
         return min(NOISE_ERRORS * error, NOISE_MAX / NEGLIGIBLE * self._negligible)

@@ -194,7 +194,7 @@ class LearningPace:
         minds_jumps = is_quiet or self._resuming.rounds_left > 0
         if minds_jumps and plateau.stays_high:
             self._restart("the model fits worse than before")
-        elif minds_jumps and plateau.has_jumped and self._has_new_link():
+        elif minds_jumps and plateau.has_jumped and self._has_little_used_link():
             self._warming_rounds = WARMING_ROUNDS
         elif self._is_young() or not plateau.is_reached:
             self._resuming.rounds_left = 0
@@ -207,7 +207,7 @@ class LearningPace:
             self._trickle.double()
             self._reason = CONVERGED
 
-    def _has_new_link(self) -> bool:
+    def _has_little_used_link(self) -> bool:
         return any(neighbour.warmth < WARMING_ROUNDS for neighbour in self._mesh.peers)
 
     def _is_young(self) -> bool:

@@ -15,8 +15,8 @@ from gossipfl.protocol.membership.effects import Send
 from gossipfl.protocol.membership.records import Id, read_obituary
 from gossipfl.protocol.wire.messages import MEMBERS_MAX, RECORDS_MAX, Members, Message
 
-# The most seconds for which announcements are held. With a random part of them, most cross each
-# link only once. Obituaries can wait until they share a message.
+# The most seconds for which announcements are held. Each node waits a random time, so most
+# announcements cross a link only once. Obituaries can wait until they share a message.
 RECORDS_HELD_S: Final = 40.0
 OBITUARIES_HELD_S: Final = 300.0
 
@@ -79,12 +79,12 @@ class Bundle:
         if message.asks or message.wanted or message.records:
             return False
         if any(accused == to for accused, _ in map(_death_in, message.obituaries)):
-            return False  # it has to refute that soon
+            return False  # the accused member has to refute it soon
         self._waiting.setdefault(to, _Waiting()).add(message)
         return True
 
     def hold(self, now_s: float, share: float) -> None:
-        """Call it after `add`.  share: a random number from 0 to 1."""
+        """Set `held_until_s` after an `add`.  share: a random number from 0 to 1."""
         has_records = any(waiting.known for waiting in self._waiting.values())
         longest_s = RECORDS_HELD_S if has_records else OBITUARIES_HELD_S
         if longest_s < self._longest_s:
