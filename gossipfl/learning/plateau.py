@@ -17,6 +17,9 @@ NEGLIGIBLE: Final = 0.001
 # untrained model's loss. Without that limit, a very noisy loss would hide real progress.
 NOISE_ERRORS: Final = 3.0
 NOISE_MAX: Final = 0.005
+# The loss of a quiet node wanders as its neighbours change. So only a fall by this share of an
+# untrained model's loss ends its plateau.
+WAKING_FALL: Final = 0.02
 # A loss has jumped if it exceeds all those of the plateau by this share.
 JUMP: Final = 0.25
 
@@ -59,7 +62,7 @@ class Plateau:
     def is_far_above(self, loss: float) -> bool:
         return self.is_reached and self._exceeds(loss, self._highest, JUMP)
 
-    def note(self, loss: float, untrained_loss: float = 0.0) -> None:
+    def note(self, loss: float, untrained_loss: float = 0.0, *, is_quiet: bool = False) -> None:
         """Add the finite loss of a round. The first one stands in for an unknown untrained loss."""
         if not self._lows and not self._window:
             self._negligible = NEGLIGIBLE * max(abs(loss), untrained_loss)
@@ -70,14 +73,15 @@ class Plateau:
             self._highest = max(self._highest, loss)
         self._window.append(loss)
         if len(self._window) == WINDOW_ROUNDS:
-            self._end_window()
+            waking_fall = WAKING_FALL / NEGLIGIBLE * self._negligible
+            self._end_window(waking_fall if is_quiet else self._noise())
 
-    def _end_window(self) -> None:
+    def _end_window(self, fall_min: float) -> None:
         lows = self._lows
         mean = sum(self._window) / WINDOW_ROUNDS
         lows.append(min([mean, *lows]))
         has_fallen = self._exceeds(lows[0], lows[-1], self._gain_min)
-        improves = has_fallen and lows[0] - lows[-1] > self._noise()
+        improves = has_fallen and lows[0] - lows[-1] > fall_min
         self.is_reached = len(lows) > WINDOWS and not improves
         if not self.is_reached:
             self._highest = max(self._window)

@@ -46,6 +46,17 @@ def test_much_noise_hides_no_clear_progress():
     assert not reached.any()
 
 
+@pytest.mark.parametrize(
+    ("fall", "is_quiet", "is_progress"),
+    [(0.01, False, True), (0.01, True, False), (0.03, True, True)],
+)
+def test_only_a_large_fall_wakes_a_quiet_node(fall, is_quiet, is_progress):
+    plateau = Plateau()
+    for loss in [0.05] * 200 + [0.05 - fall] * 20:
+        plateau.note(loss, untrained_loss=1.0, is_quiet=is_quiet)
+    assert plateau.is_reached != is_progress
+
+
 def test_one_round_shows_a_jump():
     _, jumped = follow([*NOISE, 3.0])
     assert jumped[-1]

@@ -20,6 +20,9 @@ from gossipfl.learning import plateau
 from gossipfl.learning.learner import NOT_JUDGED, Fit
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
+from gossipfl.protocol.membership.detector import Detector
+from gossipfl.protocol.membership.overlay import Overlay
+from gossipfl.protocol.wire.messages import Members, Ping, Pong
 from gossipfl.transports.faults import Faults
 from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.device import Device
@@ -433,7 +436,31 @@ async def test_a_quiet_node_of_a_large_fleet_holds_news_of_members(
         mover.running.peers.membership.announce((mover.address, "elsewhere:7411"))
         await trio.sleep(0.2)
         assert bool(other.count("member.moved")) != is_large
-        await until(lambda: other.count("member.moved"), within_s=41)
+        await other.running.peers.mesh.peers[0].send(Ping())
+        await until(lambda: other.count("member.moved"), within_s=1)
+
+
+async def test_held_news_answer_a_probe_or_leave_without_one(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    monkeypatch.setattr(membership, "LARGE_FLEET", 0)
+    cluster = cluster_of(tmp_path, rng, 2)
+    mover, other = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(mover, other)
+        service = mover.running.peers.membership
+        for account, expected in [(None, [Members]), ("daily limit", [Pong, Members])]:
+            service.announce((mover.address,))
+            prober = AsyncMock(id=mover.running.peers.mesh.peers[0].id, account=account)
+            await service.answer_probe(prober)
+            assert [type(call.args[0]) for call in prober.send.await_args_list] == expected
+        monkeypatch.setattr(Detector, "_begin_period", lambda *_: ())
+        monkeypatch.setattr(Overlay, "_shuffle", lambda *_: ())
+        service.announce((mover.address, "elsewhere:7411"))
+        await trio.sleep(membership.HELD_S - 1)
+        assert not other.count("member.moved")
+        await until(lambda: other.count("member.moved"), within_s=2)
 
 
 @pytest.mark.parametrize(

@@ -92,7 +92,7 @@ class Connector:
         """
         while True:
             await trio.sleep(self._seek_s * float(self._rng.uniform(0.75, 1.25)))
-            dead = self._members.draw_dead()
+            dead = self._members.draw_dead(self._progress.pace)
             entry = None if dead is None else self._due([dead.instance])
             if entry is None and self._explore_s > EXPLORE_S:
                 entry = self._due(self._strangers())

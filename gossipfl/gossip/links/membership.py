@@ -20,8 +20,10 @@ from gossipfl.runtime.context import Context
 PROBE_CONNECTIONS_MAX: Final = 8
 # Minimum time between two bundles of news: when many nodes start, all have news of all others.
 NEWS_S: Final = 0.1
-# With more members, some device is always going or returning. A quiet node then holds its news.
+# With more members, some device is always going or returning. A quiet node then holds its news
+# until they can answer a probe, as in SWIM, but no longer than these seconds.
 LARGE_FLEET: Final = 32
+HELD_S: Final = 600.0
 
 
 @define(eq=False)
@@ -61,19 +63,17 @@ class MembershipService:
     def _news_s(self) -> float:
         if not self._news:
             return math.inf
-        soonest_s = self._sent_s + NEWS_S
-        is_held = self._holds_news and math.isfinite(self._news.held_until_s)
-        return max(soonest_s, self._news.held_until_s) if is_held else soonest_s
+        return max(self._sent_s + NEWS_S, self._news.since_s + self._held_s)
 
     @property
-    def _holds_news(self) -> bool:
+    def _held_s(self) -> float:
         """Topologies, groups, seeds and viewers need to know the members soon."""
         context = self._context
         if context.config.topology or context.agreement.has_groups or context.is_seed:
-            return False
+            return 0.0
         is_quiet = self.overlay.detector.pace > 1
         is_large = len(self.overlay.members) > LARGE_FLEET
-        return is_quiet and is_large and not self._mesh.viewers
+        return HELD_S if is_quiet and is_large and not self._mesh.viewers else 0.0
 
     def linked(self, neighbour: Neighbour) -> None:
         instance = bytes.fromhex(neighbour.hello.instance)
@@ -94,6 +94,14 @@ class MembershipService:
         """Probes of both ends wait behind a long message, so its fragments stand in for them."""
         self.heard(neighbour)
         self._send_soon(neighbour.id, Pong())
+
+    async def answer_probe(self, neighbour: Neighbour) -> None:
+        """Any message is a sign of life, so waiting news take the place of the `Pong`."""
+        news = self._news.take_for(neighbour.id)
+        if not news or neighbour.account is not None:  # a daily limit can drop news
+            await neighbour.send(Pong())
+        for message in news:
+            await neighbour.send(message)
 
     def set_pace(self, pace: float) -> None:
         """Probe and shuffle less often by this factor."""
@@ -137,7 +145,7 @@ class MembershipService:
         for effect in effects:
             match effect:
                 case Send(to, message):
-                    is_bundled = self._news.add(to, message)
+                    is_bundled = self._news.add(to, message, trio.current_time())
                     if not is_bundled:
                         self._send_soon(to, message)
                 case ProbeConnection(member):
@@ -150,8 +158,6 @@ class MembershipService:
                         neighbour.end(reason, is_broken=True)
                 case LogEvent():
                     self._report(effect)
-        if self._news and self._holds_news:
-            self._news.hold(trio.current_time(), self._context.rng.random())
         self._send_news()
         self._wake_earlier()
 
@@ -178,7 +184,7 @@ class MembershipService:
         if now_s < self._news_s:
             return
         self._sent_s = now_s
-        for send in self._news.take():
+        for send in self._news.take(now_s, self._held_s):
             self._send_soon(send.to, send.message)
 
     def _send_soon(self, to: Id, message: Message) -> None:

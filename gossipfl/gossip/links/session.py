@@ -276,7 +276,7 @@ class Sessions:
             case JobFrame():
                 await self._handlers.further.handle(neighbour, message)
             case Ping():
-                await neighbour.send(Pong())
+                await self._peers.membership.answer_probe(neighbour)
             case Pong():
                 pass
             case _:

@@ -182,19 +182,19 @@ class LearningPace:
             self._checks_jump = True
             return
         self._warming_rounds = 0
+        is_quiet = self._trickle.pause_s >= self._usual_s
+        has_learnt = is_quiet or self._resuming.rounds_left > 0
         if self._inputs.has_labels and math.isfinite(progress.loss):
             plateau = self._losses
-            plateau.note(progress.loss, progress.constant_loss or 0.0)
+            plateau.note(progress.loss, progress.constant_loss or 0.0, is_quiet=has_learnt)
         else:
             plateau = self._distances
             distance = np.linalg.norm(self._mixer.replica.average - self._origin)
             plateau.note(-float(distance))
-        is_quiet = self._trickle.pause_s >= self._usual_s
         self._checks_jump = is_quiet and plateau.has_jumped
-        minds_jumps = is_quiet or self._resuming.rounds_left > 0
-        if minds_jumps and plateau.stays_high:
+        if has_learnt and plateau.stays_high:
             self._restart("the model fits worse than before")
-        elif minds_jumps and plateau.has_jumped and self._has_little_used_link():
+        elif has_learnt and plateau.has_jumped and self._has_little_used_link():
             self._warming_rounds = WARMING_ROUNDS
         elif self._is_young() or not plateau.is_reached:
             self._resuming.rounds_left = 0

@@ -5,7 +5,6 @@ more than everything else that the nodes send.
 """
 
 import math
-from typing import Final
 
 from attrs import field
 
@@ -15,16 +14,12 @@ from gossipfl.protocol.membership.effects import Send
 from gossipfl.protocol.membership.records import Id, read_obituary
 from gossipfl.protocol.wire.messages import MEMBERS_MAX, RECORDS_MAX, Members, Message
 
-# The most seconds for which announcements are held. Each node waits a random time, so most
-# announcements cross a link only once. Obituaries can wait until they share a message.
-RECORDS_HELD_S: Final = 40.0
-OBITUARIES_HELD_S: Final = 300.0
-
 
 @define
 class _Waiting:
     """Announcements for one neighbour: ids with their newest incarnations, and obituaries."""
 
+    since_s: float
     known: dict[Id, int] = field(factory=dict)
     obituaries: dict[bytes, None] = field(factory=dict)  # an ordered set
 
@@ -57,20 +52,20 @@ class _Waiting:
 
 
 class Bundle:
-    """The announcements that wait for each neighbour.
-
-    held_until_s: when they are due after a `hold`. Otherwise it is infinite.
-    """
+    """The announcements that wait for each neighbour."""
 
     def __init__(self) -> None:
-        self.held_until_s = math.inf
-        self._longest_s = math.inf
         self._waiting: dict[Id, _Waiting] = {}
 
     def __len__(self) -> int:
         return len(self._waiting)
 
-    def add(self, to: Id, message: Message) -> bool:
+    @property
+    def since_s(self) -> float:
+        """When the longest wait began. Infinite if nothing waits."""
+        return min((waiting.since_s for waiting in self._waiting.values()), default=math.inf)
+
+    def add(self, to: Id, message: Message, now_s: float = 0.0) -> bool:
         """Keep a message that contains only announcements. Returns False for others, which are
         sent directly.
         """
@@ -80,29 +75,27 @@ class Bundle:
             return False
         if any(accused == to for accused, _ in map(_death_in, message.obituaries)):
             return False  # the accused member has to refute it soon
-        self._waiting.setdefault(to, _Waiting()).add(message)
+        self._waiting.setdefault(to, _Waiting(now_s)).add(message)
         return True
-
-    def hold(self, now_s: float, share: float) -> None:
-        """Set `held_until_s` after an `add`.  share: a random number from 0 to 1."""
-        has_records = any(waiting.known for waiting in self._waiting.values())
-        longest_s = RECORDS_HELD_S if has_records else OBITUARIES_HELD_S
-        if longest_s < self._longest_s:
-            self._longest_s = longest_s
-            self.held_until_s = min(self.held_until_s, now_s + share * longest_s)
 
     def note_received(self, peer: Id, message: Message) -> None:
         """A neighbour does not need the announcements that it has sent itself."""
-        if isinstance(message, Members) and peer in self._waiting:
-            self._waiting[peer].discard(message)
+        waiting = self._waiting.get(peer)
+        if waiting is None or not isinstance(message, Members):
+            return
+        waiting.discard(message)
+        if not waiting.known and not waiting.obituaries:
+            del self._waiting[peer]
 
-    def take(self) -> list[Send]:
-        """Remove and return all waiting messages."""
-        waiting = self._waiting
-        self._waiting = {}
-        self.held_until_s = math.inf
-        self._longest_s = math.inf
-        return [Send(to, message) for to, each in waiting.items() for message in each.messages()]
+    def take_for(self, peer: Id) -> list[Members]:
+        """Remove and return the messages for one neighbour."""
+        waiting = self._waiting.pop(peer, None)
+        return [] if waiting is None else waiting.messages()
+
+    def take(self, now_s: float = math.inf, held_s: float = 0.0) -> list[Send]:
+        """Remove and return the messages of all neighbours that have waited for `held_s`."""
+        due = [to for to, waiting in self._waiting.items() if waiting.since_s + held_s <= now_s]
+        return [Send(to, message) for to in due for message in self.take_for(to)]
 
 
 def _death_in(blob: bytes) -> tuple[bytes, int]:

@@ -199,14 +199,17 @@ class MemberTable:
             return found
         return [found[place] for place in self._rng.choice(len(found), count, replace=False)]
 
-    def draw_dead(self) -> Record | None:
+    def draw_dead(self, pace: float = 1.0) -> Record | None:
         """A random dead member to dial again, or None.
 
         If all living members call this once, each dead member is drawn about once.
+        pace: a few dead members are drawn more seldom, by up to this factor. Behind a partition
+            they are the smaller side, which draws each time.
         """
         dead = [each for each in self if each.obituary is not None]
-        others = 1 + len(self) - len(dead)
-        if not dead or self._rng.uniform() * others >= len(dead):
+        dead_per_living = len(dead) / (1 + len(self) - len(dead))
+        chance = dead_per_living * max(dead_per_living, 1 / pace)
+        if not dead or self._rng.uniform() >= chance:
             return None
         return dead[int(self._rng.integers(len(dead)))].record
 

@@ -42,7 +42,8 @@ SHUFFLE_QUIET_S: Final = 3600.0
 REPLACED_MAX: Final = 4
 # Records that one neighbour may request per shuffle interval.
 SERVED_MAX: Final = 512
-STORED_MAX: Final = 64
+# Records that each save writes, with about 250 bytes each. A start fetches the others again.
+STORED_MAX: Final = 256
 # Seconds between the times at which stored records become due for a dial.
 ORDER_S: Final = 1e-6
 # A node with more links than HUB_LINKS, such as a seed, forwards news to FORWARDED_MAX random
@@ -159,13 +160,16 @@ class Overlay:
         self.detector.watch(peer, now_s)
         records = self._record_entry(self.own_record.id, now_s)
         held = self.members.get(peer)
-        if held is not None and held.record.presence.instance != instance:
+        has_run_on = held is not None and held.record.presence.instance == instance
+        if held is not None and not has_run_on:
             # The record from before the peer's last start. The peer has to supersede it.
             records += self._record_entry(peer, now_s)
         obituary = self.members.note_alive(peer)
         said = (obituary,) if obituary else ()
         revived = [LogEvent("member.revived", peer)] if obituary else []
-        known = self._sample(SHUFFLE_SAMPLE if self._is_hub else MEMBERS_MAX)
+        # In a quiet fleet, a member that was never away has had the same news as this node.
+        is_informed = has_run_on and not obituary and self.detector.pace > 1
+        known = self._sample(SHUFFLE_SAMPLE if self._is_hub or is_informed else MEMBERS_MAX)
         greeting = Members(known, records=records, obituaries=said)
         return [*revived, Send(peer, self._without_held(peer, greeting))]
 

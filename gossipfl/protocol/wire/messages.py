@@ -165,7 +165,7 @@ class Resync:
 
 @frozen
 class Ping:
-    """Requests a `Pong` as a sign of life."""
+    """Requests a sign of life: a `Pong`, or any other message."""
 
 
 @frozen

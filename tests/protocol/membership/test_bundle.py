@@ -69,26 +69,18 @@ def test_a_neighbour_does_not_get_back_what_it_has_announced():
     assert bundle.take() == [Send(informed, Members(((outdated, 2),))), Send(other, news)]
 
 
-def test_an_obituary_waits_for_a_record_and_further_news_postpone_nothing():
-    death = Members(obituaries=(b"dead",))
-    record = Members(((b"a" * 8, 1),))
+def test_each_neighbour_has_its_own_deadline_and_further_news_postpone_nothing():
+    early, late, moved = (bytes([number]) * 8 for number in range(3))
     bundle = Bundle()
-    for now_s, message, due_s in [
-        (0, death, 150),
-        (9, death, 150),
-        (10, record, 30),
-        (20, record, 30),
-    ]:
-        bundle.add(b"b" * 8, message)
-        bundle.hold(now_s, 0.5)
-        assert bundle.held_until_s == due_s
-    bundle.take()
-    bundle.add(b"b" * 8, death)
-    bundle.hold(100, 0.5)
-    assert bundle.held_until_s == 250
-    bundle.add(b"b" * 8, record)
-    bundle.hold(249, 0.5)
-    assert bundle.held_until_s == 250
+    bundle.add(early, Members(((moved, 1),)), 10)
+    news = Members(((moved, 2),))
+    bundle.add(late, news, 50)
+    bundle.add(early, news, 50)
+    assert bundle.take(109, held_s=100) == []
+    assert bundle.take(110, held_s=100) == [Send(early, news)]
+    assert bundle.since_s == 50
+    bundle.note_received(late, news)
+    assert not bundle
 
 
 def test_a_member_gets_its_own_obituary_at_once():

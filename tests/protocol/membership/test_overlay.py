@@ -168,8 +168,17 @@ def test_all_living_members_together_draw_each_dead_member_about_once() -> None:
     assert draw(one, 100).total() == 100
 
 
-def draw(one: FakeMember, times: int) -> Counter[bytes]:
-    found = (one.overlay.members.draw_dead() for _ in range(times))
+@pytest.mark.parametrize(("dead", "chance"), [(1, 1 / 9 / 8), (5, 1), (8, 1)])
+def test_a_quiet_node_seeks_a_few_dead_seldom_but_its_other_half_each_time(dead, chance):
+    network = DirectNetwork(10)
+    network.ring()
+    one, *others = network.all
+    hold_dead(one, *others[:dead])
+    assert draw(one, 4000, pace=8).total() == pytest.approx(4000 * chance, abs=30)
+
+
+def draw(one: FakeMember, times: int, pace: float = 1.0) -> Counter[bytes]:
+    found = (one.overlay.members.draw_dead(pace) for _ in range(times))
     return Counter(each.id for each in found if each is not None)
 
 
@@ -356,3 +365,28 @@ def test_a_former_neighbour_that_has_left_is_not_stored():
     own.overlay.unlinked(retired.id)
     own.book.note_goodbye(retired.own_record.instance.hex())
     assert own.overlay.remember(lambda key: 100) == (other.own_record.record,)
+
+
+@pytest.mark.parametrize(
+    ("pace", "past", "named"),
+    [(8, "ran on", SHUFFLE_SAMPLE), (1, "ran on", 20), (8, "restarted", 20), (8, "dead", 20)],
+)
+def test_a_quiet_node_names_few_members_to_one_that_was_never_away(pace, past, named):
+    network = DirectNetwork(20)
+    network.ring()
+    own, peer = network.all[0], network.all[5]
+    own.overlay.set_pace(pace, 0.0)
+    if past == "dead":
+        hold_dead(own, peer)
+    instance = bytes(8) if past == "restarted" else peer.own_record.instance
+    *_, greeting = own.overlay.linked(peer.id, instance, 0.0)
+    assert len(greeting.message.known) == named
+
+
+def test_a_node_knows_200_members_again_after_a_start():
+    network = DirectNetwork(200)
+    own, *others = network.all
+    own.overlay.recall(tuple(other.own_record.record for other in others), 0.0)
+    restarted = FakeMember(network.cluster, own.name, own.key, Settings(), 0.0)
+    restarted.overlay.recall(own.overlay.remember(), 0.0)
+    assert len(restarted.overlay.members) == len(others)
