@@ -62,8 +62,11 @@ class Plateau:
     def is_far_above(self, loss: float) -> bool:
         return self.is_reached and self._exceeds(loss, self._highest, JUMP)
 
-    def note(self, loss: float, untrained_loss: float = 0.0, *, is_quiet: bool = False) -> None:
-        """Add the finite loss of a round. The first one stands in for an unknown untrained loss."""
+    def note(self, loss: float, untrained_loss: float = 0.0, *, has_learnt: bool = False) -> None:
+        """Add the finite loss of a round. The first one stands in for a lower untrained loss.
+
+        has_learnt: whether WAKING_FALL applies.
+        """
         if not self._lows and not self._window:
             self._negligible = NEGLIGIBLE * max(abs(loss), untrained_loss)
         had_jumped = self.has_jumped
@@ -74,7 +77,7 @@ class Plateau:
         self._window.append(loss)
         if len(self._window) == WINDOW_ROUNDS:
             waking_fall = WAKING_FALL / NEGLIGIBLE * self._negligible
-            self._end_window(waking_fall if is_quiet else self._noise())
+            self._end_window(waking_fall if has_learnt else self._noise())
 
     def _end_window(self, fall_min: float) -> None:
         lows = self._lows

@@ -47,13 +47,13 @@ def test_much_noise_hides_no_clear_progress():
 
 
 @pytest.mark.parametrize(
-    ("fall", "is_quiet", "is_progress"),
+    ("fall", "has_learnt", "is_progress"),
     [(0.01, False, True), (0.01, True, False), (0.03, True, True)],
 )
-def test_only_a_large_fall_wakes_a_quiet_node(fall, is_quiet, is_progress):
+def test_only_a_large_fall_wakes_a_quiet_node(fall, has_learnt, is_progress):
     plateau = Plateau()
     for loss in [0.05] * 200 + [0.05 - fall] * 20:
-        plateau.note(loss, untrained_loss=1.0, is_quiet=is_quiet)
+        plateau.note(loss, untrained_loss=1.0, has_learnt=has_learnt)
     assert plateau.is_reached != is_progress
 
 

@@ -20,7 +20,6 @@ from gossipfl.learning import plateau
 from gossipfl.learning.learner import NOT_JUDGED, Fit
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
-from gossipfl.protocol.membership.detector import Detector
 from gossipfl.protocol.membership.overlay import Overlay
 from gossipfl.protocol.wire.messages import Members, Ping, Pong
 from gossipfl.transports.faults import Faults
@@ -440,7 +439,7 @@ async def test_a_quiet_node_of_a_large_fleet_holds_news_of_members(
         await until(lambda: other.count("member.moved"), within_s=1)
 
 
-async def test_held_news_answer_a_probe_or_leave_without_one(
+async def test_held_news_replace_a_pong_unless_a_daily_limit_can_drop_them(
     autojump_clock, tmp_path, rng, monkeypatch
 ):
     monkeypatch.setattr(membership, "LARGE_FLEET", 0)
@@ -455,9 +454,17 @@ async def test_held_news_answer_a_probe_or_leave_without_one(
             prober = AsyncMock(id=mover.running.peers.mesh.peers[0].id, account=account)
             await service.answer_probe(prober)
             assert [type(call.args[0]) for call in prober.send.await_args_list] == expected
-        monkeypatch.setattr(Detector, "_begin_period", lambda *_: ())
-        monkeypatch.setattr(Overlay, "_shuffle", lambda *_: ())
-        service.announce((mover.address, "elsewhere:7411"))
+
+
+async def test_held_news_also_leave_without_a_probe(autojump_clock, tmp_path, rng, monkeypatch):
+    monkeypatch.setattr(membership, "LARGE_FLEET", 0)
+    cluster = cluster_of(tmp_path, rng, 2)
+    mover, other = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        await become_quiet(mover, other)
+        monkeypatch.setattr(Overlay, "wake_s", np.inf)  # no probes and no shuffles
+        mover.running.peers.membership.announce((mover.address, "elsewhere:7411"))
         await trio.sleep(membership.HELD_S - 1)
         assert not other.count("member.moved")
         await until(lambda: other.count("member.moved"), within_s=2)

@@ -20,9 +20,9 @@ from gossipfl.runtime.context import Context
 PROBE_CONNECTIONS_MAX: Final = 8
 # Minimum time between two bundles of news: when many nodes start, all have news of all others.
 NEWS_S: Final = 0.1
-# With more members, some device is always going or returning. A quiet node then holds its news
-# until they can answer a probe, as in SWIM, but no longer than these seconds.
+# With more members, some device is always going or returning. A quiet node then holds its news.
 LARGE_FLEET: Final = 32
+# Held news travel in the answer to the next probe, as in SWIM, or alone after these seconds.
 HELD_S: Final = 600.0
 
 

@@ -186,7 +186,7 @@ class LearningPace:
         has_learnt = is_quiet or self._resuming.rounds_left > 0
         if self._inputs.has_labels and math.isfinite(progress.loss):
             plateau = self._losses
-            plateau.note(progress.loss, progress.constant_loss or 0.0, is_quiet=has_learnt)
+            plateau.note(progress.loss, progress.constant_loss or 0.0, has_learnt=has_learnt)
         else:
             plateau = self._distances
             distance = np.linalg.norm(self._mixer.replica.average - self._origin)

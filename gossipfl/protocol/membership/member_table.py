@@ -202,9 +202,8 @@ class MemberTable:
     def draw_dead(self, pace: float = 1.0) -> Record | None:
         """A random dead member to dial again, or None.
 
-        If all living members call this once, each dead member is drawn about once.
-        pace: a few dead members are drawn more seldom, by up to this factor. Behind a partition
-            they are the smaller side, which draws each time.
+        If all living members call this once, each dead member is drawn about once, or up to
+        `pace` times less often if few are dead. Most of those are only switched off.
         """
         dead = [each for each in self if each.obituary is not None]
         dead_per_living = len(dead) / (1 + len(self) - len(dead))

@@ -160,15 +160,15 @@ class Overlay:
         self.detector.watch(peer, now_s)
         records = self._record_entry(self.own_record.id, now_s)
         held = self.members.get(peer)
-        has_run_on = held is not None and held.record.presence.instance == instance
-        if held is not None and not has_run_on:
+        is_same_instance = held is not None and held.record.presence.instance == instance
+        if held is not None and not is_same_instance:
             # The record from before the peer's last start. The peer has to supersede it.
             records += self._record_entry(peer, now_s)
         obituary = self.members.note_alive(peer)
         said = (obituary,) if obituary else ()
         revived = [LogEvent("member.revived", peer)] if obituary else []
-        # In a quiet fleet, a member that was never away has had the same news as this node.
-        is_informed = has_run_on and not obituary and self.detector.pace > 1
+        # In a quiet fleet, a member that has run on has presumably had the same news.
+        is_informed = is_same_instance and not obituary and self.detector.pace > 1
         known = self._sample(SHUFFLE_SAMPLE if self._is_hub or is_informed else MEMBERS_MAX)
         greeting = Members(known, records=records, obituaries=said)
         return [*revived, Send(peer, self._without_held(peer, greeting))]
