@@ -6,14 +6,17 @@ is measured until the same score. Needs root, for a network namespace in which t
 
 import math
 from collections import defaultdict
+from pathlib import Path
 from statistics import fmean
 
 from attrs import evolve
 
 from scripts.bench.common.counters import enter_own_namespace
 from scripts.bench.common.datasets import mnist_files
+from scripts.bench.common.environments import ROOT
 from scripts.bench.common.figures import Figures, Unavailable, make_parser, progress
 from scripts.bench.subjects.apps.runs import PYTHON, Moment, Outcome, Run, make_run
+from scripts.bench.subjects.speed.earlier import unpack
 
 APPS = ("cnn", "batch-norm", "logistic", "autoencoder", "frozen")
 # Points of accuracy that may be lost in each setting, and the factor for a loss.
@@ -28,6 +31,7 @@ def main() -> None:
     parser = make_parser(__doc__, "one run of the first app with equal parts")
     parser.add_argument("--only", nargs="+", metavar="APP-SETTING", help="such as cnn-skewed")
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3], help="random seeds")
+    parser.add_argument("--earlier", metavar="COMMIT", help="also time the swarm of this commit")
     arguments = parser.parse_args()
     cases = [f"{app}-{setting}" for app in APPS for setting in ("equal", "skewed")] + ["cnn-slow"]
     if not set(arguments.only or ()) <= set(cases):
@@ -38,17 +42,21 @@ def main() -> None:
     if not enter_own_namespace():
         raise Unavailable("root")
     count = 1 if arguments.quick else None
+    earlier = unpack(arguments.earlier) if arguments.earlier else None
+    if earlier is not None:
+        for tree in (ROOT, earlier):  # compiles kernels and bytecode
+            make_run(Run(app="cnn", is_skewed=False, seed=0, epochs=2), by_flower=False, tree=tree)
     figures = Figures()
     for case in (arguments.only or cases)[:count]:
-        _measure(figures, case, arguments.seeds[:count])
+        _measure(figures, case, arguments.seeds[:count], earlier)
     figures.finish()
 
 
-def _measure(figures: Figures, case: str, seeds: list[int]) -> None:
+def _measure(figures: Figures, case: str, seeds: list[int], earlier: Path | None) -> None:
     app, _, setting = case.rpartition("-")
     values = defaultdict(list)
     for seed in seeds:
-        results = _compare(app, setting, seed)
+        results = _compare(app, setting, seed, earlier)
         progress(f"{case}, seed {seed}: " + ", ".join(f"{k} {v:.4g}" for k, v in results.items()))
         for name, value in results.items():
             values[name].append(value)
@@ -67,9 +75,12 @@ def _measure(figures: Figures, case: str, seeds: list[int]) -> None:
     else:
         figures.add(f"{case}-bytes", means["bytes"], "x", "<=", 0.25, runs=runs)
     figures.add(f"{case}-time", means["time"], "x", "<=", 1.2, runs=runs)
+    if earlier is not None:
+        ratio = means["time"] / means["earlier-time"]
+        figures.add(f"{case}-beside-earlier", ratio, "x", "<=", 1, runs=runs)
 
 
-def _compare(app: str, setting: str, seed: int) -> dict[str, float]:
+def _compare(app: str, setting: str, seed: int, earlier: Path | None) -> dict[str, float]:
     """Both scores, and our costs as multiples of Flower's."""
     run = Run(app=app, is_skewed=setting == "skewed", seed=seed)
     own_run = run
@@ -89,7 +100,7 @@ def _compare(app: str, setting: str, seed: int) -> dict[str, float]:
 
     theirs = first_good(flower)
     own = first_good(ours)
-    return {
+    results = {
         "flower": flower.score,
         "ours": ours.curve[-1].score if setting == "slow" else ours.score,
         "bytes": own.bytes / theirs.bytes,
@@ -98,3 +109,7 @@ def _compare(app: str, setting: str, seed: int) -> dict[str, float]:
         "flower-s": theirs.time_s,
         "flower-training-s": theirs.training_s,
     }
+    if earlier is not None:
+        former = first_good(make_run(own_run, by_flower=False, tree=earlier))
+        results["earlier-time"] = former.time_s / theirs.time_s
+    return results

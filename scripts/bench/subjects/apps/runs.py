@@ -56,7 +56,8 @@ class Outcome:
     curve: list[Moment]
 
 
-def make_run(run: Run, *, by_flower: bool) -> Outcome:
+def make_run(run: Run, *, by_flower: bool, tree: Path = ROOT) -> Outcome:
+    """tree: the folder from which the processes take the package gossipfl."""
     with tempfile.TemporaryDirectory(prefix="gossipfl-bench-") as name:
         folder = Path(name)
         shutil.copy(Path(__file__).with_name("app.py"), folder)
@@ -64,7 +65,7 @@ def make_run(run: Run, *, by_flower: bool) -> Outcome:
         np.savez(folder / "rows.npz", **_rows(run))
         start_bytes = loopback_bytes()
         start_s = time.time()
-        _execute(_flower_commands(run) if by_flower else [_swarm_command(run)], folder)
+        _execute(_flower_commands(run) if by_flower else [_swarm_command(run)], folder, tree)
         lines = [*map(json.loads, (folder / "scores.jsonl").read_text().splitlines())]
     begun_s = min(line["begun_s"] for line in lines)
     scores = {}
@@ -97,9 +98,10 @@ def _flower_commands(run: Run) -> list[list[str]]:
     return [["app.py", port, str(role)] for role in ("server", *range(run.nodes))]
 
 
-def _execute(commands: list[list[str]], folder: Path) -> None:
+def _execute(commands: list[list[str]], folder: Path, tree: Path) -> None:
     """Runs all commands until the first one ends."""
     variables = os.environ | ONE_THREAD | {"FLWR_TELEMETRY_ENABLED": "0"}
+    variables["PYTHONPATH"] = os.pathsep.join([str(tree), str(ROOT)])
     with (folder / "log").open("w") as log:
         processes = [
             subprocess.Popen([PYTHON, *command], cwd=folder, env=variables, stdout=log, stderr=log)
