@@ -442,10 +442,10 @@ async def settle() -> None:
     await trio.testing.wait_all_tasks_blocked()
 
 
-async def until(condition: Callable[[], bool], *, within_s: float) -> None:
-    """Advance the virtual clock until the condition holds."""
-    for _ in range(round(within_s / 0.1)):
+async def until(condition: Callable[[], bool], *, within_s: float, every_s: float = 0.1) -> None:
+    """Advance the virtual clock until the condition holds. Test an expensive one less often."""
+    for _ in range(round(within_s / every_s)):
         if condition():
             return
-        await trio.sleep(0.1)
+        await trio.sleep(every_s)
     raise AssertionError(f"not within {within_s:g} virtual seconds")

@@ -493,3 +493,16 @@ async def test_beside_a_new_link_only_a_lasting_jump_wakes_a_node(
         monkeypatch.setattr(learner, "fit", fit)
         await until(lambda: not losses, within_s=600)
         assert (reason(device) == "the model fits worse than before") == wakes
+
+
+async def test_a_node_that_slows_down_evaluates_only_every_five_seconds(
+    autojump_clock, tmp_path, rng
+):
+    cluster = cluster_of(tmp_path, rng, 1)
+    [device] = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        await until(lambda: device.count("round") and 0.5 < interval_s(device) < 1, within_s=300)
+        before = device.count("round")
+        assert await rounds_in(10, device) > 6
+        assert device.count("round") - before in (1, 2)

@@ -166,13 +166,13 @@ async def test_texts_of_a_later_device_and_of_later_rows_are_learnt_without_a_lo
         before = error(a, first)
         b = join(cluster, second)
         await until(lambda: a.agent is not former and a.agent.model.rounds, within_s=30)
-        await until(lambda: error(a, second) < 1.2, within_s=200)
+        await until(lambda: error(a, second) < 1.2, within_s=200, every_s=2)
         assert error(a, first) < 1.5 * before
         assert b.found("definition.requested")[0]["names"].startswith("material (")
         first.materials = ("stone",)
         first.write(cluster.folder, 100)
         await until(lambda: b.runs(cluster.operator.manifest) and "stone" in names(b), within_s=60)
-        await until(lambda: error(b, first) < 1.2, within_s=200)
+        await until(lambda: error(b, first) < 1.2, within_s=200, every_s=2)
         assert problems(a) + problems(b) == []
 
 
