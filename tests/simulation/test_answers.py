@@ -58,7 +58,7 @@ def bias(machine: Machine, offset: float = 0) -> float:
 
 async def give(machine: Machine, house: House, hours: int, **options) -> None:
     house.add(hours, **options)
-    await until(lambda: machine.status()["readings"] == len(house.lines), within_s=2000)
+    await until(lambda: machine.status()["readings"] == len(house.lines), within_s=2000, every_s=2)
     await trio.sleep(100)
 
 
