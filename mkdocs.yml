@@ -187,6 +187,7 @@ nav:
       - Learning:
           - design/data.md
           - design/learning.md
+          - design/local-learning.md
           - design/rehearsal.md
           - Fast signals: design/signals.md
           - design/anomalies.md
