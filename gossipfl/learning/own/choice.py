@@ -59,7 +59,7 @@ class Candidates:
 
     def reliance(self, probabilities: Exact) -> float:
         """How much of its usual factor the shared model keeps, from 0 to 1. See `weigh`."""
-        shares = np.minimum(self.factors[:, 0] / self.mixes[0].shared, 1)
+        shares = np.minimum(self.factors[:, 0] / (self.mixes[0].shared or 1), 1)
         return float(probabilities.sum(0) @ shares)
 
     def weigh(self, losses: Exact, least: float, rows: float, is_held: Flags) -> Exact:
@@ -106,9 +106,15 @@ FOR_CLASSES: Final = Candidates(
     evidence=12,
     votes=True,
 )
+# Without a shared model.
+FOR_LONE_VALUES: Final = attrs.evolve(
+    FOR_VALUES, mixes=(Mix(0, 1, 1, prior=1.0), Mix(0, 0, 0, line=1, prior=0.5))
+)
+FOR_LONE_CLASSES: Final = attrs.evolve(
+    FOR_CLASSES, mixes=(Mix(0, 0.4, 1, prior=1.0), Mix(0, 1, 0, prior=0.3), FOR_CLASSES.mixes[-1])
+)
 # A logistic line takes time by the cube of its inputs, so pixels and raw windows get none.
 LOGISTIC_INPUTS_MAX: Final = 128
-FOR_WIDE_CLASSES: Final = attrs.evolve(FOR_CLASSES, mixes=FOR_CLASSES.mixes[:-1])
 # Linear models have no lone networks. Those of signals and pictures have more features than a
 # device has rows. The correction decides on rows like these, and the shared model on others.
 FOR_LINEAR_VALUES: Final = attrs.evolve(
@@ -124,16 +130,20 @@ FOR_RIDGE_CLASSES: Final = Candidates(
 FOR_LINEAR_CLASSES: Final = attrs.evolve(FOR_RIDGE_CLASSES, votes=True)
 
 
-def candidates_for(spec: Sequential, recipe: Recipe) -> Candidates:
+def candidates_for(spec: Sequential, recipe: Recipe, *, has_shared: bool = True) -> Candidates:
     is_linear = recipe.is_linear(spec)
     if spec.loss in VALUE_LOSSES:
-        return FOR_LINEAR_VALUES if is_linear else FOR_VALUES
+        if is_linear:
+            return FOR_LINEAR_VALUES
+        return FOR_VALUES if has_shared else FOR_LONE_VALUES
     if recipe.settings.is_implicit:
         return FOR_RIDGE_CLASSES
     if is_linear:
         return FOR_LINEAR_CLASSES
-    is_wide = recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX
-    return FOR_WIDE_CLASSES if is_wide else FOR_CLASSES
+    candidates = FOR_CLASSES if has_shared else FOR_LONE_CLASSES
+    if recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX:
+        return attrs.evolve(candidates, mixes=candidates.mixes[:-1])
+    return candidates
 
 
 def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:

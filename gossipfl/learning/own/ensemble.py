@@ -138,7 +138,9 @@ def fit_ensemble(
 
     own = fit(history, Kind.OWN)
     common = Term.of(spec, shared.copy()) if can_join(spec) else None
-    models = {Kind.OWN: own, Kind.SHARED: OwnModel(spec, shared.copy(), term=common)}
+    models = {Kind.OWN: own}
+    if shared.any():
+        models[Kind.SHARED] = OwnModel(spec, shared.copy(), term=common)
     if twin is not None and common is not None:
         kept = keep_unmet(twin, common, history, recipe, elsewhere)
         uses_shared = is_taught(twin, kept, history, elsewhere)
@@ -160,7 +162,7 @@ def fit_ensemble(
         if evidence.weights.tried != change.number:
             evidence.weights.admit(change.number, _try_out(models, changed, change.loss))
     finite = {kind: model for kind, model in models.items() if np.isfinite(model.vector).all()}
-    stand_in = attrs.evolve(models[Kind.SHARED])  # a copy, because `mix` tells models apart
+    stand_in = OwnModel(spec, shared.copy(), term=common)
     return Ensemble({Kind.OWN: stand_in} | finite, offset)
 
 

@@ -61,6 +61,7 @@ def fit_own(
     """The own model on the shared one f32[d]. The result depends only on the arguments.
 
     history: at least ROWS_MIN rows.
+    shared: all zeros if there is none. The model then has to be one that `can_join`.
     operations: about the most multiply-adds for a model that cannot be joined with a correction.
     lone: that of an earlier result for the same rows, which saves most of the time.
     """
@@ -81,15 +82,16 @@ def fit_own(
         if fresh.new_errors.sum() + WRONG_ANSWERS_MIN < fit.new_errors.sum() / 2:
             fit = fresh
             own = of_fresh
-    taught = keep_unmet(own, common, history, recipe, elsewhere).merged()
+    has_shared = bool(shared.any())
+    taught = keep_unmet(own, common if has_shared else None, history, recipe, elsewhere).merged()
     has_rare = bool(find_rare(spec, history.targets).any())
-    uses_shared = fit.uses_shared or has_rare or is_taught(own, taught, history, elsewhere)
+    is_helped = fit.uses_shared or has_rare or is_taught(own, taught, history, elsewhere)
     return OwnModel(
         spec,
         taught.parameters(spec),
         temperature=fit.temperature,
         operations=fit.operations,
-        uses_shared=uses_shared,
+        uses_shared=has_shared and is_helped,
         lone=fit.lone,
         term=taught,
         validated=fit.validated,
@@ -164,7 +166,7 @@ class _Fit:
         self._wanted = _wanted(self.sample)
         self._shared = shared
         self._of_shared = shared.outputs(self.sample.features)
-        self._candidates = candidates_for(spec, recipe)
+        self._candidates = candidates_for(spec, recipe, has_shared=bool(self._of_shared.any()))
         self.lone = lone
         if recipe.is_linear(spec):
             self.lone = [shared.times(0.0)] * PARTS

@@ -20,7 +20,7 @@ from gossipfl.learning.own.ensemble import Change, Ensemble, Evidence, LoneNetwo
 from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.networks import training_operations
 from gossipfl.learning.own.noise import noise_of
-from gossipfl.learning.own.own_model import OwnModel
+from gossipfl.learning.own.own_model import OwnModel, can_join
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.twin import Twin, fit_twin, twin_steps
 from gossipfl.learning.own.unmet.keeping import Elsewhere, Teacher
@@ -89,6 +89,8 @@ class Moment:
     judges_held: whether `OwnTraining.held_outputs` are needed.
     has_company: whether the node has learnt from others. A lone node needs no twin.
     has_gaps: see `Elsewhere`.
+    has_shared: False if no shared model is of use. The vector then has only zeros, and the own
+        model is the twin. A model that is too deep or large for `can_join` then has neither.
     """
 
     rounds: int
@@ -102,6 +104,7 @@ class Moment:
     judges_held: bool = True
     has_company: bool = True
     has_gaps: bool = False
+    has_shared: bool = True
 
     @property
     def usual_rounds(self) -> float:
@@ -190,7 +193,7 @@ class OwnTraining:
             return
         if self._is_due(shared, now):
             self._fit(shared, now)
-        elif _has_aged(self._built_at, now, REBUILD_SHARE):
+        elif now.has_shared and _has_aged(self._built_at, now, REBUILD_SHARE):
             self._rebuild(shared, now)
         if self._lacks_news(shared, now):
             self._fit(shared, now)
@@ -227,7 +230,8 @@ class OwnTraining:
         self._has_gaps = now.has_gaps
         rows, _ = self.rows()
         has_rows = len(rows) >= ROWS_MIN and self._terms.holds_out
-        can_build = has_rows and bool(np.isfinite(shared).all())
+        has_base = bool(np.isfinite(shared).all()) if now.has_shared else can_join(rows.spec)
+        can_build = has_rows and has_base
         if is_replaced or not can_build:
             self._drop()
         return can_build and now.rounds >= self._terms.first_round
@@ -243,9 +247,13 @@ class OwnTraining:
             return True
         if now.change and (last.change is None or last.change.number != now.change.number):
             return True
+        if now.has_shared != last.has_shared or self._count() >= RENEWED * self._fitted_rows:
+            return True
         if now.usual_rounds < self._paid_at:
             return False
-        if _has_aged(last.rounds, now) or _needs(last) != _needs(now) or moved > WEIGHT_MOVED:
+        if _needs(last) != _needs(now) or moved > WEIGHT_MOVED:
+            return True
+        if now.has_shared and _has_aged(last.rounds, now):
             return True
         has_waited = now.usual_rounds - last.usual_rounds >= MOVED_ROUNDS
         return has_waited and _has_moved(self._fitted_shared, shared)
@@ -261,9 +269,12 @@ class OwnTraining:
             return False
         return has_learnt(former.vector, shared, drawn)
 
+    def _count(self) -> int:
+        return sum(len(rows) for rows in self.rows() if rows)
+
     def _has_same_rows(self, now: Moment) -> bool:
         last = self._fitted
-        count = sum(len(rows) for rows in self.rows() if rows)
+        count = self._count()
         return last is not None and _needs(last) == _needs(now) and self._fitted_rows == count
 
     def _rebuild(self, shared: Vector, now: Moment) -> None:
@@ -302,7 +313,10 @@ class OwnTraining:
         keeps_twin = has_same_rows and steps == self._twin_steps and self.twin is not None
         self._twin_steps = steps
         self._spent = 0
-        if not keeps_twin:
+        is_twin = self._terms.adapts and not now.has_shared
+        if is_twin:
+            self.twin = None
+        elif not keeps_twin:
             evidence = _evidence(self.twin_weights, now)
             twin = self._fit_twin(history, limit, evidence) if now.has_company else None
             self.twin = None if twin is None or twin.is_cut_short else twin
@@ -314,6 +328,9 @@ class OwnTraining:
         self.model = self._mix(history, shared, limit, now)
         if self.model is not None and self.evaluation is not None:
             self.model = attrs.evolve(self.model, temperature=self.evaluation.temperature)
+        if is_twin and self.ensemble is not None and self.model is not None:
+            self.twin = Twin.of(self.ensemble, self.model)
+            self.held_outputs = self.held_outputs and (self.held_outputs[0],) * 2
         self.fits += 1
         self._fitted = now
         self._built_at = now.rounds
@@ -396,7 +413,7 @@ def _has_moved(former: Vector, shared: Vector) -> bool:
 
 def _needs(now: Moment) -> tuple[object, ...]:
     """What a fit depends on, apart from the shared model."""
-    return now.edition, now.change, now.judges_held, now.has_company
+    return now.edition, now.change, now.judges_held, now.has_company, now.has_shared
 
 
 def _is_finite(rows: ModelRows, shared: Vector) -> bool:

@@ -80,6 +80,18 @@ class Encoding:
             deviations=deviations,
         )
 
+    @classmethod
+    def identity(cls, spec: Sequential) -> Self:
+        """The encoding that changes nothing."""
+        return cls(
+            spec=spec,
+            readings=spec.inputs,
+            scale=None,
+            pieces=None,
+            levels=np.zeros(spec.outputs, np.float32),
+            deviations=np.ones(spec.outputs, np.float32),
+        )
+
     def features(self, features: Floats) -> Floats:
         features = np.ascontiguousarray(features[:, : self.readings])
         if self.scale is not None:
@@ -105,6 +117,14 @@ class Twin:
     model: OwnModel
     operations: int
     is_cut_short: bool
+
+    @classmethod
+    def of(cls, ensemble: Ensemble, model: OwnModel) -> Self:
+        """The twin of a device that answers without a shared model: the same candidates and mix."""
+        encoding = Encoding.identity(model.spec)
+        return cls(
+            encoding=encoding, ensemble=ensemble, model=model, operations=0, is_cut_short=False
+        )
 
     def outputs(self, rows: ModelRows) -> Floats:
         """As `OwnModel.outputs`, for rows at the scale that the cluster had at the fit."""

@@ -57,11 +57,12 @@ NOWHERE: Final = Elsewhere()
 
 
 def keep_unmet(
-    own: Term, shared: Term, history: History, recipe: Recipe, elsewhere: Elsewhere
+    own: Term, shared: Term | None, history: History, recipe: Recipe, elsewhere: Elsewhere
 ) -> Term:
     """The own model with the teachers' answers where the device has no rows."""
     is_rare = find_rare(history.spec, history.targets)
-    if not (elsewhere.drawn or elsewhere.has_gaps or elsewhere.former or is_rare.any()):
+    is_asked = elsewhere.drawn or elsewhere.has_gaps or is_rare.any()
+    if not (elsewhere.former or (shared is not None and is_asked)):
         return own
     places, _ = history.sample()
     sample = history.take(places)
@@ -75,9 +76,12 @@ def keep_unmet(
     elif table is not None and elsewhere.has_gaps:
         probes = draw_probes(sample.features, table, quantiles_of(table))
     pupil = _Pupil(sample, is_rare, can_bend=not recipe.is_linear(sample.spec))
-    own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
+    # Without a shared model, a former one has to be about as good as the own one.
+    rival = own if shared is None else shared
+    if shared is not None:
+        own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
     for teacher in elsewhere.former:
-        if table is not None and _is_as_good(teacher.term, shared, sample):
+        if table is not None and _is_as_good(teacher.term, rival, sample):
             probes = draw_probes(sample.features, table, teacher.quantiles)
             own = pupil.learn(own, teacher.term, probes, teacher.is_known)
     return own.plus(-find_handicaps(own, sample, is_rare)) if is_rare.any() else own
