@@ -4,7 +4,7 @@ import asyncio
 import random
 from tempfile import TemporaryDirectory
 
-import gossipfl
+from gossipfl import Node  # this takes a second, so it comes before the loop starts
 
 
 async def owner(overrides: asyncio.Queue[tuple[float, float] | None]) -> None:
@@ -16,7 +16,7 @@ async def owner(overrides: asyncio.Queue[tuple[float, float] | None]) -> None:
     await overrides.put(None)
 
 
-async def learn(node: gossipfl.Node, overrides: asyncio.Queue[tuple[float, float] | None]) -> None:
+async def learn(node: Node, overrides: asyncio.Queue[tuple[float, float] | None]) -> None:
     while override := await overrides.get():
         outdoor, setpoint = override
         # The node's methods block, so each call gets a thread.
@@ -25,7 +25,8 @@ async def learn(node: gossipfl.Node, overrides: asyncio.Queue[tuple[float, float
 
 async def main(state: str) -> None:
     # Without `listen` and `mdns`, other devices of your network could join.
-    node = gossipfl.Node(state, target="setpoint", listen="127.0.0.1:0", mdns=False)
+    offline = {"listen": "127.0.0.1:0", "mdns": False}
+    node = await asyncio.to_thread(Node, state, target="setpoint", **offline)
     await asyncio.to_thread(node.start)
     try:
         overrides = asyncio.Queue[tuple[float, float] | None](1)

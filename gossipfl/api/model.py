@@ -172,7 +172,8 @@ class Model:
         range: percentage of the true values that the interval should hold.
         Raises DataError, also for other tasks than classes and values.
         """
-        from gossipfl.api.asking import ask_model, make_requests
+        from gossipfl.api.asking import ask_model
+        from gossipfl.api.batches import make_requests
 
         document = make_requests("readings", readings, explain=explain, range=range)
         return ask_model(self.trained, self._given, document)

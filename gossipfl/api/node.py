@@ -1,5 +1,6 @@
 """Runs this device's node inside a program."""
 
+import contextvars
 import logging
 import os
 import time
@@ -8,7 +9,7 @@ from datetime import datetime
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self, Unpack
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, Unpack
 
 import attrs
 import trio
@@ -32,10 +33,11 @@ from gossipfl.node.model_loading import answered_model, find_model, former_model
 from gossipfl.node.saved_settings.device_files import machines_of
 from gossipfl.node.settings import given_config, replaced_lists
 from gossipfl.operator.custody import Custody
+from gossipfl.runtime.blocking_client import ask_blocking
 from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
 from gossipfl.runtime.state.home import Home, is_locked
-from gossipfl.runtime.status_socket import answer_with, ask
+from gossipfl.runtime.status_socket import answer_with
 from gossipfl.sources.calls.places import with_calls
 from gossipfl.sources.program.merging import MergeWatch
 from gossipfl.tasks.teaching.labels import Label
@@ -48,6 +50,7 @@ if TYPE_CHECKING:
 LOOK_S: Final = 0.05
 
 Time = datetime | float | str | None
+T = TypeVar("T")
 
 
 def _check_blocking() -> None:
@@ -58,6 +61,26 @@ def _check_blocking() -> None:
 def _log_joining(sentence: str) -> None:
     level = logging.INFO if sentence.startswith(ADMITTED) else logging.WARNING
     logging.getLogger("gossipfl").log(level, sentence)
+
+
+def _notify(on_event: Callable[[dict[str, Any]], object], event: dict[str, Any]) -> None:
+    """Its error ends the node, and `stop` raises it. That can be much later."""
+    try:
+        on_event(event)
+    except BaseException:
+        logging.getLogger("gossipfl").exception(
+            "on_event has failed for the event %s, so the node stops", event["event"]
+        )
+        raise
+
+
+def _run_aside(function: Callable[[], T]) -> T:
+    """For one that runs trio. In the main thread, that would take the program's signals."""
+    from concurrent.futures import ThreadPoolExecutor
+
+    _check_blocking()
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(contextvars.copy_context().run, function).result()
 
 
 class Node:
@@ -132,7 +155,7 @@ class Node:
                 is_ready = True
                 task_status.started(event["address"])
             if self._on_event is not None:
-                self._on_event(event)
+                _notify(self._on_event, event)
 
         if self._device is not None:
             raise StateError("this node runs already: stop it first")
@@ -308,12 +331,17 @@ class Node:
         Until a node without data has a model, "value" and "class" are None, and
         "lessons_missing" and "note" say why.
         A class is a text, also if True or False was taught: test `answer["class"] == "true"`.
+        readings: by name. A list or a data frame of any length gets a list of answers.
         id: lets `learn` find these readings later. A batch takes a list of them.
         time: of the readings, for a model that knows the time of day. Default: now.
         Raises DataError for a wrong request, and StateError if the node cannot answer now.
         """
+        from gossipfl.api.batches import make_requests
+
         options = {"explain": explain, "range": range, "task": task, "machine": machine}
-        return self._call("predict", "readings", readings, id=id, time=time, **options)
+        return self._call(
+            "predict", make_requests("readings", readings, id=id, time=time, **options)
+        )
 
     def learn(
         self,
@@ -331,25 +359,18 @@ class Node:
 
         Returns when it is on the disk. The dict has "rows", the number of rows that got it.
         value: a list is a batch, with a list of readings, ids or times. A refused one has "error".
-            Alone, it is a dict, a list of dicts or a data frame, with the target and its readings.
-        readings: by name. A batch takes a list or a data frame.
+            It can also be whole rows with the target: a dict, a list of dicts or a data frame.
+        readings: by name. A batch takes a list or a data frame. "ignored" names lost ones.
         time, since, until: datetime, Unix time, or ISO 8601.
         Raises DataError if no readings match, and StateError unless the node runs.
         """
-        from gossipfl.api.asking import make_lessons, split_requests
-        from gossipfl.jobs.calls.client import unless_refused
+        from gossipfl.api.batches import describe_refusals, make_lessons
 
-        _check_blocking()
         when = {"id": id, "time": time, "since": since, "until": until}
         document = make_lessons(value, readings, **when, task=task, machine=machine)
-        send = partial(self._send, "learn")
-        if not isinstance(document, list):
-            return unless_refused(send(document))
-        batches = [*split_requests(document)]
-        replies = [reply for batch in batches for reply in unless_refused(send(batch))]
-        errors = [reply["error"] for reply in replies if "error" in reply]
-        if errors and "readings" in document[0]:
-            warn_caller([f"{len(errors)} of {len(replies)} lessons are refused: {errors[0]}"])
+        replies = self._call("learn", document)
+        if isinstance(document, list):
+            warn_caller(describe_refusals(document, replies))
         return replies
 
     def invite(self, devices: int = 1) -> str:
@@ -359,27 +380,16 @@ class Node:
         """
         from gossipfl.api.inviting import invite
 
-        _check_blocking()
-        return invite(self._config.state, devices)
+        return _run_aside(partial(invite, self._config.state, devices))
 
-    def _call(self, name: str, key: str, content: object, **fields: object) -> Any:
-        from gossipfl.api.asking import make_requests
-        from gossipfl.jobs.calls.client import unless_refused
+    def _call(self, name: str, document: object) -> Any:
+        from gossipfl.api.calling import call
 
         _check_blocking()
-        document = make_requests(key, content, **fields)
-        return unless_refused(self._send(name, document))
-
-    def _send(self, name: str, document: object) -> Any:
-        from gossipfl.jobs.calls.client import call_node
-
-        state = self._config.state
-        try:
-            return call_node(state, name, document)
-        except StateError:
-            if is_locked(state):
-                raise
-            raise StateError(f"no node runs in {state}: call `start()` first") from None
+        device = self._own_device
+        token = self._token
+        own = (device.listeners, token) if device and device.agent and token else None
+        return call(self._config.state, own, name, document)
 
     @property
     def _is_client(self) -> bool:
@@ -405,8 +415,7 @@ class Node:
         from gossipfl.fleet.words import in_zone
         from gossipfl.monitoring.teaching.asking import zone_of_result
 
-        _check_blocking()
-        zone = zone_of_result(self._config.state, str(word), machine)
+        zone = _run_aside(partial(zone_of_result, self._config.state, str(word), machine))
         texts = {"word": word, "machine": machine or "", "zone": zone}
         with in_zone(zone):
             return self._change("label", since, until, (0, 0), **texts)
@@ -439,8 +448,11 @@ class Node:
         """
         if number is not None:
             return str(self._ask_labels("withdraw", number=int(number), machine=machine)["done"])
+        from gossipfl.api.batches import make_requests
+
         when = {"id": id, "time": time, "since": since, "until": until}
-        reply = self._call("learn", "withdraw", True, **when, task=task, machine=machine)
+        request = make_requests("withdraw", True, **when, task=task, machine=machine)
+        reply = self._call("learn", request)
         return f"Withdrawn results: {reply['withdrawn']:,}"
 
     def _change(
@@ -455,14 +467,13 @@ class Node:
     def _ask_labels(self, what: str, **more: float | str | None) -> dict[str, Any]:
         from gossipfl.monitoring.teaching.asking import ask_labels
 
-        _check_blocking()
         renamed = [pair for own in self._config.machines.values() for pair in own.format.columns]
-        return ask_labels(self._config.state, what, renamed, **more)
+        return _run_aside(partial(ask_labels, self._config.state, what, renamed, **more))
 
     def _ask(self, what: str, **more: str) -> dict[str, Any]:
         if self._is_client:
             _check_blocking()
-            return trio.run(partial(ask, Home(self._config.state).status_socket, what, **more))
+            return ask_blocking(Home(self._config.state).status_socket, what, **more)
         agent, token = self._running()
         if trio.lowlevel.in_trio_run() and trio.lowlevel.current_trio_token() is token:
             return (

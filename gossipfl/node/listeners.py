@@ -59,6 +59,7 @@ class Listeners:
         self.earlier_requests: dict[Path, float] = {}  # see `Environment`
         self._query_gate = Gate()
         self._call_gate = Gate()
+        self._agent: Agent | None = None
         self._answers: Mapping[str, Query] = {}
         self._queries: dict[str, Query] = {}
         self._has_socket = False
@@ -74,8 +75,11 @@ class Listeners:
         if self._nursery is not None:
             yield
             return
-        async with running(self.work) as self._nursery:
-            yield
+        try:
+            async with running(self.work) as self._nursery:
+                yield
+        finally:
+            self._nursery = None
 
     @asynccontextmanager
     async def showing(self, agent: "Agent") -> AsyncIterator[None]:
@@ -83,10 +87,14 @@ class Listeners:
         assert self._nursery is not None
         outlets = [each for each in (self._page, self._home_assistant) if each is not None]
         log = Home(self._state).events
-        async with running(
-            *(partial(x.run, agent, log, self._nursery, self._call) for x in outlets)
-        ):
-            yield
+        self._agent = agent
+        try:
+            async with running(
+                *(partial(x.run, agent, log, self._nursery, self._call) for x in outlets)
+            ):
+                yield
+        finally:
+            self._agent = None  # or its rows would stay while the next one loads
 
     @asynccontextmanager
     async def showing_start(
@@ -131,6 +139,24 @@ class Listeners:
         await self._query_gate.close(patience_s)
         if self._page is not None:
             await self._page.pause(patience_s)
+
+    def start_call(self, name: str, body: bytes, deliver: Callable[[object], None]) -> None:
+        """Serve a call of this process. `deliver` gets its reply, also if the node stops."""
+
+        async def call() -> object:
+            return await self._agent.call(name, body) if self._agent else UNAVAILABLE
+
+        async def serve() -> None:
+            reply = UNAVAILABLE
+            try:
+                reply = await self._call(call)
+            finally:
+                deliver(reply)
+
+        if self._nursery is None or self._nursery.cancel_scope.cancel_called:
+            deliver(UNAVAILABLE)
+        else:
+            self._nursery.start_soon(serve)
 
     async def _query(self, /, **request: object) -> object:
         async def answer() -> Answer:

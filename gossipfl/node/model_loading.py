@@ -3,13 +3,11 @@
 import base64
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 import attrs
 import numpy as np
-import trio
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
@@ -37,6 +35,7 @@ from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.trainer.offsets import with_offsets
 from gossipfl.monitoring.machines.choice import choose_machine
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, open_with
+from gossipfl.runtime.blocking_client import ask_blocking
 from gossipfl.runtime.state.carried import find_learnt
 from gossipfl.runtime.state.commands import start_command
 from gossipfl.runtime.state.definition import (
@@ -51,7 +50,6 @@ from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import ADMISSION, FORMER
 from gossipfl.runtime.state.reading import Damaged, OtherCluster, read_kept, read_learnt, read_model
 from gossipfl.runtime.state.saved import ANSWERING_BASE, Saved
-from gossipfl.runtime.status_socket import ask
 from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.registry import live_task
@@ -117,7 +115,7 @@ def _model_of_node(
     answer = None
     if not has_left:
         with suppress(StateError):  # no node is running
-            answer = trio.run(partial(ask, home.status_socket, "model", **which))
+            answer = ask_blocking(home.status_socket, "model", **which)
     if answer is None:
         model, key = _stored(device, database, _of_layers(manifest), machine, best, shared)
         stored = _stored_concerns(home, first_agreement(*agreed).id)

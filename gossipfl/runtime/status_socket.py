@@ -209,10 +209,9 @@ async def ask(
     starts: the `gossipfl` command that starts the queried program, for the error message.
     works: whether to wait for WORK_S.  more: further keys of the request.
     """
-    kind = starts.partition(" ")[0]
     is_busy = False
     wait_s = WORK_S if works else TIMEOUT_S
-    for socket_path in chain([path], _fallbacks(path)):
+    for socket_path in socket_paths(path):
         with contextlib.suppress(OSError, trio.BrokenResourceError, ValueError):
             try:
                 answer = await _ask_at(socket_path, {"get": what, **more}, wait_s)
@@ -220,24 +219,35 @@ async def ask(
                     return answer
             except trio.TooSlowError:
                 is_busy = True
-    if is_busy:
-        raise StateError(
-            f"the {kind} in {path.parent} runs, but does not answer within {wait_s:g} s: it is "
+    raise explain_silence(path, starts, wait_s if is_busy else None)
+
+
+def socket_paths(path: Path) -> Iterator[Path]:
+    """Where a client tries to reach a node, in this order."""
+    return chain([path], _fallbacks(path))
+
+
+def explain_silence(path: Path, starts: str, waited_s: float | None) -> StateError:
+    """starts: see `ask`.  waited_s: the timeout, if a connection has reached it."""
+    kind = starts.partition(" ")[0]
+    if waited_s is not None:
+        return StateError(
+            f"the {kind} in {path.parent} runs, but does not answer within {waited_s:g} s: it is "
             "busy or suspended. Ask again"
         )
     if is_locked(path.parent):
-        raise StateError(
+        return StateError(
             f"the {kind} in {path.parent} is starting. Ask again in a minute: the first start "
             "takes that long"
         )
     from gossipfl.runtime.state.commands import describe_waiting, start_command
 
     if kind in ("node", "seed") and (waiting := describe_waiting(path.parent, kind)):
-        raise StateError(
+        return StateError(
             f"no {kind} runs in {path.parent} as a member: {waiting}. Otherwise start one with "
             f"{start_command(path.parent, starts)}"
         )
-    raise StateError(
+    return StateError(
         f"no {kind} runs in {path.parent}. Start one with {start_command(path.parent, starts)}, "
         "or name its directory with --state"
     )

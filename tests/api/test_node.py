@@ -155,7 +155,7 @@ def test_settings_come_from_a_file_and_from_arguments(device, folder):
         assert node.status()["name"] == "kitchen"
 
 
-def test_errors_reach_the_program(device, folder):
+def test_errors_reach_the_program(device, folder, caplog):
     with pytest.raises(ConfigError, match=r"Node: unknown key.* did you mean 'interval_s'"):
         gossipfl.Node(folder / "new", intervall_s=3)
     with pytest.raises(ConfigError, match="gossipfl cluster admit NAME --public-key gfl1-"):
@@ -170,6 +170,7 @@ def test_errors_reach_the_program(device, folder):
 
     with pytest.raises(ZeroDivisionError), gossipfl.Node(**settings, on_event=fail):
         pass
+    assert "on_event has failed for the event node.ready" in caplog.text
     with gossipfl.Node(**settings) as node, pytest.raises(TimeoutError):
         node.wait(rounds=10**9, timeout_s=0.01)
 

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
+    import socket
+
     import trio
 
 ADMINISTRATOR: Final = 0
@@ -223,6 +225,20 @@ async def connect_locally(path: Path) -> "trio.SocketStream":
     import trio
 
     return await trio.open_unix_socket(str(path))
+
+
+def connect_blocking(path: Path, timeout_s: float) -> "socket.socket":
+    """For threads without a trio loop. Raises BlockingIOError while the backlog is full."""
+    import socket
+
+    link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        link.settimeout(timeout_s)
+        link.connect(str(path))
+    except BaseException:
+        link.close()
+        raise
+    return link
 
 
 def is_local_socket(path: Path) -> bool:

@@ -10,6 +10,7 @@ from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.lessons import (
     all_readings,
+    find_ignored,
     find_time,
     give_values,
     has_readings,
@@ -125,11 +126,11 @@ class EarlyEndpoint:
                 if is_withdrawal(request):
                     replies.append(await self._withdraw(request, waiting))
                     continue
-                lot = self._read(request, waiting, learnt)
+                lot, ignored = self._read(request, waiting, learnt)
                 first = self._labels or (lessons or lot)[0].values
                 _check_kind(lot[0].values[0], first[0])
                 lessons += lot
-                replies.append(write_receipt(request, len(lot)))
+                replies.append(write_receipt(request, len(lot), ignored))
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
         overflow = await self._store(lessons) if lessons else None
@@ -178,10 +179,15 @@ class EarlyEndpoint:
             self._labels = store.read_first_labels()
         return overflow
 
-    def _read(self, request: Any, waiting: WaitingIds, learnt: Learnt) -> list[Result]:
-        if has_readings(request):
+    def _read(
+        self, request: Any, waiting: WaitingIds, learnt: Learnt
+    ) -> tuple[list[Result], list[str]]:
+        """With the names of the readings that they lack."""
+        ignored = []
+        if has_readings(request, self._targets):
             question, value = read_lesson(request, self._targets, self._given.zone)
             lot = [waiting.take(question.id, self._read_rows(question), learnt)]
+            ignored = find_ignored(question, lot[0].readings[-1], self._targets, self._given)
         else:
             truth = read_truth(request, self._given.zone)
             if truth.id is None:
@@ -191,7 +197,7 @@ class EarlyEndpoint:
         named = name_values(value, self._targets)
         spelling = write_spelling(self._given, [*named])
         values = tuple(map(read_cell, named.values()))
-        return give_values(lot, values, self._context.environment.wall_clock(), spelling)
+        return give_values(lot, values, self._context.environment.wall_clock(), spelling), ignored
 
     def _read_rows(self, question: Question) -> Asked:
         if len(question.rows) > 1:

@@ -23,6 +23,7 @@ from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.answerer import Answerer, check_task
 from gossipfl.jobs.calls.lessons import (
     all_readings,
+    find_ignored,
     find_time,
     give_values,
     has_readings,
@@ -248,10 +249,11 @@ class Endpoint:
         self._follow_format()
         replies: dict[int, Document] = {}
         lots: dict[int, list[Result]] = {}
+        ignored: dict[int, list[str]] = {}
         waiting.begin_call()
         for place, request in enumerate(requests):
             try:
-                lots[place] = self._read_results(request, waiting, learnt)
+                lots[place], ignored[place] = self._read_results(request, waiting, learnt)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request)
         joined = await late.learn([result for lot in lots.values() for result in lot])
@@ -262,7 +264,7 @@ class Endpoint:
                 replies[place] = _unmatched(lot[0], reason).reply(request)
                 continue
             waiting.settle(lot[0])
-            replies[place] = write_receipt(request, rows)
+            replies[place] = write_receipt(request, rows, ignored[place])
             for result in lot:
                 if lack := joined.waiting.get(result.key):
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
@@ -318,13 +320,23 @@ class Endpoint:
         if self._context.definitions is not None:
             self._context.definitions.note_lessons(self._late.count)
 
-    def _read_results(self, request: Any, waiting: WaitingIds, learnt: Learnt) -> list[Result]:
+    def _read_results(
+        self, request: Any, waiting: WaitingIds, learnt: Learnt
+    ) -> tuple[list[Result], list[str]]:
+        """With the names of the readings that they lack."""
         now_s = self._context.environment.wall_clock()
-        if has_readings(request):
-            reader = self._reader
-            question, value = read_lesson(request, self._naming.own_targets, reader.zone)
-            asked = self._to_keep(question, reader.check(question, now_s), reader, now_s)
-            return self._as_lessons([waiting.take(question.id, asked, learnt)], value, "readings")
+        targets = self._naming.own_targets
+        if not has_readings(request, targets):
+            return self._find_results(request, waiting, learnt, now_s), []
+        reader = self._reader
+        question, value = read_lesson(request, targets, reader.zone)
+        asked = self._to_keep(question, reader.check(question, now_s), reader, now_s)
+        lot = self._as_lessons([waiting.take(question.id, asked, learnt)], value, "readings")
+        return lot, find_ignored(question, asked.rows[-1], targets, reader.given)
+
+    def _find_results(
+        self, request: Any, waiting: WaitingIds, learnt: Learnt, now_s: float
+    ) -> list[Result]:
         truth = read_truth(request, self._source.format.zone)
         if truth.id is not None:
             return self._as_lessons(waiting.find(str(truth.id), learnt), truth.value, "id")

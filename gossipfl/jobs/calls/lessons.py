@@ -1,34 +1,41 @@
 """Reads requests that bring their own readings, with or without a model. All can raise Refusal."""
 
+import math
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import tzinfo
 from functools import lru_cache
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any
 
-from gossipfl.data.cells.words import Names, find_name
+from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.results.matching import Cell, Result
-from gossipfl.jobs.calls.limits import TEXT_MAX, Document, Refusal
+from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.reading import NUMBER_MAX, PLANS_MAX, UNFIT
 from gossipfl.jobs.calls.requests import Question, read_question, read_time
 from gossipfl.sources.results.store import Overflow
 
-READINGS_MAX: Final = 1024
 
-
-def has_readings(request: object) -> bool:
-    return isinstance(request, dict) and "readings" in request
+def has_readings(request: object, targets: Sequence[str]) -> bool:
+    """A value with more keys than there are targets is a whole row."""
+    if not isinstance(request, dict):
+        return False
+    value = request.get("value")
+    is_row = isinstance(value, dict) and len(value) > len(targets) and "since" not in request
+    return is_row or "readings" in request
 
 
 def read_lesson(
     request: Document, targets: Sequence[str], zone: tzinfo | None
 ) -> tuple[Question, object]:
     """The readings and the value, which can be among them."""
-    question = read_question({key: request[key] for key in request if key != "value"}, zone)
+    fields = {key: request[key] for key in request if key != "value"}
+    if "readings" not in request:
+        return read_lesson(fields | {"readings": request["value"]}, targets, zone)
+    question = read_question(fields, zone)
     value = request.get("value")
     if value is None:
         row = question.rows[-1]
@@ -77,6 +84,25 @@ def _choose_names(keys: tuple[str, ...], unwanted: tuple[str, ...]) -> list[str]
     return [x for x in keys if 0 < len(x) <= TEXT_MAX and x.isprintable() and x not in left_out]
 
 
+def find_ignored(
+    question: Question, kept: Row, targets: Sequence[str], given: FileFormat
+) -> list[str]:
+    """The names of the readings that a lesson has lost, without those that the owner leaves out."""
+    readings = question.rows[-1]
+    lost = [key for key, value in readings.items() if kept.get(key) is None and _has_content(value)]
+    if lost:
+        _, clock = find_time(question, given.zone)
+        meant = {clock, *map(Names(readings).find, (*targets, *given.left_out))}
+        lost = [key[:TEXT_MAX] for key in lost if key not in meant]
+    return [*lost, *question.left_out]
+
+
+def _has_content(value: object) -> bool:
+    if isinstance(value, str):
+        return not is_missing(value)
+    return value is not None and not (isinstance(value, float) and math.isnan(value))
+
+
 def find_time(question: Question, zone: tzinfo | None) -> tuple[float | None, str | None]:
     """The Unix time that it states, and the key of a time among its readings."""
     readings = question.rows[-1]
@@ -106,10 +132,12 @@ def give_values(
     return lessons
 
 
-def write_receipt(request: Document, rows: int) -> Document:
-    return {key: request[key] for key in request if key not in ("value", "readings")} | {
-        "rows": rows
-    }
+def write_receipt(request: Document, rows: int, ignored: Sequence[str] = ()) -> Document:
+    receipt = {key: request[key] for key in request if key not in ("value", "readings")}
+    receipt["rows"] = rows
+    if ignored:
+        receipt["ignored"] = [*ignored]
+    return receipt
 
 
 def note_overflows(replies: Sequence[Document], overflows: Sequence[Overflow]) -> None:

@@ -14,8 +14,10 @@ EXPLAINED_MAX: Final = 16  # in one batch
 TEXT_MAX: Final = 128
 # Requests a second, of all callers together. Each of a batch counts.
 RATE_MAX: Final = 20_000
-# Calls that wait for their turn: batches, reasons and results.
-QUEUED_MAX: Final = 32
+# Calls that wait for their turn: batches, reasons and results. A web server has up to 100 threads.
+QUEUED_MAX: Final = 128
+# Readings of one row.
+READINGS_MAX: Final = 1024
 # Ids that wait for a result, and their readings together, for each machine and model.
 WAITING_MAX: Final = 10_000
 WAITING_READINGS_MAX: Final = 100_000

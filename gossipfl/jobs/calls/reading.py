@@ -27,7 +27,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
-from gossipfl.jobs.calls.limits import TEXT_MAX, Document, Refusal
+from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.requests import Question, read_time
 from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.tasks.registry import task_of
@@ -38,6 +38,9 @@ IGNORED_MAX: Final = 256
 # Larger readings would overflow in float32 when they are converted and scaled.
 NUMBER_MAX: Final = 1e30
 UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
+RENAMED: Final = (
+    "If they have new names, set `columns` for the node. For other readings, give it a new `state`"
+)
 _CODES: Final = frozenset(CODES)
 
 
@@ -103,7 +106,13 @@ class Reader:
             if self.rows_needed == 1:
                 wanted = "one row; for more, send a list of requests"
             raise Refusal("readings", f"this model takes {wanted}", UNFIT)
-        plan = self._plan(tuple(dict.fromkeys(key for row in question.rows for key in row)))
+        keys = tuple(dict.fromkeys(key for row in question.rows for key in row))
+        if len(keys) > len(self.inputs) + (READINGS_MAX if question.opened else IGNORED_MAX):
+            raise Refusal("readings", f"more than {IGNORED_MAX} of them are no inputs", UNFIT)
+        plan = self._plan(keys)
+        if question.opened:
+            self._check_opened(question)
+            plan = plan._replace(ignored=[*plan.ignored, *question.left_out])
         rows = [{lane.key: _cell(row, lane) for lane in plan.lanes} for row in question.rows]
         if all(cell is None for cell in rows[-1].values()):
             raise self._without_readings()
@@ -113,6 +122,13 @@ class Reader:
             for age, row in enumerate(reversed(rows)):
                 row[MOMENT] = time_s - age * step_s
         return [*rows], plan
+
+    def _check_opened(self, question: Question) -> None:
+        """An object can stand for one input only if it is a value with its unit."""
+        find = Names(question.rows[-1]).find
+        for lane in self._plan(question.opened).lanes:
+            if find(lane.key) is None:
+                raise _refuse_cell(lane)
 
     def _stated_time(self, row: Document) -> float | None:
         """A whole row of a log has its time among its readings."""
@@ -154,13 +170,12 @@ class Reader:
         pairs = self.written_names.items()
         inputs = [key for name, key in pairs if self.own_names.get(name, name) in self.inputs]
         names = first_names(inputs, 12)
-        return Refusal("readings", f"none of the model's inputs has a reading: {names}", UNFIT)
+        reason = f"none of the model's inputs has a reading: {names}. {RENAMED}"
+        return Refusal("readings", reason, UNFIT)
 
     def _plan(self, keys: tuple[str, ...]) -> _Plan:
         if (plan := self._plans.get(keys)) is not None:
             return plan
-        if len(keys) > len(self.inputs) + IGNORED_MAX:
-            raise Refusal("readings", f"more than {IGNORED_MAX} of them are no inputs", UNFIT)
         written = Names(key for key in keys if len(key) <= TEXT_MAX or key in self.inputs)
         lanes = []
         for name, rule in self.schema.named_rules.items():
@@ -168,7 +183,9 @@ class Reader:
             key = written.find(own) if own in self.inputs else None
             if key is not None and (key == own or key not in self.inputs):
                 lanes.append(_Lane(key, rule, *self.change_of(key, name)))
-        used = {lane.key for lane in lanes}
+        used: set[str | None] = {lane.key for lane in lanes}
+        if self._needs_times:
+            used.add(time_key(dict.fromkeys(keys)))
         if len(self._plans) >= PLANS_MAX:
             self._plans = {}
         plan = self._plans[keys] = _Plan(lanes, [key for key in keys if key not in used])
@@ -208,8 +225,12 @@ def _cell(row: Document, lane: _Lane) -> Cell:
         return None
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
         return float(value)
-    wanted = {"category": "a short text", "flag": "true or false"}.get(rule.kind, "a number")
-    raise Refusal(f"readings.{lane.key}", f"must be {wanted}, or null if it is missing", UNFIT)
+    raise _refuse_cell(lane)
+
+
+def _refuse_cell(lane: _Lane) -> Refusal:
+    wanted = {"category": "a short text", "flag": "true or false"}.get(lane.rule.kind, "a number")
+    return Refusal(f"readings.{lane.key}", f"must be {wanted}, or null if it is missing", UNFIT)
 
 
 def _number_in(text: str, rule: ColumnRule) -> float | str:

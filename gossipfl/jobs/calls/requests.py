@@ -12,6 +12,7 @@ from gossipfl.common.local_time import timestamp
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Document, Refusal, is_id
+from gossipfl.jobs.calls.nested import flatten_row
 
 QUESTION_KEYS: Final = ("readings", "id", "explain", "range", "time", "machine", "task")
 TRUTH_KEYS: Final = (
@@ -32,13 +33,18 @@ _TOO_LARGE: Final = HTTPStatus.REQUEST_ENTITY_TOO_LARGE
 
 
 class Question(NamedTuple):
-    """rows: readings by name, the newest last.  level: of the interval, in percent."""
+    """rows: readings by name, the newest last.  level: of the interval, in percent.
+
+    opened, left_out: see `FlatRow`.
+    """
 
     rows: list[Document]
     id: str | int | None
     explains: bool
     level: float
     time_s: float | None
+    opened: tuple[str, ...] = ()
+    left_out: tuple[str, ...] = ()
 
 
 class Truth(NamedTuple):
@@ -102,7 +108,10 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
     if type(level) not in (int, float) or not 50 <= level <= 99:
         raise Refusal("range", "must be a percentage from 50 to 99")
     time_s = read_time(fields, "time", zone) if "time" in fields else None
-    return Question(rows, _read_id(fields), explains, level, time_s)
+    flat = [*map(flatten_row, rows)]
+    _, opened, left_out = flat[-1]
+    rows = [row.readings for row in flat]
+    return Question(rows, _read_id(fields), explains, level, time_s, opened, left_out)
 
 
 def is_withdrawal(request: object) -> bool:

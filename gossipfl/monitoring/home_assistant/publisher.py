@@ -59,7 +59,8 @@ class HomeAssistant:
         self._commands = CommandQueue()
         self._limited = ""
         self._is_started = False
-        self._link: tuple[BrokerSession, CallTopics] | None = None
+        self._calls = CallTopics(self._warn)
+        self._link: BrokerSession | None = None
         self._link_changed = trio.Event()
 
     async def run(
@@ -84,17 +85,18 @@ class HomeAssistant:
             await fleet.changed()  # until the state is known
             if not self._is_started:
                 self._is_started = True
-                (lasting or nursery).start_soon(self._connect, when_ready)
+                (lasting or nursery).start_soon(self._connect)
+                (lasting or nursery).start_soon(self._calls.run, partial(self._call, when_ready))
                 (lasting or nursery).start_soon(self._commands.run, self._obey, when_ready)
             while True:
                 changed = self._link_changed
-                async with running(self._link and partial(self._publish, *self._link, node)):
+                async with running(self._link and partial(self._publish, self._link, node)):
                     await changed.wait()
 
     async def _obey(self, message: Published) -> str:
         return await self._node.obey(message)
 
-    async def _connect(self, when_ready: WhenReady) -> None:
+    async def _connect(self) -> None:
         reported = None
         pause_s = PAUSE_S
         will = Will(self._node.id.topics.alive, OFFLINE)
@@ -108,7 +110,7 @@ class HomeAssistant:
                 reported = None
                 pause_s = PAUSE_S
                 began_s = trio.current_time()
-                reason = f"{self._client.name}: {await self._serve(session, when_ready)}"
+                reason = f"{self._client.name}: {await self._serve(session)}"
                 self._reach.note_end(trio.current_time() - began_s)
             if reason != reported:  # once for each reason, not for each attempt
                 self._observer.emit("mqtt.lost", reason=reason, advice=self._advice)
@@ -116,27 +118,29 @@ class HomeAssistant:
             await trio.sleep(pause_s)
             pause_s = min(2 * pause_s, PAUSE_MAX_S)
 
-    async def _serve(self, session: BrokerSession, when_ready: WhenReady) -> PeerError:
-        async def call(name: str, body: bytes) -> object:
-            return await when_ready(lambda: self._node.call(name, body))
+    async def _call(self, when_ready: WhenReady, name: str, body: bytes) -> object:
+        return await when_ready(lambda: self._node.call(name, body))
 
-        calls = CallTopics(session, self._node, call)
-        async with running(calls):
-            self._note_link((session, calls))
-            error = await session.run(partial(self._receive, calls))
-            self._note_link(None)
+    def _warn(self, warning: str) -> None:
+        self._observer.emit("data.warning", warning=warning)
+
+    async def _serve(self, session: BrokerSession) -> PeerError:
+        self._calls.begin_session(session, self._node)
+        self._note_link(session)
+        error = await session.run(self._receive)
+        self._note_link(None)
         return error
 
-    def _note_link(self, link: tuple[BrokerSession, CallTopics] | None) -> None:
+    def _note_link(self, link: BrokerSession | None) -> None:
         self._link = link
         self._link_changed.set()
         self._link_changed = trio.Event()
 
-    def _receive(self, calls: CallTopics, message: Published) -> None:
+    def _receive(self, message: Published) -> None:
         """Everything is sent again when Home Assistant has started, or has wrong information."""
         node = self._node
-        if message.topic in calls.topics:
-            calls.take(message)
+        if message.topic in self._calls.topics:
+            self._calls.take(message)
             return
         if message.topic in node.commands:
             self._commands.take(node.commands[message.topic].name, message)
@@ -149,8 +153,8 @@ class HomeAssistant:
         if greets or is_denied or any(is_stale):
             self._greeted.set()
 
-    async def _publish(self, session: BrokerSession, calls: CallTopics, node: ShownNode) -> None:
-        own = (node.id.topics.alive, *node.commands, *calls.topics)
+    async def _publish(self, session: BrokerSession, node: ShownNode) -> None:
+        own = (node.id.topics.alive, *node.commands, *self._calls.topics)
         wanted = (*own, STATUS_TOPIC, *node.descriptions)
         tried = [topic for topic in wanted if self._reach.subscribes(is_own=topic in own)]
         with suppress(Unreachable):
@@ -164,7 +168,7 @@ class HomeAssistant:
                 self._greeted = trio.Event()
                 for topic, text in node.removals() if self._reach.describes else ():
                     await _send(session, topic, text)
-                await self._send_changes(session, node, calls)
+                await self._send_changes(session, node)
                 await trio.sleep(GREETED_S)
 
     def _report(self, lacking: list[str]) -> None:
@@ -174,9 +178,7 @@ class HomeAssistant:
             self._observer.emit("mqtt.limited", topics=topics)
         self._limited = topics
 
-    async def _send_changes(
-        self, session: BrokerSession, node: ShownNode, calls: CallTopics
-    ) -> None:
+    async def _send_changes(self, session: BrokerSession, node: ShownNode) -> None:
         """Until everything has to be sent again."""
         sent = dict[str, str]()
         while not self._greeted.is_set():
@@ -189,7 +191,7 @@ class HomeAssistant:
             if self._reach.describes:
                 for topic in node.replace_topics(messages):
                     await _send(session, topic, "")
-            await calls.report_losses()
+            await self._calls.report_losses()
             with trio.move_on_after(self._interval_s):
                 await self._greeted.wait()
 

@@ -3,6 +3,7 @@
 import csv
 import io
 import math
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
@@ -30,6 +31,7 @@ COLUMNS_MAX: Final = 1024
 NUMBERS_SHARE: Final = 0.8
 # Sets of names whose meaning is remembered.
 PLANS_MAX: Final = 64
+_DATE: Final = re.compile(r"\d{4}-\d\d-\d\d(?:$|[T ]\d\d:)")
 Cells = dict[str, Cell]
 
 
@@ -139,16 +141,24 @@ def headings_of(rows: Sequence[Cells]) -> list[str]:
 
 
 def as_table(rows: Sequence[Cells]) -> Table:
-    """It has no times, because lessons come without a step."""
+    """It has no times, because lessons come without a step. Dates would pass for categories."""
     rows = [dict(row) for row in rows]
     headings = headings_of(rows)
+    dates = set()
     for heading in headings:
         present = [row for row in rows if row.get(heading) is not None]
         with_text = [row for row in present if isinstance(row[heading], str)]
-        if len(present) - len(with_text) >= NUMBERS_SHARE * len(present):
+        if with_text and all(_is_date(row[heading]) for row in present):
+            dates.add(heading)
+        elif len(present) - len(with_text) >= NUMBERS_SHARE * len(present):
             for row in with_text:
                 row[heading] = None
+    headings = [heading for heading in headings if heading not in dates]
     return table_of(rows, dict.fromkeys(headings, ColumnRule()))
+
+
+def _is_date(cell: Cell) -> bool:
+    return isinstance(cell, str) and bool(_DATE.match(cell))
 
 
 def as_csv(lines: Iterable[Iterable[Cell]]) -> bytes:

@@ -15,6 +15,7 @@ from gossipfl.common.systems.windows.files import (
 from gossipfl.common.systems.windows.local_socket import (
     SHARED_FOLDERS,
     SOCKET_PATH_MAX,
+    connect_blocking,
     connect_locally,
     is_local_socket,
     listen_locally,
@@ -41,6 +42,7 @@ __all__ = [
     "changed_ns",
     "close_to_others",
     "command_to_protect",
+    "connect_blocking",
     "connect_locally",
     "is_local_socket",
     "is_locked",

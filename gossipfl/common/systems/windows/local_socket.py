@@ -8,6 +8,7 @@ second. Thus a program that takes the port of a killed node gets no request and 
 import errno
 import hmac
 import os
+import socket
 import struct
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -63,6 +64,20 @@ async def connect_locally(path: Path) -> trio.SocketStream:
         raise ConnectionRefusedError(errno.ECONNREFUSED, "another program has the port")
     except BaseException:
         stream.socket.close()
+        raise
+
+
+def connect_blocking(path: Path, timeout_s: float) -> socket.socket:
+    port, of_client, of_server = _read(path)
+    link = socket.create_connection((_HOST, port), timeout_s)
+    try:
+        link.sendall(of_client)
+        with link.makefile("rb") as received:  # nothing follows until the request
+            if hmac.compare_digest(received.read(len(of_server)), of_server):
+                return link
+        raise ConnectionRefusedError(errno.ECONNREFUSED, "another program has the port")
+    except BaseException:
+        link.close()
         raise
 
 

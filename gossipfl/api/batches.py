@@ -1,0 +1,115 @@
+"""Makes the requests of calls from what programs have: rows, lists, columns and data frames."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from gossipfl.common.limits import CALL_BYTES_MAX
+from gossipfl.data.records.documents.layouts import time_key
+from gossipfl.errors import DataError
+from gossipfl.jobs.calls.client import as_mapping, encode
+from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX
+from gossipfl.jobs.calls.requests import wants_reasons
+
+
+def make_requests(key: str, content: Any, **fields: Any) -> Any:
+    """One request, or a batch if the content is a list. Then a field can be a list too."""
+    content = _as_rows(content)
+    fields = {name: value for name, value in fields.items() if value is not None}
+    if not isinstance(content, list):
+        return {key: content} | fields
+    requests = [{key: each} for each in content]
+    for name, value in fields.items():
+        values = _as_column(value)
+        if values is None and name == "id":
+            raise DataError("id: a batch needs a list, with one for each request")
+        if values is None:
+            values = [value] * len(requests)
+        if len(values) != len(requests):
+            raise DataError(f"{name}: has {len(values)} entries for {len(requests)} requests")
+        for request, own in zip(requests, values, strict=True):
+            if own is not None:
+                request[name] = own
+    return requests
+
+
+def make_lessons(value: Any, readings: Any, **fields: Any) -> Any:
+    """The requests of `learn`. Rows without `readings` have the target among their keys."""
+    readings = _as_rows(readings)
+    fields = {name: _as_column(own) or own for name, own in fields.items() if own is not None}
+    places = [fields[key] for key in ("id", "time", "since", "until") if key in fields]
+    is_batch = _is_table(readings) or any(isinstance(each, list) for each in places)
+    values = _as_column(value) if is_batch else None
+    value = _as_rows(value if values is None else values)
+    if readings is None:  # with a place, the node tells rows from the values of several targets
+        are_rows = not places and (_is_table(value) or isinstance(value, dict))
+        return make_requests("readings" if are_rows else "value", value, **fields)
+    if _is_table(readings) and not isinstance(value, list):
+        raise DataError("value: several rows need a list, with one for each")
+    return make_requests("readings", readings, value=value, **fields)
+
+
+def split_requests(requests: list[Any]) -> Iterator[str]:
+    """The JSON of batches within the limits of a call. Raises DataError."""
+    bodies: list[str] = []
+    size = 1
+    explained = 0
+    for request in requests:
+        body = encode(request)
+        explains = wants_reasons(request)
+        is_full = len(bodies) == BATCH_MAX or explained + explains > EXPLAINED_MAX
+        if bodies and (is_full or size + len(body) + 1 > CALL_BYTES_MAX):
+            yield f"[{','.join(bodies)}]"
+            bodies = []
+            size = 1
+            explained = 0
+        bodies.append(body)
+        size += len(body) + 1
+        explained += explains
+    yield f"[{','.join(bodies)}]"
+
+
+def describe_refusals(lessons: list[Any], replies: list[Any]) -> list[str]:
+    """A warning for a batch of rows. A program that gives ids or times expects some refusals."""
+    errors = [reply["error"] for reply in replies if "error" in reply]
+    if errors and ("readings" in lessons[0] or isinstance(lessons[0].get("value"), dict)):
+        return [f"{len(errors)} of {len(replies)} lessons are refused: {errors[0]}"]
+    return []
+
+
+def _as_rows(content: Any) -> Any:
+    """A list for several rows or values, a dict for one row, or else the content."""
+    if content is None or type(content) in (dict, float, int, str):
+        return content
+    if hasattr(content, "to_dict") and getattr(content, "ndim", 0) == 2:
+        return _rows_of_pandas(content)
+    if hasattr(content, "to_dicts"):  # a frame of Polars
+        return content.to_dicts()
+    if (row := as_mapping(content)) is not None:
+        return row
+    rows = _as_column(content)
+    return content if rows is None else [as_mapping(row) or row for row in rows]
+
+
+def _rows_of_pandas(frame: Any) -> list[dict[Any, Any]]:
+    """An index of times is the time of each row, as it is for `train`."""
+    rows: list[dict[Any, Any]] = frame.to_dict("records")
+    is_timed = type(frame.index).__name__ == "DatetimeIndex"
+    if is_timed and time_key(dict.fromkeys(map(str, frame.columns))) is None:
+        return [{"time": time} | row for time, row in zip(frame.index, rows, strict=True)]
+    return rows
+
+
+def _as_column(values: Any) -> list[Any] | None:
+    """The entries of a sequence, an iterator, an array or a column. None for other values."""
+    if isinstance(values, str | bytes | Mapping):
+        return None
+    if hasattr(values, "to_pylist"):  # a table or an array of Arrow
+        return [*values.to_pylist()]
+    is_column = getattr(values, "ndim", int(hasattr(values, "to_list"))) == 1
+    return [*values] if is_column or isinstance(values, Sequence | Iterator) else None
+
+
+def _is_table(rows: Any) -> bool:
+    if isinstance(rows, list):
+        return all(isinstance(row, dict | list | tuple) for row in rows)
+    return getattr(rows, "ndim", 0) == 2

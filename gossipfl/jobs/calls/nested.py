@@ -1,0 +1,60 @@
+"""Opens the objects and lists among a request's readings, as those of a sensor's message."""
+
+from typing import Final, NamedTuple
+
+from gossipfl.data.records.documents.leaves import TOO_MANY, flatten
+from gossipfl.data.records.keys import SECRET, TIME, why_no_reading
+from gossipfl.data.records.values import LeftOut, Quantity
+from gossipfl.data.sampling.origin import DATED_FROM_S
+from gossipfl.jobs.calls.limits import READINGS_MAX, Document
+from gossipfl.sources.calls.rows import heading_of
+
+_NESTED: Final = frozenset({dict, list})
+
+
+class FlatRow(NamedTuple):
+    """readings: by names such as "weather.wind".  opened: the keys of objects and lists.
+
+    left_out: the names of those parts of them that are no readings.
+    """
+
+    readings: Document
+    opened: tuple[str, ...] = ()
+    left_out: tuple[str, ...] = ()
+
+
+def flatten_row(row: Document) -> FlatRow:
+    """Its plain members stay as they are, and have the first right to their names."""
+    if _NESTED.isdisjoint(map(type, row.values())):
+        return FlatRow(row)
+    nested = {key: value for key, value in row.items() if type(value) in _NESTED}
+    readings = {key: value for key, value in row.items() if key not in nested}
+    left_out = [key for key, value in nested.items() if not value]
+    for name, leaf in flatten(nested).items():
+        heading = name or "value"
+        value = leaf
+        if isinstance(leaf, Quantity):
+            heading = heading_of(heading, leaf.unit)
+            value = leaf.raw
+        if leaf == TOO_MANY or len(readings) >= READINGS_MAX:
+            left_out.append("*")
+            break
+        if heading in readings or not _is_reading(name, value):
+            left_out.append(heading)
+        else:
+            readings[heading] = value
+    return FlatRow(readings, tuple(nested), tuple(left_out))
+
+
+def _is_reading(name: str, value: object) -> bool:
+    """Ids and settings can be inputs of a program's model. So can the time of the whole row."""
+    if isinstance(value, LeftOut) or type(value) in _NESTED:
+        return False
+    number = float(value) if type(value) is int and abs(value) < 2**63 else value
+    reason = why_no_reading(name, number)
+    return reason != SECRET and not (reason == TIME and "." in name and _is_moment(number))
+
+
+def _is_moment(value: object) -> bool:
+    """A small number is a duration, such as the time in an oven."""
+    return isinstance(value, str) or (isinstance(value, float) and value >= DATED_FROM_S)

@@ -1,0 +1,84 @@
+"""What programs have becomes the requests of calls."""
+
+import datetime as dt
+import json
+from collections import namedtuple
+from dataclasses import dataclass
+
+import numpy as np
+import pytest
+
+from gossipfl.api.batches import make_lessons, make_requests, split_requests
+from gossipfl.common.limits import CALL_BYTES_MAX
+from gossipfl.jobs.calls.client import encode
+
+ROWS = [{"air": 3.5, "setpoint": 21.0}, {"air": 4.5, "setpoint": 20.0}]
+
+
+@dataclass
+class Room:
+    air: float
+    setpoint: float
+
+
+def as_json(document):
+    return json.loads(encode(document))
+
+
+MAKERS = {
+    "pandas": lambda: pytest.importorskip("pandas").DataFrame(ROWS),
+    "polars": lambda: pytest.importorskip("polars").DataFrame(ROWS),
+    "arrow": lambda: pytest.importorskip("pyarrow").Table.from_pylist(ROWS),
+    "numpy": lambda: np.array([(3.5, 21), (4.5, 20)], [("air", "f4"), ("setpoint", "f8")]),
+    "generator": lambda: (row for row in ROWS),
+    "dataclasses": lambda: [Room(**row) for row in ROWS],
+    "named tuples": lambda: [namedtuple("Room", row)(**row) for row in ROWS],
+}
+
+
+@pytest.mark.parametrize("kind", MAKERS)
+def test_each_kind_of_table_gives_the_requests_of_its_rows(kind):
+    wanted = [{"readings": row} for row in ROWS]
+    assert as_json(make_requests("readings", MAKERS[kind]())) == wanted
+    assert as_json(make_lessons(MAKERS[kind](), None)) == wanted
+
+
+@pytest.mark.parametrize("kind", ["pandas", "polars", "arrow", "numpy"])
+def test_columns_give_each_row_its_value_and_its_id(kind):
+    module = {"arrow": "pyarrow"}.get(kind, kind)
+    column = getattr(pytest.importorskip(module), "Series" if kind[0] == "p" else "array")
+    lessons = make_lessons(column([1.5, 2.5]), MAKERS[kind](), id=column([7, 8]))
+    assert as_json(lessons) == [
+        {"readings": ROWS[0], "value": 1.5, "id": 7},
+        {"readings": ROWS[1], "value": 2.5, "id": 8},
+    ]
+
+
+def test_durations_and_times_of_day_are_seconds_and_dates_are_texts():
+    row = [
+        dt.timedelta(minutes=2),
+        np.timedelta64(10**9, "ns"),
+        dt.time(1, 0, 5),
+        dt.date(2027, 1, 2),
+    ]
+    assert as_json([*row, np.datetime64("NaT")]) == [120, 1, 3605, "2027-01-02", None]
+
+
+def test_an_index_of_times_is_the_time_of_each_row():
+    pandas = pytest.importorskip("pandas")
+    frame = pandas.DataFrame(ROWS, pandas.to_datetime(["2027-01-02T07:00", None]))
+    times = [lesson["readings"]["time"] for lesson in as_json(make_lessons(frame, None))]
+    assert times == ["2027-01-02T07:00:00", None]
+
+
+@pytest.mark.parametrize(
+    ("request_", "count", "sizes"),
+    [
+        ({"readings": {"a": 1}}, 2001, [1000, 1000, 1]),
+        ({"readings": {"a": 1}, "explain": True}, 17, [16, 1]),
+        ({"readings": {"a": "x" * (CALL_BYTES_MAX // 3)}}, 3, [2, 1]),
+    ],
+)
+def test_any_number_of_requests_is_split_at_the_limits_of_a_call(request_, count, sizes):
+    batches = [*map(json.loads, split_requests([request_] * count))]
+    assert batches == [[request_] * size for size in sizes]

@@ -1,0 +1,61 @@
+"""Objects and lists among the readings of a call."""
+
+import pytest
+
+from gossipfl.data.format import PLAIN
+from gossipfl.data.recipe import ColumnRule
+from gossipfl.data.schema import Schema
+from gossipfl.jobs.calls.lessons import all_readings, find_ignored, has_readings, read_lesson
+from gossipfl.jobs.calls.limits import READINGS_MAX, Refusal
+from gossipfl.jobs.calls.nested import flatten_row
+from gossipfl.jobs.calls.reading import Reader
+from gossipfl.jobs.calls.requests import read_question
+
+
+@pytest.mark.parametrize(
+    ("row", "readings", "left_out"),
+    [
+        ({"a": 1, "weather": {"wind": 2}}, {"a": 1, "weather.wind": 2}, []),
+        ({"phases": [230, 231]}, {"phases.1": 230, "phases.2": 231}, []),
+        ({"air": {"value": 68, "unit": "°F"}}, {"air [°F]": 68}, []),
+        ({"a": 1, "data": {"a": 2, "b": 3}}, {"a": 1, "b": 3}, ["a"]),
+        ({"oven": {"time": 90, "token": "abc"}}, {"oven.time": 90}, ["oven.token"]),
+        ({"a": 1, "rain": {"time": 1_800_000_000}, "b": []}, {"a": 1}, ["b", "rain.time"]),
+    ],
+)
+def test_each_part_is_a_reading_or_is_named(row, readings, left_out):
+    flat = flatten_row(row)
+    assert (flat.readings, [*flat.left_out]) == (readings, left_out)
+
+
+def test_a_large_object_takes_no_room_from_the_plain_readings():
+    plain = {f"a{number}": 1 for number in range(100)}
+    flat = flatten_row({"more": {f"b{number}": 2 for number in range(5000)}, **plain})
+    assert plain.items() <= flat.readings.items()
+    assert (len(flat.readings), flat.left_out) == (READINGS_MAX, ("*",))
+
+
+def test_an_object_stands_for_an_input_only_if_it_is_its_value():
+    schema = Schema(columns=["air", "b"], recipe=[ColumnRule(unit="°C"), ColumnRule()], target="y")
+
+    def read(air):
+        question = read_question({"readings": {"air": air, "b": 1}}, None)
+        return Reader(schema, PLAIN).read(question, None, 2e9).inputs
+
+    assert read({"value": 68, "unit": "°F"}) == pytest.approx([20, 1])
+    with pytest.raises(Refusal, match=r"readings\.air: must be a number"):
+        read([1, 2])
+
+
+def test_a_lesson_names_the_readings_that_it_loses():
+    row = {"y": 1, "a": 2, "gap": None, "time": 1.8e9, "note": "x" * 200, "huge": 1e99, "none": {}}
+    request = {"value": row, "id": 7}
+    assert has_readings(request, ["y"])
+    question, value = read_lesson(request, ["y"], None)
+    kept = all_readings(question, ["y"], PLAIN)
+    assert value == {"y": 1}
+    assert find_ignored(question, kept, ["y"], PLAIN) == ["note", "huge", "none"]
+
+
+def test_the_values_of_several_targets_are_no_row():
+    assert not has_readings({"value": {"y": 1, "z": 2}, "id": 7}, ["y", "z"])

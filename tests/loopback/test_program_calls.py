@@ -1,0 +1,61 @@
+"""Calls fit the program that makes them: its signals, its threads and its rows."""
+
+import signal
+from concurrent.futures import ThreadPoolExecutor
+from datetime import date, timedelta
+
+import pytest
+
+import gossipfl
+
+OFFLINE = {"listen": "127.0.0.1:0", "mdns": False}
+
+
+def room(number):
+    outdoor = number * 7 % 20
+    day = date(2026, 1, 1) + timedelta(number // 10)
+    return {"day": day, "weather": {"outdoor": outdoor}, "setpoint": 22 - outdoor / 4}
+
+
+@pytest.fixture(scope="module")
+def state(tmp_path_factory):
+    return tmp_path_factory.mktemp("program") / "node"
+
+
+@pytest.fixture(scope="module")
+def own(state):
+    with gossipfl.Node(state, target="setpoint", **OFFLINE) as node:
+        node.learn(map(room, range(60)), id=range(60))
+        node.ask(room(0))
+        yield node
+
+
+@pytest.fixture(params=["own", "other"])
+def node(request, own, state):
+    """The object that runs the node, and one that reaches it by its socket."""
+    return own if request.param == "own" else gossipfl.Node(state)
+
+
+def test_nested_rows_with_dates_and_ids_teach_and_any_number_is_answered(node):
+    assert node.learn([room(500)], id=[500]) == [{"id": 500, "rows": 1}]  # a new day is no new text
+    answers = node.ask(map(room, range(1100)))
+    wanted = [room(number)["setpoint"] for number in range(1100)]
+    assert [answer["value"] for answer in answers] == pytest.approx(wanted, abs=1)
+
+
+def test_calls_leave_the_wake_ups_of_signals_alone(node, monkeypatch):
+    taken = []
+    monkeypatch.setattr(signal, "set_wakeup_fd", lambda *given, **_: taken.append(given) or -1)
+    node.ask(room(1))
+    node.learn(room(1), id=1)
+    node.status()
+    node.model()
+    node.labels()
+    assert taken == []
+
+
+def test_more_threads_than_the_queue_holds_wait_their_turn(node, monkeypatch):
+    monkeypatch.setattr("gossipfl.jobs.calls.service.QUEUED_MAX", 4)
+    with ThreadPoolExecutor(40) as pool:
+        replies = [*pool.map(node.learn, map(room, range(80)))]
+    assert replies == [{"rows": 1}] * 80
