@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable
 from itertools import accumulate
-from typing import Literal
+from typing import Final, Literal
 
 import attrs
 
@@ -23,6 +23,7 @@ from gossipfl.errors import ConfigError, DataError
 
 CLASSES_MAX = 1000
 COLUMNS_MAX = 65_536
+_PLAIN_RULE: Final = ColumnRule()
 Anomalies = Literal["", "levels", "changes"]
 
 
@@ -296,7 +297,7 @@ class Schema:
     @property
     def rules(self) -> tuple[ColumnRule, ...]:
         """How each column becomes features."""
-        return self.recipe or (ColumnRule(),) * self.width
+        return self.recipe or (_PLAIN_RULE,) * self.width
 
     @property
     def named_rules(self) -> dict[str, ColumnRule]:

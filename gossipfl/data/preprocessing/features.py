@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Any, Final
 
 import attrs
 import numpy as np
@@ -358,7 +358,12 @@ def _clock(timeline: Timeline, rule: ColumnRule, given: FileFormat) -> Floats:
         )
     if timeline.utc:
         seconds = seconds + utc_offsets(seconds, given.zone)
-    period = PERIODS[rule.unit]
-    # Weeks begin on Monday. 1 January 1970 was a Thursday.
-    angle = 2 * np.pi * ((seconds + 3 * 86_400 * (rule.unit == "week")) % period) / period
+    angle = clock_angle(seconds, rule.unit)
     return np.stack([np.sin(angle), np.cos(angle)], 1).astype(np.float32)
+
+
+def clock_angle(seconds: Any, unit: str) -> Any:
+    """Of one local time or an array of them, within a "day", a "week" or a "year"."""
+    period = PERIODS[unit]
+    # Weeks begin on Monday. 1 January 1970 was a Thursday.
+    return 2 * np.pi * ((seconds + 3 * 86_400 * (unit == "week")) % period) / period

@@ -9,17 +9,16 @@ import numpy as np
 from gossipfl.common.arrays import Floats
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import FLAGS, Names, is_missing, name_key
-from gossipfl.data.cleaning.codes import CODES
-from gossipfl.data.cleaning.measures import change_to, with_units
+from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import (
     MOMENT,
-    SOURCE,
     Row,
     own_inputs,
     rows_needed,
     table_of,
 )
+from gossipfl.data.preprocessing.plain_rows import Lane, PlainRows, make_lane
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.results.matching import Cell
@@ -41,7 +40,6 @@ UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
 RENAMED: Final = (
     "If they have new names, set `columns` for the node. For other readings, give it a new `state`"
 )
-_CODES: Final = frozenset(CODES)
 
 
 class Example(NamedTuple):
@@ -57,18 +55,10 @@ class Example(NamedTuple):
     ignored: list[str]
 
 
-class _Lane(NamedTuple):
-    """One input column.  key: its name in requests.  factor, shift: to the model's unit."""
-
-    key: str
-    rule: ColumnRule
-    factor: float
-    shift: float
-
-
 class _Plan(NamedTuple):
-    lanes: list[_Lane]
+    lanes: list[Lane]
     ignored: list[str]
+    plain: PlainRows
 
 
 class Reader:
@@ -87,13 +77,12 @@ class Reader:
         self._plans: dict[tuple[str, ...], _Plan] = {}
         has_clock = any(rule.kind == "clock" for rule in schema.rules)
         self._needs_times = has_clock or bool(given.known.steps)
-        self._is_plain = self.rows_needed == 1 and not (self._needs_times or given.missing)
 
     def read(self, question: Question, scale: Scale | None, now_s: float) -> Example:
         """scale: `UsableModel.row_scale`. Raises Refusal."""
         rows, plan = self._check(question, now_s)
-        if self._is_plain and (inputs := self._convert(rows[0], plan)) is not None:
-            return Example(rows, inputs, [], plan.ignored)
+        if inputs := plan.plain.convert(rows[0]):
+            return Example(rows, np.array(inputs, np.float32), [], plan.ignored)
         return self._read_as_file(rows, plan, scale)
 
     def check(self, question: Question, now_s: float) -> list[Row]:
@@ -135,25 +124,6 @@ class Reader:
         key = time_key(row)
         return None if key is None or key in self.inputs else read_time(row, key, self.zone)
 
-    def _convert(self, row: Row, plan: _Plan) -> Floats | None:
-        """A shortcut for a complete row of ordinary readings. None for all others."""
-        if len(plan.lanes) < len(self.schema.row_columns):
-            return None
-        inputs: list[float] = []
-        for key, rule, factor, shift in plan.lanes:
-            cell = row[key]
-            if cell in rule.values:
-                inputs += [cell == value for value in rule.values]
-            elif rule.values or not isinstance(cell, float) or cell in _CODES:
-                return None
-            elif rule.kind == "flag":
-                inputs.append(cell != 0)
-            else:
-                inputs.append(cell * factor + shift - rule.offset)
-            if rule.marked:
-                inputs.append(0.0)
-        return np.array(inputs, np.float32)
-
     def _read_as_file(self, rows: list[Row], plan: _Plan, scale: Scale | None) -> Example:
         try:
             read = self._builder.inputs(table_of(rows, self.inputs), self.given, scale)
@@ -177,18 +147,20 @@ class Reader:
         if (plan := self._plans.get(keys)) is not None:
             return plan
         written = Names(key for key in keys if len(key) <= TEXT_MAX or key in self.inputs)
-        lanes = []
+        lanes = {}
         for name, rule in self.schema.named_rules.items():
             own = self.own_names.get(name, name)
             key = written.find(own) if own in self.inputs else None
             if key is not None and (key == own or key not in self.inputs):
-                lanes.append(_Lane(key, rule, *self.change_of(key, name)))
-        used: set[str | None] = {lane.key for lane in lanes}
+                lanes[name] = Lane(key, rule, *self.change_of(key, name))
+        used: set[str | None] = {lane.key for lane in lanes.values()}
         if self._needs_times:
             used.add(time_key(dict.fromkeys(keys)))
         if len(self._plans) >= PLANS_MAX:
             self._plans = {}
-        plan = self._plans[keys] = _Plan(lanes, [key for key in keys if key not in used])
+        ignored = [key for key in keys if key not in used]
+        plain = PlainRows(self.schema, self.given, lanes)
+        plan = self._plans[keys] = _Plan([*lanes.values()], ignored, plain)
         return plan
 
     def unit_of(self, name: str) -> str:
@@ -201,19 +173,17 @@ class Reader:
 
     def change_of(self, key: str, name: str) -> tuple[float, float]:
         """Factor and shift from a reading with this key to the cluster's column. Raises Refusal."""
-        rule = self.schema.named_rules[name]
-        if rule.kind != "number":
-            return 1.0, 0.0
-        (column,) = with_units([number_column(key, np.zeros(1))], self.given)
         try:
-            return change_to(column, name, rule.unit, self.given, SOURCE)[0]
+            return make_lane(key, name, self.schema.named_rules[name], self.given)[2:]
         except DataError as error:
             raise Refusal(f"readings.{key}", str(error), UNFIT) from None
 
 
-def _cell(row: Document, lane: _Lane) -> Cell:
+def _cell(row: Document, lane: Lane) -> Cell:
     """A number, the text of a category, or None. Raises Refusal."""
     value = row.get(lane.key)
+    if type(value) is float and abs(value) <= NUMBER_MAX:
+        return value
     rule = lane.rule
     if isinstance(value, str) and len(value) <= TEXT_MAX:
         if value not in rule.values and is_missing(value):
@@ -228,7 +198,7 @@ def _cell(row: Document, lane: _Lane) -> Cell:
     raise _refuse_cell(lane)
 
 
-def _refuse_cell(lane: _Lane) -> Refusal:
+def _refuse_cell(lane: Lane) -> Refusal:
     wanted = {"category": "a short text", "flag": "true or false"}.get(lane.rule.kind, "a number")
     return Refusal(f"readings.{lane.key}", f"must be {wanted}, or null if it is missing", UNFIT)
 

@@ -33,6 +33,10 @@ REQUEST_S: Final = 20.0
 SEND_S: Final = 20.0
 # Seconds for the rest of a request that was refused.
 LINGER_S: Final = 1.0
+# Heads of calls that a connection remembers, and the size of each. Their lengths differ.
+HEADS_MAX: Final = 32
+REPEATED_BYTES_MAX: Final = 1024
+_HEAD_END: Final = b"\r\n\r\n"
 _READ_BYTES: Final = 16384
 _GONE: Final = (trio.BrokenResourceError, trio.ClosedResourceError)
 # No other site may show, read or guess the type of what is sent. Home Assistant shows the page in a
@@ -73,6 +77,9 @@ class Connection:
         self._refuse = refuse
         self._handler = handler
         self._http = _new_parser()
+        self._unparsed = b""
+        # A program repeats the head of its calls. To parse that takes longer than a prediction.
+        self._accepted: dict[bytes, Request] = {}
         self.waits_since_s: float | None = trio.current_time()
         self.answered: Request | None = None
 
@@ -80,7 +87,7 @@ class Connection:
         """Until the browser closes the connection, breaks the protocol or is too slow."""
         try:
             while await self._answer_one():
-                self._http = _new_parser(self._http.trailing_data[0])
+                pass
         except* (*_GONE, trio.TooSlowError):  # `except*`, because of the nursery of streams
             pass
 
@@ -116,6 +123,36 @@ class Connection:
         return bool(self._http.our_state is self._http.their_state is h11.DONE)
 
     async def _receive(self, patience: trio.CancelScope) -> Request | None:
+        received = self._unparsed or await self._read()
+        head, end, rest = received.partition(_HEAD_END)
+        if end and head in self._accepted:
+            return await self._receive_body(self._accepted[head], rest, patience)
+        self._http = _new_parser()
+        self._http.receive_data(received)
+        request = await self._parse_request(patience)
+        self._unparsed = self._http.trailing_data[0]
+        if end and request and self._http.their_state is h11.DONE and _can_repeat(head, request):
+            if len(self._accepted) >= HEADS_MAX:
+                self._accepted.clear()
+            self._accepted[head] = evolve(request, body=b"")
+        return request
+
+    async def _receive_body(
+        self, known: Request, received: bytes, patience: trio.CancelScope
+    ) -> Request | None:
+        """After a head that h11 and `refuse` have accepted on this connection, byte for byte."""
+        self.waits_since_s = None
+        length = int(known.headers["content-length"])
+        body = bytearray(received)
+        while len(body) < length:
+            patience.deadline = trio.current_time() + REQUEST_S
+            if not (part := await self._read()):
+                return None
+            body += part
+        self._unparsed = bytes(body[length:])
+        return Request(known.method, known.path, known.query, known.headers, bytes(body[:length]))
+
+    async def _parse_request(self, patience: trio.CancelScope) -> Request | None:
         head = await self._next_event()
         if not isinstance(head, h11.Request):
             return None  # the browser has closed the connection
@@ -136,8 +173,11 @@ class Connection:
         while (event := self._http.next_event()) is h11.NEED_DATA:
             if self._http.they_are_waiting_for_100_continue:
                 await self._send(h11.InformationalResponse(status_code=100, headers=[]))
-            self._http.receive_data(bytes(await self._stream.receive_some(_READ_BYTES)))
+            self._http.receive_data(await self._read())
         return event
+
+    async def _read(self) -> bytes:
+        return bytes(await self._stream.receive_some(_READ_BYTES))
 
     async def _respond(self, answer: Response, *, has_body: bool = True) -> None:
         head = _head(answer, ("Content-Length", str(len(answer.body))))
@@ -178,12 +218,18 @@ class Connection:
             raise trio.TooSlowError
 
 
-def _new_parser(received: bytes = b"") -> h11.Connection:
+def _new_parser() -> h11.Connection:
     """Each request has its own, since most answers do not pass through it."""
-    parser = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_BYTES_MAX)
-    if received:  # no bytes would mean the end of the connection
-        parser.receive_data(received)
-    return parser
+    return h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_BYTES_MAX)
+
+
+def _can_repeat(head: bytes, request: Request) -> bool:
+    """Whether it is a call, and the head alone says where it ends."""
+    headers = request.headers
+    # h11 can also end a head at bare line feeds.
+    has_usual_lines = len(head) <= REPEATED_BYTES_MAX and head.count(b"\n") == head.count(b"\r\n")
+    has_length = "content-length" in headers and "transfer-encoding" not in headers
+    return request.path in CALLS and has_usual_lines and has_length and "expect" not in headers
 
 
 def _head(answer: Response | Stream, *more: tuple[str, str]) -> h11.Response:

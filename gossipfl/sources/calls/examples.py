@@ -1,10 +1,14 @@
 """Makes the training examples of lessons, and finds those that have to wait for a definition."""
 
 from collections.abc import Sequence
-from typing import Final
+from contextlib import suppress
+from functools import lru_cache
+from itertools import compress
+from typing import Final, NamedTuple
 
 import numpy as np
 
+from gossipfl.common.arrays import Floats
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
@@ -21,17 +25,20 @@ from gossipfl.data.preprocessing.named_rows import (
     rows_needed,
     table_of,
 )
+from gossipfl.data.preprocessing.plain_rows import PlainRows, make_lane
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.results.matching import Key, Result, with_results
 from gossipfl.data.sampling.origin import Arrival, arrival_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
-from gossipfl.errors import NoKnownClass
+from gossipfl.errors import DataError, NoKnownClass
 from gossipfl.sources.calls.spelling import format_of_readings, format_of_values, has_own_names
 from gossipfl.sources.source import Source
 from gossipfl.sources.taught import Lack
 from gossipfl.tasks.registry import task_of
 
+# Sets of names whose meaning is remembered.
+FORMS_MAX: Final = 16
 _ADDED: Final = (
     f"The cluster adds one that {CLASS_ROWS_MIN} lessons have. Under a protection, only "
     "`gossipfl cluster define --categories` does"
@@ -66,43 +73,87 @@ class LessonGroups:
         return MOMENT in row, lesson.spellings
 
 
-def join_lessons(
-    lessons: Sequence[Result], source: Source, today: FileFormat
-) -> tuple[Arrival | None, dict[Key, Lack]]:
-    """The usable ones are the fresh examples. See `LessonGroups`. Raises DataError."""
-    schema = source.schema
-    builder = task_of(schema).builder
-    given = format_of_readings(lessons[0], today)
-    rules = own_inputs(schema, given)
-    written = Names(set[str]().union(*(lesson.readings[-1] for lesson in lessons)))
-    keys = [*filter(None, map(written.find, rules))]
-    least = rows_needed(schema), readings_needed(schema)
-    incomplete = (lesson for lesson in lessons if not _is_complete(lesson, keys, *least))
-    waiting = {lesson.key: _lacking_readings(lesson, [*rules]) for lesson in incomplete}
-    lessons = [lesson for lesson in lessons if lesson.key not in waiting]
-    if not lessons:
-        return None, waiting
-    rows = _rows_of(lessons, schema)
-    inputs = builder.inputs(table_of(rows, rules), given, None)
-    places = np.arange(len(lessons))
-    of_values, names = format_of_values(lessons[0], today, source.written_targets)
-    table = with_results(Table(source=SOURCE, columns=(), lines=places), names, lessons, places)
-    table = table.replaced(with_units(table.columns, of_values))
-    try:
-        targets, is_known, _ = builder.targets(table, of_values)
-    except NoKnownClass:
-        return None, waiting | {lesson.key: _unknown_value(lesson, schema) for lesson in lessons}
-    # A new text would teach the inputs that stand for any text.
-    for name, flags in find_unknown_texts(inputs.values, schema, inputs.gaps).items():
-        lack = Lack(f"{given.own([name], schema)[0]} has a new text. {_ADDED}")
-        waiting |= {lessons[place].key: lack for place in places[flags[-len(lessons) :]]}
-    for place in places[~is_known]:
-        waiting[lessons[place].key] = _unknown_value(lessons[place], schema)
-    is_usable = np.array([lesson.key not in waiting for lesson in lessons])
-    dataset = as_dataset(table, schema, inputs.values[-len(lessons) :], targets, ())
-    times = np.array([lesson.since_s for lesson in lessons])
-    timeline = Timeline(table, times, True, np.zeros(1, np.int64))
-    return arrival_of(Examples(dataset, timeline, places), WHOLE_ROWS, is_usable), waiting
+class _Form(NamedTuple):
+    """What the names and spellings of a lesson mean.  targets: as they are written."""
+
+    plain: PlainRows
+    of_values: FileFormat
+    targets: Sequence[str]
+
+
+class LessonExamples:
+    """Those of a source, while it has one format."""
+
+    def __init__(self, source: Source, today: FileFormat) -> None:
+        self.today = today
+        self._schema = source.schema
+        self._builder = task_of(source.schema).builder
+        self._targets = source.written_targets
+        self._find_form = lru_cache(FORMS_MAX)(self._read_form)
+
+    def _read_form(self, keys: tuple[str, ...], spellings: tuple[str, ...]) -> _Form:
+        schema = self._schema
+        lesson = Result(0, 0, (), 0, readings=(dict.fromkeys(keys),), spellings=spellings)
+        given = format_of_readings(lesson, self.today)
+        own = given.own_names(schema)
+        find = Names(keys).find
+        lanes = {}
+        for name, rule in schema.named_rules.items():
+            if key := find(own.get(name, name)):
+                with suppress(DataError):  # the table reports its unit, if it has a reading
+                    lanes[name] = make_lane(key, name, rule, given)
+        of_values = format_of_values(lesson, self.today, self._targets)
+        return _Form(PlainRows(schema, given, lanes), *of_values)
+
+    def join(self, lessons: Sequence[Result]) -> tuple[Arrival | None, dict[Key, Lack]]:
+        """The usable ones are the fresh examples. See `LessonGroups`. Raises DataError."""
+        readings = lessons[0].readings[-1]
+        form = self._find_form(tuple(readings), lessons[0].spellings)
+        plain = len(lessons) == 1 and form.plain.convert({MOMENT: lessons[0].since_s, **readings})
+        if plain:
+            return self._add_targets(lessons, np.array([plain], np.float32), form, {})
+        return self._join_as_table(lessons, form)
+
+    def _join_as_table(
+        self, lessons: Sequence[Result], form: _Form
+    ) -> tuple[Arrival | None, dict[Key, Lack]]:
+        schema = self._schema
+        given = format_of_readings(lessons[0], self.today)
+        rules = own_inputs(schema, given)
+        written = Names(set[str]().union(*(lesson.readings[-1] for lesson in lessons)))
+        keys = [*filter(None, map(written.find, rules))]
+        least = rows_needed(schema), readings_needed(schema)
+        incomplete = (lesson for lesson in lessons if not _is_complete(lesson, keys, *least))
+        waiting = {lesson.key: _lacking_readings(lesson, [*rules]) for lesson in incomplete}
+        lessons = [lesson for lesson in lessons if lesson.key not in waiting]
+        if not lessons:
+            return None, waiting
+        inputs = self._builder.inputs(table_of(_rows_of(lessons, schema), rules), given, None)
+        # A new text would teach the inputs that stand for any text.
+        for name, flags in find_unknown_texts(inputs.values, schema, inputs.gaps).items():
+            lack = Lack(f"{given.own([name], schema)[0]} has a new text. {_ADDED}")
+            waiting |= {lesson.key: lack for lesson in compress(lessons, flags[-len(lessons) :])}
+        return self._add_targets(lessons, inputs.values[-len(lessons) :], form, waiting)
+
+    def _add_targets(
+        self, lessons: Sequence[Result], inputs: Floats, form: _Form, waiting: dict[Key, Lack]
+    ) -> tuple[Arrival | None, dict[Key, Lack]]:
+        schema = self._schema
+        places = np.arange(len(lessons))
+        table = Table(source=SOURCE, columns=(), lines=places)
+        table = with_results(table, form.targets, lessons, places)
+        table = table.replaced(with_units(table.columns, form.of_values))
+        try:
+            targets, is_known, _ = self._builder.targets(table, form.of_values)
+        except NoKnownClass:
+            return None, waiting | {x.key: _unknown_value(x, schema) for x in lessons}
+        for lesson in compress(lessons, ~is_known):
+            waiting[lesson.key] = _unknown_value(lesson, schema)
+        is_usable = np.array([lesson.key not in waiting for lesson in lessons])
+        dataset = as_dataset(table, schema, inputs, targets, ())
+        times = np.array([lesson.since_s for lesson in lessons])
+        timeline = Timeline(table, times, True, np.zeros(1, np.int64))
+        return arrival_of(Examples(dataset, timeline, places), WHOLE_ROWS, is_usable), waiting
 
 
 def _is_complete(lesson: Result, keys: Sequence[str], rows: int, readings: float) -> bool:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
+from functools import cached_property
 from pathlib import Path
 from typing import ClassVar
 
@@ -46,12 +47,12 @@ class CallSource(Source):
     def follow_format(self, given: FileFormat) -> None:
         self.format = FileFormat(time_zone=given.time_zone, known=given.known)
 
-    @property
+    @cached_property
     def own_targets(self) -> tuple[str, ...]:
         own = self._given.own_names(self.schema)
         return tuple(own.get(name) or name for name in self.schema.target)
 
-    @property
+    @cached_property
     def own_format(self) -> FileFormat:
         return evolve(self._given, columns=tuple(self._given.own_names(self.schema).items()))
 

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
@@ -35,7 +35,7 @@ from gossipfl.data.sources import load
 from gossipfl.data.store.ends import Ends
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
-from gossipfl.sources.calls.examples import LessonGroups, join_lessons
+from gossipfl.sources.calls.examples import LessonExamples, LessonGroups
 from gossipfl.sources.results.store import Overflow
 from gossipfl.sources.source import Source
 from gossipfl.sources.taught import Lack
@@ -84,6 +84,7 @@ class Joiner:
         self._schema = source.schema
         self._builder = task_of(source.schema).builder
         self._ends = Ends()
+        self._lessons: LessonExamples | None = None
         self._spans: dict[Path, tuple[Stamp, float, float]] = {}
 
     def logs(self) -> dict[Path, Stamp]:
@@ -105,13 +106,11 @@ class Joiner:
         if not lessons:
             return joined
         given = self._source.own_format
-        group_of = LessonGroups(self._schema, given).of
-        groups: dict[object, list[Result]] = {}
-        for lesson in lessons:
-            groups.setdefault(group_of(lesson), []).append(lesson)
-        for group in groups.values():
+        if self._lessons is None or self._lessons.today != given:
+            self._lessons = LessonExamples(self._source, given)
+        for group in self._group(lessons, given):
             try:
-                examples, waiting = join_lessons(group, self._source, given)
+                examples, waiting = self._lessons.join(group)
             except DataError as error:
                 joined.unfit |= {lesson.key: str(error) for lesson in group}
                 continue
@@ -123,6 +122,15 @@ class Joiner:
             joined.rows.update(lesson.key for lesson in group)
             joined.waiting |= waiting
         return joined
+
+    def _group(self, lessons: Sequence[Result], given: FileFormat) -> Iterable[Sequence[Result]]:
+        if len(lessons) == 1:
+            return [lessons]
+        group_of = LessonGroups(self._schema, given).of
+        groups: dict[object, list[Result]] = {}
+        for lesson in lessons:
+            groups.setdefault(group_of(lesson), []).append(lesson)
+        return groups.values()
 
     def join_timed(self, changed: Sequence[Result], find_present: FindPresent) -> Joined:
         """The examples of the rows that changed results are for, or were for. It blocks."""
@@ -244,4 +252,5 @@ def _arrival(arrival: Arrival) -> Arrival | None:
     assert origin is not None
     assert origin.keys is not None
     keys = mixed(origin.keys ^ _SALT)
-    return evolve(arrival, origin=evolve(origin, keys=keys, start=int(keys[0]) >> 32)).fresh()
+    salted = evolve(arrival, origin=evolve(origin, keys=keys, start=int(keys[0]) >> 32))
+    return salted if origin.fresh.all() else salted.fresh()

@@ -1,11 +1,11 @@
 """Stores the lessons of one machine, and makes them training rows. None stays in memory."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 import numpy as np
 
-from gossipfl.data.results.matching import Result
+from gossipfl.data.results.matching import Key, Result
 from gossipfl.sources.calls.spelling import has_other_units
 from gossipfl.sources.results.joining import Joined, Joiner
 from gossipfl.sources.results.store import ResultStore
@@ -51,15 +51,8 @@ class Lessons:
         """Store those that can teach, now or with a later definition."""
         stored = self._store.find(lesson.key for lesson in lessons)
         joined = self._joiner.join_lessons([x for x in lessons if x.key not in stored])
-        repeated = [lesson for lesson in lessons if lesson.key in stored]
-        same = {
-            x.key for x in repeated if x._replace(given_s=stored[x.key].given_s) == stored[x.key]
-        }
-        corrected = [lesson for lesson in repeated if lesson.key not in same]
-        joined.extend(self._joiner.join_lessons(corrected, are_new=False))
-        unchanged = self._joiner.join_lessons([stored[key] for key in same])
-        unchanged.additions.clear()
-        joined.extend(unchanged)
+        if stored:
+            joined.extend(self._join_repeated([x for x in lessons if x.key in stored], stored))
         kept = [lesson for lesson in lessons if joined.rows[lesson.key]]
         if not kept:
             return joined
@@ -70,6 +63,16 @@ class Lessons:
             joined.overflows.append(overflow)
             taught.note_waiting(overflow.keys, {})
         self._source.note_lessons(kept, self._store.read_parts)
+        return joined
+
+    def _join_repeated(self, lessons: Sequence[Result], stored: Mapping[Key, Result]) -> Joined:
+        same = {
+            x.key for x in lessons if x._replace(given_s=stored[x.key].given_s) == stored[x.key]
+        }
+        joined = self._joiner.join_lessons([x for x in lessons if x.key not in same], are_new=False)
+        unchanged = self._joiner.join_lessons([stored[key] for key in same])
+        unchanged.additions.clear()
+        joined.extend(unchanged)
         return joined
 
     def withdraw(self, lessons: Sequence[Result]) -> Joined:

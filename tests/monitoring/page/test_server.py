@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 import trio
-from trio.testing import MockClock, memory_stream_pair
+from trio.testing import MockClock, memory_stream_pair, wait_all_tasks_blocked
 
 from gossipfl.cluster.trained import TRAINED_BYTES_MAX
 from gossipfl.common.systems.connections import user_of
@@ -224,6 +224,28 @@ async def test_one_connection_carries_several_requests() -> None:
     last = b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
     async with serving(ROUTES) as (_, port):
         assert (await exchange(port, one + one + last)).count(b"200") == 3
+
+
+@pytest.mark.parametrize("part_bytes", [1, 7, 64, 10_000])
+async def test_calls_that_repeat_their_head_get_their_own_bodies(part_bytes: int) -> None:
+    head = b"POST /learn HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\n"
+    bodies = [b"1111", b"2222", b"\r\n\r\n", b"4444"]
+    other = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
+    sent = b"".join(head + body for body in bodies) + other + head + b"5555" + head + b"66"
+    received = []
+
+    async def note(request: Request) -> Response:
+        received.append(request.body)
+        return Response()
+
+    near, far = memory_stream_pair()
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(Connection(far, accept, note).run)
+        for start in range(0, len(sent), part_bytes):
+            await near.send_all(sent[start : start + part_bytes])
+            await wait_all_tasks_blocked()
+        await near.send_eof()
+    assert received == [*bodies, b"", b"5555"]
 
 
 async def test_a_slow_request_is_ended(mock_clock: MockClock) -> None:

@@ -1,0 +1,80 @@
+"""The inputs of one complete row of ordinary readings, without a table.
+
+A table of one row takes a hundred times as long. `make_features` gives the same inputs.
+"""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from gossipfl.common.local_time import local_time
+from gossipfl.data.cells.numbers import OFFSET_MIN
+from gossipfl.data.cleaning.codes import CODES
+from gossipfl.data.cleaning.measures import change_to, with_units
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.features import clock_angle
+from gossipfl.data.preprocessing.named_rows import MOMENT, SOURCE, Row, rows_needed
+from gossipfl.data.recipe import ColumnRule
+from gossipfl.data.schema import Schema
+from gossipfl.data.table import number_column
+
+_CODES: Final = frozenset(CODES)
+
+
+class Lane(NamedTuple):
+    """One input column.  key: its name in rows.  factor, shift: to the model's unit."""
+
+    key: str
+    rule: ColumnRule
+    factor: float = 1.0
+    shift: float = 0.0
+
+
+def make_lane(key: str, name: str, rule: ColumnRule, given: FileFormat) -> Lane:
+    """name: the cluster's. Raises DataError if the key has a unit of another quantity."""
+    if rule.kind != "number":
+        return Lane(key, rule)
+    (column,) = with_units([number_column(key, np.zeros(1))], given)
+    return Lane(key, rule, *change_to(column, name, rule.unit, given, SOURCE)[0])
+
+
+class PlainRows:
+    """Converts the rows that have one set of keys."""
+
+    def __init__(self, schema: Schema, given: FileFormat, lanes: Mapping[str, Lane]) -> None:
+        """lanes: those that the rows have, by the cluster's names."""
+        self._zone = given.zone
+        self._lanes: Sequence[Lane] = ()
+        rules = schema.named_rules
+        clocks = {name: Lane(MOMENT, rule) for name, rule in rules.items() if rule.kind == "clock"}
+        found = {**lanes, **clocks}
+        is_plain = rows_needed(schema) == 1 and not (given.known.steps or given.missing)
+        if is_plain and schema.has_readings_as_inputs and found.keys() == rules.keys():
+            self._lanes = [found[name] for name in rules]
+
+    def convert(self, row: Row) -> list[float] | None:
+        """None for a row that needs a table, such as one with a gap, a code or a new text."""
+        inputs: list[float] = []
+        for key, rule, factor, shift in self._lanes:
+            cell = row[key]
+            if cell in rule.values:
+                inputs += [cell == value for value in rule.values]
+            elif rule.values or not isinstance(cell, float) or cell in _CODES:
+                return None
+            elif rule.kind == "clock":
+                inputs += self._read_clock(cell, rule.unit)
+            elif rule.kind == "flag":
+                inputs.append(cell != 0)
+            else:  # rounded as in a table, since private clusters recognise a row by its bits
+                number = float(np.float32(cell)) if abs(cell) <= OFFSET_MIN else cell
+                inputs.append(number * factor + shift - rule.offset)
+            if rule.marked:
+                inputs.append(0.0)
+        return inputs or None
+
+    def _read_clock(self, time_s: float, period: str) -> tuple[float, float]:
+        offset = local_time(time_s, self._zone).utcoffset()
+        angle = clock_angle(time_s + (offset.total_seconds() if offset else 0.0), period)
+        return math.sin(angle), math.cos(angle)
