@@ -1,10 +1,12 @@
 """Measures the calls `predict` and `learn` on real nodes.
 
 late     the error with labels that come six hours late, divided by that with them in the file
+cost     processor time of one `ask` and one `learn` in Python, beside river's adaptive forest
 speed    single requests a second over HTTP while the node trains, beside FastAPI
 memory   what a node that is never asked needs more than before it had the calls
 lessons  the error after 30, 300 and 3,000 lessons, divided by that with the same rows in a file
 stream   the error of each next row on three devices that begin without rows, beside river
+habits   how much of a lasting change in a part of its conditions a node follows, beside river
 store    memory, restart and the cost of one `learn` with 100,000 lessons, or results for times
 """
 
@@ -14,13 +16,18 @@ from functools import partial
 from pathlib import Path
 
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, measure_part
-from scripts.bench.subjects.calls import late, lessons, memory, speed, store, stream
+from scripts.bench.subjects.calls import cost, habits, late, lessons, memory, speed, store, stream
 from scripts.bench.subjects.calls.taught import Log, read_logs
 from scripts.bench.subjects.fleets.sources import FLEETS, data_of
 from tests.equipment.dryer import write_log
 
 PARTS = {"late": late.measure, "speed": speed.measure, "memory": memory.measure}
-PARTS_OF_FLEETS = {"lessons": lessons.measure, "stream": stream.measure}
+PARTS_OF_FLEETS = {
+    "lessons": lessons.measure,
+    "stream": stream.measure,
+    "habits": habits.measure,
+    "cost": cost.measure,
+}
 TAUGHT_FLEETS = "turbines", "heating", "air"
 
 
@@ -65,7 +72,7 @@ def main() -> None:
         action="append",
         type=Path,
         metavar="FOLDER",
-        help="another fleet for lessons and stream, as fleets/marked.py describes it; repeatable",
+        help="another fleet for the parts without files, as in fleets/marked.py; repeatable",
     )
     asked = parser.parse_args()
     figures = Figures()

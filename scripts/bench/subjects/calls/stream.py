@@ -2,67 +2,90 @@
 
 Each device is asked for a row, and then taught it. Where a node has no answer yet, the mean of the
 device's earlier values counts. The first row has none, and is not judged.
+
+next   the error of all these answers
+early  that of the first rows
+later  that for the row which comes some rows later, and is asked at the same moment. It shows
+       whether a quick learner has lost its memory.
 """
 
-import json
-import subprocess
 from collections.abc import Mapping, Sequence
 from functools import partial
-from pathlib import Path
-from statistics import geometric_mean
 from typing import Final
 
 import numpy as np
 import trio
 
 from gossipfl.common.arrays import Exact
-from scripts.bench.common.environments import environment
 from scripts.bench.common.figures import Figures, small
+from scripts.bench.subjects.calls.rivers import Step, run_river
 from scripts.bench.subjects.calls.taught import Log, add_node, ask, simulate, teach
 from tests.simulation.drafted import Drafted
 
-ROWS: Final = small(300, 15)
-ROUNDS_BETWEEN: Final = 2
+ROWS: Final = small(240, 16)
+EARLY: Final = 30
+AHEAD: Final = 12
+PAUSE_S: Final = small(4, 1)
+TARGETS: Final = {"next": 0.80, "early": 0.95, "later": 0.88}
 
 
-async def _answers_of_nodes(logs: Sequence[Log], cluster: Drafted) -> Exact:
-    """f64[devices, ROWS]"""
-    nodes = [add_node(cluster, log.target) for log in logs]
-    answers = np.empty((len(logs), ROWS))
+def _story_of(log: Log) -> list[Step]:
+    """The first row is taught without a question."""
+    last = len(log.truth) - 1
+    story = [Step(log.part(0, 0), log.part(0, 1))]
+    for row in range(1, last + 1):
+        questions = log.take(np.array([row, min(row + AHEAD, last)]))
+        story.append(Step(questions, log.part(row, row + 1)))
+    return story
+
+
+async def _answers_of_nodes(stories: Sequence[Sequence[Step]], cluster: Drafted) -> list[Exact]:
+    """For each device, f64[rows - 1, 2]."""
+    nodes = [add_node(cluster, story[0].lessons.target) for story in stories]
+    answers: list[list[Exact]] = [[] for _ in nodes]
     async with cluster.open():
-        for row in range(ROWS):
-            for node, log, own in zip(nodes, logs, answers, strict=True):
-                (own[row],) = await ask(node, log.part(row, row + 1))
-                await teach(node, log.part(row, row + 1))
-            await trio.sleep(ROUNDS_BETWEEN)
-    return answers
+        for steps in zip(*stories, strict=True):
+            for node, step, own in zip(nodes, steps, answers, strict=True):
+                own.append(await ask(node, step.questions))
+                await teach(node, step.lessons)
+            await trio.sleep(PAUSE_S)
+    return [np.array(own[1:]) for own in answers]
 
 
-def _answers_of_river(python: Path, logs: Sequence[Log]) -> dict[str, Exact]:
-    streams = json.dumps([[log.named_readings(), log.truth.tolist()] for log in logs])
-    program = Path(__file__).with_name("stream_rivals.py")
-    answers = json.loads(subprocess.check_output([python, program], input=streams.encode()))
-    return {name: np.array(own) for name, own in answers.items()}
+def _errors_of_device(log: Log, answers: Exact) -> list[float]:
+    rows = len(log.truth)
+    earlier_means = log.truth.cumsum()[:-1] / np.arange(1, rows)
+    now, ahead = np.where(np.isnan(answers.T), earlier_means, answers.T)
+    return [
+        log.part(1, rows).error(now),
+        log.part(1, EARLY).error(now[: EARLY - 1]),
+        log.part(1 + AHEAD, rows).error(ahead[:-AHEAD]),
+    ]
 
 
-def _error(log: Log, answers: Exact) -> float:
-    earlier_means = log.truth.cumsum()[:-1] / np.arange(1, ROWS)
-    return log.part(1, ROWS).error(np.where(np.isnan(answers[1:]), earlier_means, answers[1:]))
+def _errors(logs: Sequence[Log], answers: Sequence[Exact]) -> Exact:
+    """f64[3] in the order of TARGETS, as geometric means of the devices."""
+    return np.asarray(np.exp(np.log([*map(_errors_of_device, logs, answers)]).mean(0)))
 
 
 def measure(figures: Figures, fleets: Mapping[str, Sequence[Log]]) -> None:
-    python = environment("river", "river==0.26.1")
     ratios = []
     for fleet, whole in fleets.items():
-        logs = [log.part(0, ROWS) for log in whole]
-        answers = {"nodes": simulate(partial(_answers_of_nodes, logs))}
-        figures.note(f"stream-{fleet}-unanswered", [*np.isnan(answers["nodes"]).sum(1)], "rows")
-        if python is not None:
-            answers |= _answers_of_river(python, logs)
-        errors = {name: geometric_mean(map(_error, logs, own)) for name, own in answers.items()}
-        for name, error in errors.items():
-            figures.note(f"stream-{fleet}-{name}", [error], "RMSE")
-        if python is not None:
-            ratios.append(errors["nodes"] / min(errors["linear"], errors["forest"]))
+        rows = min(ROWS, *(len(log.truth) for log in whole))
+        logs = [log.spread(rows) for log in whole]
+        stories = [*map(_story_of, logs)]
+        errors = _errors(logs, simulate(partial(_answers_of_nodes, stories)))
+        rivals = [
+            _errors(logs, [np.array(outcome.answers[1:]) for outcome in outcomes])
+            for outcomes in run_river(stories).values()
+        ]
+        figures.note(f"stream-{fleet}-error", errors[:1].tolist(), "RMSE")
+        if rivals:
+            ratios.append(errors / np.min(rivals, 0))
+            for name, ratio in zip(TARGETS, ratios[-1], strict=True):
+                figures.note(f"stream-{fleet}-{name}", [ratio], "x")
     if ratios:
-        figures.note("stream-beside-river", [geometric_mean(ratios)], "x")
+        for (name, target), ratio in zip(
+            TARGETS.items(), np.exp(np.log(ratios).mean(0)), strict=True
+        ):
+            figures.add(f"stream-{name}", ratio, "x", "<=", target)

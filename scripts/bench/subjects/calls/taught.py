@@ -11,7 +11,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Indices
 from gossipfl.config import NodeConfig
 from gossipfl.sources.calls.places import with_calls
 from scripts.bench.common.figures import progress
@@ -32,6 +32,14 @@ class Log(NamedTuple):
 
     def part(self, first: int, end: int) -> "Log":
         return self._replace(readings=self.readings[first:end], truth=self.truth[first:end])
+
+    def take(self, rows: Indices) -> "Log":
+        return self._replace(readings=self.readings[rows], truth=self.truth[rows])
+
+    def spread(self, count: int) -> "Log":
+        """At most this many rows, evenly spread over the log, as overrides or samples would be."""
+        count = min(count, len(self.truth))
+        return self.take(np.arange(count) * len(self.truth) // count)
 
     def named_readings(self) -> list[dict[str, float]]:
         return [dict(zip(self.inputs, row, strict=True)) for row in self.readings.tolist()]
@@ -75,9 +83,10 @@ def add_node(cluster: Drafted, target: str) -> Machine:
 
 
 async def ask(node: Machine, log: Log) -> Exact:
-    """f64[n], NaN where the node has no answer."""
+    """f64[n], NaN where the node has not even a provisional answer."""
     replies = await _call(node, "predict", [{"readings": row} for row in log.named_readings()])
-    return np.array([reply.get("value") for reply in replies], np.float64)
+    values = [x.get("provisional") if x.get("value") is None else x["value"] for x in replies]
+    return np.array(values, np.float64)
 
 
 async def teach(node: Machine, log: Log) -> None:
