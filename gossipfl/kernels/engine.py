@@ -38,3 +38,9 @@ def vector_bits() -> int | None:
 def signals() -> Any:
     """The front end's module, which only programs with such a model load."""
     return _chosen("signals")[0]
+
+
+@cache
+def quick() -> Any:
+    """The module of the quick layer, which only nodes with labelled tables load."""
+    return _chosen("quick")[0]

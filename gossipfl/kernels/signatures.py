@@ -153,3 +153,15 @@ DO_TASKS = Signature(
     I8, (written(I8), read(I4, 2), _NODES, _LINKS, _SIDES, _ROWS, _TRAINING, _CODEC, _SCRATCH)
 )
 VECTOR_BITS = Signature(I8, ())
+
+# See quick/. Rows: places among the knots, answers, targets, noises. Hypotheses: knots of each
+# column, prior, shifts. Searches: odds, their sums and factors, effects.
+_LESSONS = read(F8, 2), read(F8, 2), read(F8, 2), read(F8)
+_HYPOTHESES = read(I8), read(F4, 3), read(F8), F8
+_SEARCHES = written(F4, 3), written(F8, 2), written(F8, 3)
+FIND_CHANGES = Signature(I8, (_LESSONS, _HYPOTHESES, _SEARCHES, written(F4, 2), written(F8, 3)))
+# Rows: functions, answers, targets. Filters: settings, priors. State: weights, covariances, peaks.
+_FILTERS = written(F8, 3), written(F8, 3), written(F8, 2)
+RUN_FILTERS = Signature(
+    I8, (_LESSONS[:3], I8, (read(F8, 2), read(F8, 2)), _FILTERS, written(F8, 2), written(F8, 4))
+)

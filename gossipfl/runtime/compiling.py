@@ -40,6 +40,7 @@ LONG_S: Final = {
     "layers.pooled.pooled_backward": 3.2,
     "signals.features.features": 3.1,
     "layers.transformer.transformer_forward": 2.9,
+    "quick.changes.find_changes": 2.5,
     "layers.convolution.convolution_forward": 2.2,
     "deltas.payload.decode": 2.0,
     "layers.transformer.transformer_backward": 1.9,

@@ -34,6 +34,7 @@ STEPS: Final = (
     "training.orders.draw_orders",
 )
 EXTRACTOR: Final = "signals.features.features"
+QUICK_LAYER: Final = "quick.changes.find_changes", "quick.filters.run_filters"
 CLIPPING: Final = "training.clipping.run_clipped"
 # Layers, losses and optimizers of perceptrons, which `training.warm` runs. Own models and lone
 # twins need these layers and optimizers beside any model.
@@ -64,7 +65,7 @@ def warm_kernels(
     before = len(native.compiled)
     model = manifest if isinstance(manifest, Manifest) else None
     events = [kernel.name for kernel in simulation.KERNELS] if simulates else []
-    needed = [*events, *EXCHANGES, *(_to_train(model) if trains else ())]
+    needed = [*events, *EXCHANGES, *(_for_node(model) if trains else ())]
     compiled = _compile(needed) if tell is None else compile_missing(needed, tell)
     if trains and model is not None:
         training.warm_model(model.model(), model.training)
@@ -91,7 +92,7 @@ def prepare_window_classifier() -> None:
 
 def compile_model(model: Manifest, observer: Observer) -> None:
     """Compiles the kernels of a node, with events. It loads none, so it can be abandoned."""
-    compile_missing([*EXCHANGES, *_to_train(model)], compiling_events(observer))
+    compile_missing([*EXCHANGES, *_for_node(model)], compiling_events(observer))
 
 
 def compile_extractor(model: Agreement, observer: Observer) -> None:
@@ -123,6 +124,11 @@ def _to_train(model: Manifest | None) -> list[str]:
     if model is not None and model.privacy:
         names.append(CLIPPING)
     return names
+
+
+def _for_node(model: Manifest | None) -> list[str]:
+    is_table = model is None or model.schema.is_tabular
+    return [*_to_train(model), *(QUICK_LAYER if is_table else ())]
 
 
 def _parts_of(model: Manifest | None) -> list[native.Kernel]:

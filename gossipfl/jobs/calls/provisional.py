@@ -1,0 +1,111 @@
+"""Answers from the stored lessons alone, as long as a device has no model."""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats, quantiles
+from gossipfl.data.preprocessing.labels import label_text
+from gossipfl.data.preprocessing.named_rows import MOMENT
+from gossipfl.data.results.matching import Cell, Result
+from gossipfl.jobs.calls.reading import NUMBER_MAX
+from gossipfl.learning.quick.layer import CLASSES_MAX, WINDOW, QuickLayer
+from gossipfl.learning.quick.lessons import Lessons
+from gossipfl.sources.results.store import ResultStore
+
+# A number or a switch is one column, and so is each text of a reading.
+COLUMNS_MAX: Final = 256
+
+Column = tuple[str, str | None]
+
+
+class Provisional:
+    """Its method blocks, and raises StateError.
+
+    has_classes: whether numbers are classes too.
+    """
+
+    def __init__(self, store: ResultStore, *, has_classes: bool = False) -> None:
+        self._store = store
+        self._has_classes = has_classes
+        self._known: tuple[int, _Guesser | None] = -1, None
+
+    def answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
+        """The value or the class of the first target for each row. None without any lesson."""
+        changes, guesser = self._known
+        if changes != (present := self._store.count_changes()):
+            stored = [result for part in self._store.read_parts(WINDOW) for result in part]
+            lessons = [x for x in stored if x.readings and x.values[0] is not None]
+            lessons.sort(key=lambda lesson: lesson.time_s or lesson.since_s)
+            guesser = _Guesser(lessons, has_classes=self._has_classes) if lessons else None
+            self._known = present, guesser
+        return [None] * len(rows) if guesser is None else guesser.answer(rows)
+
+
+class _Guesser:
+    """The quick layer on a constant: the median value, or equal odds for all classes."""
+
+    def __init__(self, lessons: Sequence[Result], *, has_classes: bool) -> None:
+        self._classes: list[str] = []
+        if has_classes or any(isinstance(lesson.values[0], str) for lesson in lessons):
+            labels = [_as_class(lesson.values[0]) for lesson in lessons]
+            self._classes = [*dict.fromkeys(reversed(labels))][:CLASSES_MAX]
+            targets = np.equal.outer(np.array(labels, object), self._classes).astype(np.float64)
+            self._constant = np.zeros(len(self._classes))
+        else:
+            targets = np.array([lesson.values[:1] for lesson in lessons], np.float64)
+            self._constant = quantiles(targets[:, 0], [0.5])
+        self._floor = 0.0 if targets.min() >= 0 else -math.inf
+
+        rows = [lesson.readings[-1] for lesson in lessons]
+        self._columns = _columns_of(rows)
+        cells = self._read_cells(rows)
+        self._means = np.nansum(cells, axis=0) / np.maximum(np.isfinite(cells).sum(0), 1)
+        table = Lessons.of(np.arange(len(rows), dtype=np.float64), self._filled(cells), targets)
+        layer = QuickLayer(self._constants, has_classes=len(self._classes) > 1, has_model=False)
+        layer.restart(table.take(targets.any(1)) if self._classes else table, {})
+        self._correction = layer.outlook and layer.outlook.correction(0)
+
+    def answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
+        readings = self._filled(self._read_cells(rows))
+        outputs = self._constants(readings)
+        if self._correction is not None:
+            outputs += self._correction.outputs(readings)
+        if self._classes:
+            return [self._classes[code] for code in outputs.argmax(1)]
+        return [float(f"{max(value, self._floor):.7g}") for value in outputs[:, 0]]
+
+    def _constants(self, readings: Floats) -> Exact:
+        return np.tile(self._constant, (len(readings), 1))
+
+    def _read_cells(self, rows: Sequence[Mapping[str, object]]) -> Exact:
+        cells = [[_number(row.get(name), text) for name, text in self._columns] for row in rows]
+        return np.array(cells, np.float64).reshape(len(rows), len(self._columns))
+
+    def _filled(self, cells: Exact) -> Floats:
+        return np.where(np.isnan(cells), self._means, cells).astype(np.float32)
+
+
+def _columns_of(rows: Sequence[Mapping[str, Cell]]) -> list[Column]:
+    """The numbers come first, because texts can be as many as the rows."""
+    columns = {
+        (name, cell if isinstance(cell, str) else None): None
+        for row in reversed(rows)
+        for name, cell in row.items()
+        if name != MOMENT
+    }
+    return sorted(columns, key=lambda column: column[1] is not None)[:COLUMNS_MAX] or [("", None)]
+
+
+def _number(cell: object, text: str | None) -> float:
+    """NaN for a missing reading."""
+    if text is not None:
+        return float(cell == text) if isinstance(cell, str) else math.nan
+    is_number = isinstance(cell, int | float) and abs(cell) <= NUMBER_MAX
+    return float(cell) if is_number else math.nan  # type: ignore[arg-type]
+
+
+def _as_class(value: Cell) -> str:
+    return value if isinstance(value, str) else label_text(value)

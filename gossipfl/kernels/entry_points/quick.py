@@ -1,0 +1,27 @@
+"""The updates of the quick layer. `reference/quick.py` names the arrays."""
+
+from typing import Any
+
+import numpy as np
+
+from gossipfl.kernels.entry_points import checked
+from gossipfl.kernels.signatures import FIND_CHANGES, RUN_FILTERS
+from gossipfl.kernels.toolchain.native import Kernel
+
+CHANGES_KERNEL = Kernel("quick.changes.find_changes", FIND_CHANGES)
+FILTERS_KERNEL = Kernel("quick.filters.run_filters", RUN_FILTERS)
+
+
+def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None:
+    """Update the searches for changes with each row."""
+    _, prior, _, _ = hypotheses
+    odds, _, _ = searches
+    scratch = np.empty((2 + prior.shape[1], odds.shape[2]), np.float32)
+    checked(CHANGES_KERNEL.call(*lessons, *hypotheses, *searches, scratch, out), "find_changes")
+
+
+def run_filters(lessons: Any, has_classes: bool, filters: Any, state: Any, out: Any) -> None:
+    """Update the Kalman filters with each row."""
+    scratch = np.empty((2, max(out.shape[2:])))
+    result = FILTERS_KERNEL.call(*lessons, int(has_classes), *filters, *state, scratch, out)
+    checked(result, "run_filters")

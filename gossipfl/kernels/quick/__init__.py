@@ -1,0 +1,1 @@
+"""The updates of the quick layer, see `learning/quick/`."""

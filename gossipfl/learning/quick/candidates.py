@@ -1,0 +1,121 @@
+"""The corrections that compete: none, the changes, and the changes with each of the filters."""
+
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.records import frozen
+from gossipfl.learning.quick.changes import Changes
+from gossipfl.learning.quick.filters import FILTERS, Filters
+from gossipfl.learning.quick.grid import Grid, tents
+
+NOTHING, CHANGES, FIRST_FILTER = range(3)
+# Each row is predicted from the states of this many lessons before it.
+HORIZONS: Final = 1, 12, 48
+# One in this many targets can be a typo, without changing any size.
+TYPO_ROWS: Final = 50
+
+
+@frozen(eq=False)
+class State:
+    """What the candidates have learnt until one moment.
+
+    changes: f64[knots of all columns, outputs].  weights: f64[filters, outputs, d].
+    functions: see `Filters`.
+    """
+
+    grid: Grid
+    changes: Exact
+    weights: Exact
+    functions: Exact
+
+    def heights(self, shares: Exact) -> Exact:
+        """Those of the mix, like `changes`.  shares: f64[candidates, lanes]."""
+        weights = (shares[FIRST_FILTER:, :, None] * self.weights).sum(0)
+        heights: Exact = (1 - shares[NOTHING]) * self.changes + self.functions @ weights.T
+        return heights
+
+
+class Candidates:
+    """Answers and targets are f64[n, outputs]: values, or logits and a 1 for the class."""
+
+    def __init__(
+        self, readings: Floats, answers: Exact, targets: Exact, errors: Exact, *, has_classes: bool
+    ) -> None:
+        """These rows only give knots and sizes.  errors: from before each row was learnt."""
+        outputs = targets.shape[1]
+        self._has_classes = has_classes
+        if has_classes:
+            self.grid = Grid.measure(readings, targets, errors)
+            self._changes = [Changes.of_classes(self.grid, outputs)]
+            peaks = np.ones(outputs)
+        else:
+            deviations = _deviations(targets)
+            remaining = _limited(targets - answers, 1)
+            values = _limited(targets, 1 + len(targets) // TYPO_ROWS)
+            self.grid = Grid.measure(readings, values / deviations, remaining / deviations)
+            lanes = zip(answers.T, errors.T, deviations.tolist(), strict=True)
+            self._changes = [Changes.of_value(self.grid, *lane) for lane in lanes]
+            usual = _limited(remaining, len(targets) // TYPO_ROWS)
+            peaks = np.maximum(np.abs(usual).max(0), 1e-3 * deviations)
+        shares = tents(self.grid.places(readings))
+        self._filters = Filters(self.grid, shares, peaks, has_classes=has_classes)
+        knots, size = self._filters.functions.shape
+        self._heights = np.zeros((HORIZONS[-1], knots, outputs))
+        self._weights = np.zeros((HORIZONS[-1], len(FILTERS), outputs, size))
+
+    @property
+    def state(self) -> State:
+        return State(self.grid, self._heights[-1], self._weights[-1], self._filters.functions)
+
+    def learn(self, readings: Floats, answers: Exact, targets: Exact) -> Exact:
+        """f64[n, horizons, candidates, outputs]: what each had said before it learnt the row."""
+        count = len(readings)
+        places = self.grid.places(readings)
+        shares = tents(places)
+        values = shares @ self._filters.functions
+        earlier = np.arange(count)[:, None] + HORIZONS[-1] - np.array(HORIZONS)
+
+        heights = np.concatenate([self._heights, self._find_changes(places, answers, targets)])
+        changed = answers[:, None] + (shares[:, None, None] @ heights[earlier])[:, :, 0]
+        learnt = self._filters.learn(values, np.ascontiguousarray(changed[:, 0]), targets)
+        weights = np.concatenate([self._weights, learnt])
+        self._heights = heights[count:].copy()
+        self._weights = weights[count:].copy()
+
+        said = np.empty((count, len(HORIZONS), FIRST_FILTER + len(FILTERS), targets.shape[1]))
+        said[:, :, NOTHING] = answers[:, None]
+        said[:, :, CHANGES:] = changed[:, :, None]
+        for horizon, rows in enumerate(earlier.T):
+            then = weights[rows[0] : rows[-1] + 1]
+            said[:, horizon, FIRST_FILTER:] += (then @ values[:, None, :, None])[..., 0]
+        return said
+
+    def _find_changes(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
+        if len(self._changes) == 1:
+            return self._changes[0].learn(places, answers, targets)
+        lanes = [
+            changes.learn(places, answers[:, lane, None], targets[:, lane, None])
+            for lane, changes in enumerate(self._changes)
+        ]
+        return np.concatenate(lanes, axis=2)
+
+
+def _limited(values: Exact, count: int) -> Exact:
+    """This number of the lowest and of the highest ones count as the next, if there are enough."""
+    if len(values) < 5 * count:
+        return values
+    ordered = np.sort(values, axis=0)
+    limited: Exact = values.clip(ordered[count], ordered[-1 - count])
+    return limited
+
+
+def _deviations(targets: Exact) -> Exact:
+    """f64[outputs], above 0. A target that is nearly always the same has that of its exceptions."""
+    level = np.abs(targets).min(0)
+    deviations: Exact = np.where(level > 0, 0.02 * level, 1.0)
+    for count in 1, 1 + len(targets) // TYPO_ROWS:
+        measured = _limited(targets, count).std(0)
+        deviations = np.where(measured > 1e-9 * level, measured, deviations)
+    return deviations

@@ -1,0 +1,109 @@
+"""Finds where a model has become wrong: in which range of which column, and by how much.
+
+A hypothesis is one range of knots with one shift. Its odds against "no change" follow the
+Shiryaev-Roberts recursion of change-point detection. The correction is the mean of all hypotheses,
+as in single-effect regression (Wang et al. 2020). When a change is sure, a further search begins on
+the errors that it leaves.
+"""
+
+from functools import cache
+from typing import Final, Self
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.records import frozen
+from gossipfl.kernels import engine
+from gossipfl.learning.quick.grid import KNOTS, Grid
+
+# The chance that a change begins with a lesson.
+HAZARD: Final = 0.005
+# Of these changes, this share concerns all rows.
+WHOLE: Final = 0.2
+# A range is this much likelier if it has an end of the column, or only one knot.
+ENDS: Final = 4.0
+SEARCHES: Final = 4
+# The shifts of a value, in deviations of the targets, and those of one class's logit.
+VALUE_SHIFTS: Final = np.outer([-1, 1], np.geomspace(0.25, 6, 16)).ravel()
+LOGIT_SHIFTS: Final = np.array([2.0, 4, 6, 9, 13, 18, 25, 35])
+# The noise is that of the newest rows. In each quarter, that of all counts as a few further rows.
+NOISE_ROWS: Final = 128
+PRIOR_ROWS: Final = 4
+# The least noise, in deviations of the targets.
+NOISE_MIN: Final = 0.01
+
+
+class Changes:
+    """The searches for one value, or for the logits of all classes."""
+
+    def __init__(self, grid: Grid, outputs: int, shifts: Exact, noise: "_Noise") -> None:
+        counts = grid.counts
+        width = outputs * len(shifts)
+        prior = np.array([_prior_of(count) for count in counts.tolist()])
+        prior *= HAZARD / (width * prior.sum())
+        self._noise = noise
+        self._hypotheses = counts, prior, shifts, noise.of_slips
+        self._shape = len(counts) * KNOTS, outputs
+        self._searches = (
+            np.zeros((SEARCHES, prior.size, width), np.float32),
+            np.zeros((2, SEARCHES)),
+            np.zeros((SEARCHES + 1, *self._shape)),
+        )
+
+    @classmethod
+    def of_value(cls, grid: Grid, answers: Exact, errors: Exact, deviation: float) -> Self:
+        """answers, errors: f64[n] of earlier rows.  deviation: of their targets."""
+        return cls(grid, 1, deviation * VALUE_SHIFTS, _Noise.measure(answers, errors, deviation))
+
+    @classmethod
+    def of_classes(cls, grid: Grid, classes: int) -> Self:
+        return cls(grid, classes, LOGIT_SHIFTS, _Noise(np.zeros(0), np.ones(1), 1.0))
+
+    def learn(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
+        """The heights f64[n, knots of all columns, outputs] of the correction after each row."""
+        heights = np.empty((len(places), *self._shape))
+        noises = self._noise.sizes[np.searchsorted(self._noise.borders, answers[:, 0])]
+        lessons = places, np.ascontiguousarray(answers), np.ascontiguousarray(targets), noises
+        engine.quick().find_changes(lessons, self._hypotheses, self._searches, heights)
+        return heights
+
+
+@frozen(eq=False)
+class _Noise:
+    """Each quarter of the answers has its own. With one for all, noisy ranges seem to change."""
+
+    borders: Exact
+    sizes: Exact
+    of_slips: float
+
+    @classmethod
+    def measure(cls, answers: Exact, errors: Exact, deviation: float) -> Self:
+        """The scales of Student's t with 4 degrees of freedom, by expectation-maximisation."""
+        answers = answers[-NOISE_ROWS:]
+        errors = np.abs(errors[-NOISE_ROWS:])
+        borders = np.sort(answers)[np.arange(1, 4) * len(answers) // 4]
+        quarters = np.searchsorted(borders, answers)
+        counts = np.bincount(quarters, minlength=4) + PRIOR_ROWS
+        overall = max(1.3 * np.sort(errors)[len(errors) // 2], NOISE_MIN * deviation)
+        sizes = np.full(4, overall)
+        for _ in range(4):
+            squares = np.square(errors / sizes[quarters])
+            sums = np.bincount(quarters, 5 * squares / (4 + squares), 4) * np.square(sizes)
+            sizes = np.sqrt((sums + PRIOR_ROWS * overall**2) / counts)
+        return cls(borders, sizes, deviation)
+
+
+@cache
+def _prior_of(count: int) -> Floats:
+    """f32[KNOTS, KNOTS] by the first and the last knot. The outer ones go with their neighbours."""
+    prior = np.zeros((KNOTS, KNOTS), np.float32)
+    inner = count - 2
+    for first in range(inner):
+        for last in range(first, inner - (first == 0)):
+            has_end = first == 0 or last == inner - 1
+            start = first + (first > 0)
+            end = last + 1 + (last == inner - 1)
+            prior[start, end] = ENDS if has_end or first == last else 1
+    prior *= (1 - WHOLE) / max(prior.sum(), 1)
+    prior[0, count - 1] = WHOLE
+    return prior

@@ -1,0 +1,120 @@
+"""What the quick layer adds to a model at one moment, and how that becomes hidden units."""
+
+from collections.abc import Sequence
+from typing import Final, Self
+
+import msgpack
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.records import frozen
+from gossipfl.learning.quick.grid import COLUMNS, KNOTS, Grid
+
+# A column is left out if its curve stays within this share of the usual error.
+FLAT: Final = 0.02
+# The same for a knot at which the curve is nearly straight. Each knot takes a hidden unit.
+STRAIGHT: Final = 0.002
+
+
+@frozen(eq=False)
+class Curve:
+    """A function of one column that is straight between its knots, and level beyond them.
+
+    knots: f64[k], ascending.  heights: f64[k, outputs], 0 at the first knot.
+    """
+
+    column: int
+    knots: Exact
+    heights: Exact
+
+
+@frozen(eq=False, kw_only=True)
+class Correction:
+    """A level and a sum of curves, in the units of the values or in logits.
+
+    level: f64[outputs].
+    readings: f64[2, width], the lowest and the highest of the lessons, or NaN.
+    values: f64[2, outputs], the same for their targets.
+    """
+
+    level: Exact
+    curves: tuple[Curve, ...]
+    readings: Exact
+    values: Exact
+
+    def outputs(self, readings: Floats) -> Exact:
+        """f64[n, outputs] for f32[n, width]."""
+        outputs = np.tile(self.level, (len(readings), 1))
+        for curve in self.curves:
+            for output, heights in enumerate(curve.heights.T):
+                outputs[:, output] += np.interp(readings[:, curve.column], curve.knots, heights)
+        return outputs
+
+    def encode(self) -> bytes:
+        curves = [[curve.column, _pack(curve.knots), _pack(curve.heights)] for curve in self.curves]
+        return bytes(msgpack.packb([*map(_pack, (self.level, self.readings, self.values)), curves]))
+
+    @classmethod
+    def decode(cls, packed: bytes, width: int, outputs: int) -> Self:
+        """The reverse of `encode`. Raises ValueError or TypeError."""
+        level, readings, values, parts = msgpack.unpackb(packed)
+        curves = tuple(
+            Curve(range(width).index(column), _unpack(knots, -1), _unpack(heights, -1, outputs))
+            for column, knots, heights in parts
+        )
+        if len(curves) > COLUMNS or not all(2 <= len(x.knots) == len(x.heights) for x in curves):
+            raise ValueError("these are no curves")
+        return cls(
+            level=_unpack(level, outputs),
+            curves=curves,
+            readings=np.frombuffer(readings, "<f8").reshape(2, width),
+            values=_unpack(values, 2, outputs),
+        )
+
+
+def simplified(grid: Grid, heights: Exact, usual: Exact) -> tuple[Exact, tuple[Curve, ...]]:
+    """The level and the curves of f64[knots of all columns, outputs].  usual: see `Outlook`."""
+    heights = heights.reshape(len(grid.columns), KNOTS, -1)
+    level = np.zeros(heights.shape[2])
+    curves = []
+    for column, knots, padded in zip(grid.columns.tolist(), grid.knots, heights, strict=True):
+        own = padded[: len(knots)]
+        if (np.abs(own - own[len(own) // 2]) <= FLAT * usual).all():
+            level += own[len(own) // 2]
+            continue
+        shares = ((knots[1:-1] - knots[:-2]) / (knots[2:] - knots[:-2]))[:, None]
+        bends = own[1:-1] - own[:-2] - shares * (own[2:] - own[:-2])
+        is_kept = np.ones(len(knots), np.bool_)
+        # Beside a near neighbour, a small distance from the line can be a sharp bend.
+        is_kept[1:-1] = (np.abs(bends) > STRAIGHT * usual * 4 * shares * (1 - shares)).any(1)
+        level += own[0]
+        curves.append(Curve(column, knots[is_kept], own[is_kept] - own[0]))
+    return level, tuple(curves)
+
+
+def as_units(curves: Sequence[Curve], inputs: int) -> tuple[Exact, Exact, Exact]:
+    """Weights f64[u, inputs], biases f64[u] and heads f64[u, outputs] of ReLUs with their sum.
+
+    The knots are those of a model's inputs, and can coincide. There has to be a curve.
+    """
+    columns = np.concatenate([np.full(len(curve.knots), curve.column) for curve in curves])
+    weights = np.zeros((len(columns), inputs), np.float32)
+    weights[np.arange(len(columns)), columns] = 1
+    heads = []
+    for curve in curves:
+        slopes = np.zeros((len(curve.knots) + 1, curve.heights.shape[1]))
+        steps = (curve.knots[1:] - curve.knots[:-1])[:, None]
+        np.divide(curve.heights[1:] - curve.heights[:-1], steps, slopes[1:-1], where=steps > 0)
+        heads.append(slopes[1:] - slopes[:-1])
+    return weights, -np.concatenate([curve.knots for curve in curves]), np.concatenate(heads)
+
+
+def _pack(array: Exact) -> bytes:
+    return array.astype("<f8").tobytes()
+
+
+def _unpack(packed: bytes, *shape: int) -> Exact:
+    array = np.frombuffer(packed, "<f8").reshape(shape)
+    if not np.isfinite(array).all():
+        raise ValueError("all numbers are finite")
+    return array

@@ -1,0 +1,116 @@
+"""The columns that the quick layer reads, and the knots between which its curves are straight."""
+
+from functools import cached_property
+from typing import Final, Self
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.records import frozen
+
+COLUMNS: Final = 8
+# These are chosen by the model's errors alone, because a habit can be in any column.
+COLUMNS_FOR_ERRORS: Final = 3
+KNOTS: Final = 18
+_NUMBERS: Final = np.arange(KNOTS, dtype=np.float64)
+# The outer knots lie this share of a column's span beyond its readings, so that a trend goes on.
+# Fewer rows than these leave more unknown, and get up to a whole span.
+MARGIN: Final = 0.25
+MARGIN_ROWS: Final = 64
+# A reading that lies this many spans of the deciles beyond them is taken for a fault.
+REACH: Final = 3.0
+# The least distance of two knots, as a share of the span. A steeper ramp would round badly.
+GAP_MIN: Final = 1e-3
+# A column's relevance is what the means of this many groups of its rows explain.
+GROUPS: Final = 6
+
+
+@frozen(eq=False, slots=False)
+class Grid:
+    """A curve has a height at each knot, and is level beyond the outer ones.
+
+    columns: i64[c], places in a row.  knots: of each column, f64[1 to KNOTS], ascending.
+    relevance: f64[c], with a sum of 1.
+    """
+
+    columns: Indices
+    knots: tuple[Exact, ...]
+    relevance: Exact
+
+    @classmethod
+    def measure(cls, readings: Floats, targets: Exact, errors: Exact) -> Self:
+        """For the columns of f32[n, width] that tell most about these two f64[n, outputs]."""
+        order = np.argsort(readings, axis=0, kind="stable")
+        ascending = np.take_along_axis(readings, order, 0).astype(np.float64)
+        varies = ascending[0] < ascending[-1]
+        of_errors = _explained(ascending, order, errors)
+        relevance = 0.5 / len(readings) + _explained(ascending, order, targets) + of_errors
+        relevance = relevance * varies + 1e-12
+        ranking = of_errors + varies
+        ranking[np.argsort(-relevance, kind="stable")[: COLUMNS - COLUMNS_FOR_ERRORS]] = np.inf
+        columns = np.sort(np.argsort(-ranking, kind="stable")[:COLUMNS])
+        knots = tuple(_knots_of(ascending[:, column]) for column in columns)
+        return cls(columns, knots, relevance[columns] / relevance[columns].sum())
+
+    @property
+    def counts(self) -> Indices:
+        return np.array([len(knots) for knots in self.knots], np.int64)
+
+    def places(self, readings: Floats) -> Exact:
+        """f64[n, c]. 2.5 is halfway between the knots 2 and 3."""
+        places = np.empty((len(readings), len(self.columns)))
+        for number, (column, knots) in enumerate(zip(self.columns, self.knots, strict=True)):
+            places[:, number] = np.interp(readings[:, column], knots, _NUMBERS[: len(knots)])
+        return places
+
+    def covers(self, readings: Floats) -> bool:
+        """Whether none of f32[n, width] lies beyond the outer knots."""
+        own = readings[:, self.columns]
+        return bool(((self._ends[0] <= own) & (own <= self._ends[-1])).all())
+
+    def extent(self, width: int) -> Exact:
+        """f64[2, width]: the lowest and the highest sound readings, or NaN for other columns."""
+        extent = np.full((2, width), np.nan)
+        extent[:, self.columns] = self._ends[1:3]
+        return extent
+
+    @cached_property
+    def _ends(self) -> Exact:
+        return np.array([knots.take([0, 1, -2, -1], mode="wrap") for knots in self.knots]).T
+
+
+def tents(places: Exact) -> Exact:
+    """f64[n, c x KNOTS]: the share of each knot's height in the sum of the curves."""
+    shares: Exact = np.maximum(0, 1 - np.abs(places[:, :, None] - _NUMBERS))
+    return shares.reshape(len(places), -1)
+
+
+def _explained(ascending: Exact, order: Indices, values: Exact) -> Exact:
+    """f64[width]: the share of the values' variance. Equal readings are in one group."""
+    count, width = ascending.shape
+    numbers = np.arange(count)[:, None]
+    is_new = np.diff(ascending, axis=0, prepend=-np.inf) > 0
+    ranks = np.maximum.accumulate(numbers * is_new)
+    groups = (-(-ranks * GROUPS // count) + (GROUPS + 1) * np.arange(width)).ravel()
+    size = (GROUPS + 1) * width
+    centred = values - values.mean(0)
+    squares = sum(np.square(np.bincount(groups, x[order].ravel(), size)) for x in centred.T)
+    of_groups = squares / (np.bincount(groups, minlength=size) + 1)
+    explained: Exact = of_groups.reshape(width, -1).sum(1) / (np.square(centred).sum() + 1e-300)
+    return explained
+
+
+def _knots_of(ascending: Exact) -> Exact:
+    """Each reading if there are few different ones, or else quantiles."""
+    low, high = ascending[[len(ascending) // 10, -1 - len(ascending) // 10]]
+    if low < high:
+        ascending = ascending.clip(low - REACH * (high - low), high + REACH * (high - low))
+    span = ascending[-1] - ascending[0]
+    if not span:
+        return ascending[:1]
+    knots = ascending[np.diff(ascending, prepend=-np.inf) > 0]
+    if len(knots) > KNOTS - 2:
+        knots = ascending[np.arange(KNOTS - 2) * (len(ascending) - 1) // (KNOTS - 3)]
+    knots = knots[np.diff(knots, prepend=-np.inf) > GAP_MIN * span]
+    margin = span * min(1, MARGIN * max(1, MARGIN_ROWS / len(ascending)))
+    return np.concatenate([knots[:1] - margin, knots, knots[-1:] + margin])

@@ -1,0 +1,77 @@
+"""The newest labelled rows of a device, and which of them were only taught again."""
+
+from typing import Final, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.records import frozen
+from gossipfl.data.known_rows import Keys, mixed
+
+# A row is taught again if it is among this many that follow each other as they did before, each
+# within these seconds.
+REPEATED_MIN: Final = 8
+REPEATED_S: Final = 1.0
+# If a larger share of all rows recurs, as with a fixed schedule, a repetition is no sign of that.
+RECURRING_MAX: Final = 0.75
+
+
+@frozen(eq=False)
+class Lessons:
+    """In the order of time.
+
+    moments: f64[n], see `data/sampling/stamps.py`.  readings: f32[n, width].
+    targets: f64[n, outputs], values or a 1 for the class.  keys: u64[n], see `keys_of`.
+    """
+
+    moments: Exact
+    readings: Floats
+    targets: Exact
+    keys: Keys
+
+    @classmethod
+    def of(cls, moments: Exact, readings: Floats, targets: Exact) -> Self:
+        """Rows in any order."""
+        lessons = cls(moments, readings, targets, keys_of(readings, targets))
+        return lessons.take(np.argsort(moments, kind="stable"))
+
+    def __len__(self) -> int:
+        return len(self.moments)
+
+    @property
+    def _columns(self) -> tuple[NDArray[np.generic], ...]:
+        return self.moments, self.readings, self.targets, self.keys
+
+    def take(self, places: Indices | Flags | slice) -> Self:
+        return type(self)(*(column[places] for column in self._columns))  # type: ignore[arg-type]
+
+    def joined(self, later: Self) -> Self:
+        pairs = zip(self._columns, later._columns, strict=True)
+        return type(self)(*map(np.concatenate, pairs))
+
+
+def keys_of(readings: Floats, targets: Exact) -> Keys:
+    """u64[n]: equal for rows with the same readings and targets."""
+    cells = np.hstack([readings, targets], dtype=np.float32).view(np.uint32).astype(np.uint64)
+    cells += np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
+    keys: Keys = mixed(cells).sum(1)
+    return keys
+
+
+def find_repeated(keys: Keys, moments: Exact) -> Flags:
+    """bool[n]: the rows that a program has taught again, for example at each of its starts."""
+    pairs = mixed(keys[:-1]) ^ keys[1:]
+    order = np.argsort(pairs, kind="stable")
+    is_known = np.zeros(len(pairs), np.bool_)
+    is_known[order[1:]] = pairs[order[1:]] == pairs[order[:-1]]
+    is_telling = np.cumsum(is_known) <= RECURRING_MAX * np.arange(1, len(keys))
+    is_quick = np.diff(moments) <= REPEATED_S
+    counts = np.concatenate([[0], np.cumsum(is_known & is_quick)])
+    steps = REPEATED_MIN - 1
+    begins_run = (counts[steps:] - counts[:-steps] == steps) & is_telling[
+        : max(0, len(keys) - steps)
+    ]
+    if not begins_run.any():
+        return np.zeros(len(keys), np.bool_)
+    return np.convolve(begins_run, np.ones(REPEATED_MIN)) > 0

@@ -1,0 +1,74 @@
+"""Weighs the candidates by their log scores on rows that they had not learnt yet.
+
+With squared errors, a few large ones would excuse a leak into all other rows. A *lane* is one
+value, or all classes together.
+"""
+
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact
+from gossipfl.kernels.reference.quick import SLIPS, softmax
+from gossipfl.learning.quick.candidates import CHANGES, NOTHING
+
+# What remains of a score after a lesson.
+MEMORY: Final = 0.97
+# The lead of the changes alone over each other candidate, before any lesson. Without a
+# model to correct, they begin as far behind.
+HEAD_START: Final = 3.0
+# The newest rows that show the usual error of a value.
+USUAL_ROWS: Final = 40
+# A change is confirmed on an occasion if it gains this score within so many rows, after a pause.
+CONFIRMED: Final = 1.0
+PAUSE_ROWS: Final = 2
+# It counts half after this many occasions. Each further one adds to its log odds, up to a limit.
+OCCASIONS: Final = 3
+PER_OCCASION: Final = 2.0
+LASTING_MAX: Final = 4.0
+# Gains and losses within this many rows cancel each other. One exception ends no habit.
+BLOCK_ROWS: Final = 8
+BLOCK_LOSS_MAX: Final = 1.5
+
+
+def log_losses(said: Exact, targets: Exact, *, has_classes: bool) -> Exact:
+    """f64[n, candidates, lanes], for said f64[n, candidates, outputs]."""
+    if has_classes:
+        right = (softmax(said) * targets[:, None]).sum(2, keepdims=True)
+        return np.asarray(-np.log((1 - SLIPS) * right + SLIPS / targets.shape[1]))
+    squares = np.square(said - targets[:, None])
+    newest = np.sort(squares[-USUAL_ROWS:], axis=0)
+    # Student's t with 4 degrees of freedom. A constant target would have a median of 0.
+    usual = 2.2 * newest[len(newest) // 2].min(0) + 1e-6 * newest[-1].min(0) + 1e-30
+    return np.asarray(2.5 * np.log1p(squares / (4 * usual)))
+
+
+def shares_after(losses: Exact, *, has_model: bool) -> Exact:
+    """f64[n + 1, candidates, lanes]: the weights before each row, and after the last."""
+    growth = (MEMORY ** -np.arange(len(losses)))[:, None, None]
+    scores = np.zeros((len(losses) + 1, *losses.shape[1:]))
+    scores[1:] = -np.cumsum(losses * growth, axis=0) / growth
+    scores[:, CHANGES] += HEAD_START if has_model else -HEAD_START
+    powers = np.exp(scores - scores.max(1, keepdims=True))
+    return np.asarray(powers / powers.sum(1, keepdims=True))
+
+
+def lasting_shares(losses: list[Exact]) -> Exact:
+    """f64[candidates, lanes] for a time beyond all horizons.  losses: for each of them.
+
+    No score can show what lasts that long. So only changes count that came back on several
+    occasions, on a device whose earlier changes did not pass.
+    """
+    fresh, *stale = (part[:, NOTHING] - part[:, CHANGES] for part in losses)
+    occasions = np.zeros(fresh.shape[1])
+    for lane, gains in enumerate(fresh.T):
+        confirming = np.flatnonzero(gains > CONFIRMED)
+        occasions[lane] = (np.diff(confirming, prepend=-np.inf) > PAUSE_ROWS).sum()
+    log_odds = np.minimum(PER_OCCASION * (occasions - OCCASIONS), LASTING_MAX)
+    for gains in stale:
+        blocks = np.add.reduceat(gains, np.arange(0, len(gains), BLOCK_ROWS))
+        log_odds += blocks.clip(-BLOCK_LOSS_MAX, 0).sum(0)
+    shares = np.zeros(losses[0].shape[1:])
+    shares[CHANGES] = (1 + np.tanh(log_odds / 2)) / 2
+    shares[NOTHING] = 1 - shares[CHANGES]
+    return shares

@@ -1,0 +1,210 @@
+"""The quick layer on a thermostat with five lessons a day, whose model knows the old habit."""
+
+import numpy as np
+import pytest
+
+from gossipfl.learning.quick.correction import Correction
+from gossipfl.learning.quick.layer import LASTING, WINDOW, QuickLayer, stage_of
+from gossipfl.learning.quick.lessons import Lessons, find_repeated
+
+HOURS = np.array([3, 7, 12, 19, 23])
+MORNING, EVENING = 1, 3
+WARMER = np.array([0, 0, 0, 2.5, 0])
+
+
+def old_habit(readings: np.ndarray) -> np.ndarray:
+    is_night = np.isin(readings[:, 1], (3, 23))
+    return np.where(is_night, 17.0, 21 - 0.05 * readings[:, 0].astype(np.float64))[:, None]
+
+
+def new_habit(readings: np.ndarray) -> np.ndarray:
+    return old_habit(readings) + 2.5 * (readings[:, 1:2] == 19)
+
+
+class Thermostat:
+    """others: the number of further columns, which follow the outdoor temperature."""
+
+    def __init__(self, others: int = 0, model=old_habit) -> None:
+        self.rng = np.random.default_rng(0)
+        self.others = others
+        self.count = 0
+        self.model = model
+        self.layer = QuickLayer(model, has_classes=False)
+        self.layer.learn(self.days(60))
+
+    def readings(self, outdoor: np.ndarray) -> np.ndarray:
+        further = outdoor[:, None] + self.rng.normal(0, 0.1, (len(outdoor), self.others))
+        return np.c_[outdoor, np.resize(HOURS, len(outdoor)), further].astype(np.float32)
+
+    def days(self, days: int, changes: np.ndarray | float = 0.0) -> Lessons:
+        rows = 5 * days
+        readings = self.readings(self.rng.uniform(-5, 15, rows))
+        departures = np.resize(changes, rows) + self.rng.normal(0, 0.2, rows)
+        moments = np.arange(self.count, self.count + rows, dtype=np.float64)
+        self.count += rows
+        return Lessons.of(moments, readings, old_habit(readings) + departures[:, None])
+
+    def live(self, days: int, changes: np.ndarray | float = 0.0) -> np.ndarray:
+        for _ in range(days):
+            self.layer.learn(self.days(1, changes))
+        return self.shifts()
+
+    def shifts(self, stage: int = 0) -> np.ndarray:
+        """What the layer adds at each hour."""
+        return self.layer.outlook.correction(stage).outputs(self.readings(np.full(5, 4.0)))[:, 0]
+
+
+def test_a_new_habit_shows_on_the_third_evening_and_at_no_other_hour() -> None:
+    np.testing.assert_allclose(Thermostat().live(3, WARMER), WARMER, atol=0.25)
+
+
+@pytest.mark.parametrize("size", [1, 76, 1e20])
+def test_one_slip_or_typo_moves_little(size: float) -> None:
+    thermostat = Thermostat()
+    assert np.abs(thermostat.live(1, size * WARMER)).max() < 0.25
+    assert np.abs(thermostat.live(1)).max() < 0.1
+    np.testing.assert_allclose(thermostat.live(15, WARMER), WARMER, atol=0.25)
+
+
+def test_a_typo_in_a_reading_hides_no_habit() -> None:
+    thermostat = Thermostat()
+    day = thermostat.days(1)
+    day.readings[2] = 3e9
+    thermostat.layer.learn(day)
+    np.testing.assert_allclose(thermostat.live(4, WARMER), WARMER, atol=0.25)
+
+
+@pytest.mark.parametrize("evenings", [3, 20])
+def test_a_passing_change_is_undone_as_quickly_as_it_came(evenings: int) -> None:
+    thermostat = Thermostat()
+    assert thermostat.live(evenings, WARMER)[EVENING] > 2.2
+    assert np.abs(thermostat.live(3)).max() < 0.4
+
+
+def test_two_habits_at_once_both_stay() -> None:
+    both = np.array([0, -2, 0, 2.5, 0])
+    thermostat = Thermostat()
+    np.testing.assert_allclose(thermostat.live(5, both), both, atol=0.4)
+    np.testing.assert_allclose(thermostat.live(60, both), both, atol=0.4)
+
+
+def test_a_refit_counts_nothing_twice() -> None:
+    thermostat = Thermostat()
+    thermostat.live(7, WARMER)
+    thermostat.layer.follow(lambda x: 0.6 * old_habit(x) + 0.4 * new_habit(x))
+    np.testing.assert_allclose(thermostat.shifts(), 0.6 * WARMER, atol=0.25)
+    thermostat.layer.follow(new_habit)
+    assert np.abs(thermostat.shifts()).max() < 0.25
+
+
+def test_older_rows_undo_no_habit() -> None:
+    thermostat = Thermostat()
+    delayed = thermostat.days(5)
+    thermostat.live(4, WARMER)
+    thermostat.layer.learn(delayed)
+    np.testing.assert_allclose(thermostat.shifts(), WARMER, atol=0.25)
+
+
+def test_a_restart_gives_the_same_correction() -> None:
+    thermostat = Thermostat()
+    before = thermostat.live(7, WARMER)
+    former = thermostat.layer
+    thermostat.layer = QuickLayer(old_habit, has_classes=False)
+    thermostat.layer.restart(former.outlook.lessons, former.first_answers())
+    np.testing.assert_allclose(thermostat.shifts(), before, atol=0.15)
+
+
+def test_a_wide_table_gets_the_column_of_a_habit() -> None:
+    def model(readings: np.ndarray) -> np.ndarray:
+        return readings[:, :1].astype(np.float64)
+
+    thermostat = Thermostat(others=40)
+    layer = thermostat.layer = QuickLayer(model, has_classes=False)
+    for days, changes in [(60, 0 * WARMER), *[(1, WARMER)] * 7]:
+        rows = thermostat.days(days, changes)
+        rows.targets[:] += model(rows.readings) - old_habit(rows.readings)
+        layer.learn(rows)
+    np.testing.assert_allclose(thermostat.shifts(), WARMER, atol=0.4)
+    assert len(layer.outlook.lessons) == WINDOW
+
+
+def test_without_labels_a_drift_fades_and_a_habit_stays() -> None:
+    drifting = Thermostat()
+    for day in range(50):
+        drifting.live(1, np.sin(day / 2.05))
+    sizes = [drifting.shifts(stage).mean() for stage in range(LASTING + 1)]
+    assert sizes[0] < -0.7
+    assert abs(sizes[LASTING]) < 0.05
+
+    steady = Thermostat()
+    steady.live(7, WARMER)
+    assert all(steady.shifts(stage)[EVENING] > 2.2 for stage in range(LASTING + 1))
+    assert [*map(stage_of, (1, 12, 48, 1000))] == [0, 1, 2, LASTING]
+
+
+def test_a_slow_drift_is_followed_and_its_errors_are_known() -> None:
+    thermostat = Thermostat()
+    for day in range(50):
+        thermostat.live(1, day / 10)
+    targets, first, corrected = thermostat.layer.outlook.answers(0)
+    assert np.abs(corrected - targets).mean() < 0.25 < 2 < np.abs(first - targets).mean()
+
+
+def test_each_value_has_its_own_changes() -> None:
+    thermostat = Thermostat()
+    layer = QuickLayer(lambda x: old_habit(x) * [1, 1000], has_classes=False)
+    for days, changes in (60, 0.0), (5, WARMER):
+        rows = thermostat.days(days, changes)
+        second = 1000 * (old_habit(rows.readings) + thermostat.rng.normal(0, 0.2, (len(rows), 1)))
+        layer.learn(Lessons.of(rows.moments, rows.readings, np.c_[rows.targets, second]))
+    shifts = layer.outlook.correction(0).outputs(thermostat.readings(np.full(5, 4.0)))
+    np.testing.assert_allclose(shifts / [1, 1000], np.c_[WARMER, np.zeros(5)], atol=0.25)
+
+
+def test_a_class_follows_a_habit_but_no_slip() -> None:
+    def model(readings: np.ndarray) -> np.ndarray:
+        return 9.0 * np.eye(3)[1 - np.isin(readings[:, 1], (3, 23))]
+
+    thermostat = Thermostat()
+    layer = QuickLayer(model, has_classes=True)
+    asked = thermostat.readings(np.full(5, 4.0))
+
+    def teach(days: int, evening: int) -> list[int]:
+        rows = thermostat.days(days)
+        classes = np.resize([0, 1, 1, evening, 0], len(rows))
+        layer.learn(Lessons.of(rows.moments, rows.readings, np.eye(3)[classes]))
+        return (model(asked) + layer.outlook.correction(0).outputs(asked)).argmax(1).tolist()
+
+    assert teach(60, 1) == teach(1, 2) == [0, 1, 1, 1, 0]
+    assert teach(3, 2) == [0, 1, 1, 2, 0]
+    assert teach(3, 1) == [0, 1, 1, 1, 0]
+
+
+def test_a_diverged_model_has_no_correction() -> None:
+    thermostat = Thermostat()
+    thermostat.layer.follow(lambda x: old_habit(x) * np.nan)
+    thermostat.layer.learn(thermostat.days(1))
+    assert thermostat.layer.outlook is None
+
+
+def test_a_correction_is_stored_whole_and_checked() -> None:
+    thermostat = Thermostat()
+    thermostat.live(5, WARMER)
+    correction = thermostat.layer.outlook.correction(0)
+    asked = thermostat.readings(np.arange(5.0))
+    again = Correction.decode(correction.encode(), 2, 1)
+    assert (again.outputs(asked) == correction.outputs(asked)).all()
+    for width, outputs in (1, 1), (2, 2):
+        with pytest.raises(ValueError, match=r"range|reshape"):
+            Correction.decode(correction.encode(), width, outputs)
+
+
+def test_only_a_log_that_is_taught_again_is_a_repetition() -> None:
+    log = np.arange(100, dtype=np.uint64)
+    again = np.concatenate([log, log[10:60], [np.uint64(1000)]])
+    at_once = np.zeros(len(again))
+    assert np.flatnonzero(find_repeated(again, at_once)).tolist() == [*range(100, 150)]
+    assert not find_repeated(again, 60.0 * np.arange(len(again))).any()
+    schedule = np.tile(log[:24], 30)
+    assert not find_repeated(schedule, np.zeros(len(schedule)))[-500:].any()
+    assert not find_repeated(log[:3], np.zeros(3)).any()
