@@ -13,7 +13,7 @@ from numpy.typing import ArrayLike, NDArray
 from gossipfl.api.column_order import check_order
 from gossipfl.api.data import Data, find_data, rising_channels
 from gossipfl.api.layers import Sequential, find_layers
-from gossipfl.api.readings import Readings, read_readings, warn_of_doubt
+from gossipfl.api.readings import Readings, read_readings, warn_of_doubt, with_local_inputs
 from gossipfl.api.series import is_panel, stacked
 from gossipfl.cluster.assessing.out_of_range import RangeCheck
 from gossipfl.cluster.trained import TrainedModel, UsableModel
@@ -33,6 +33,7 @@ from gossipfl.node.model_loading import find_model
 from gossipfl.node.saved_settings.device_files import saved_machines
 from gossipfl.runtime.kernels import prepare_model
 from gossipfl.standalone.export import Form, export_model
+from gossipfl.standalone.export_sizes import describe_local_inputs
 from gossipfl.standalone.model_files import FOREIGN, write_model_file
 from gossipfl.standalone.reading_progress import reading_progress
 from gossipfl.tasks.anomaly_detection.answers import Judgement
@@ -240,6 +241,8 @@ class Model:
         For those of a fast signal, also recordings or arrays in which one class is normal.
         """
         schema = self.trained.manifest.schema
+        if isinstance(data, tuple) and data:
+            data = with_local_inputs(data[0], self.trained), *data[1:]
         found = find_data(data, schema=schema)
         read = partial(self._task.evaluate, self.trained, found)
         if not isinstance(found, Path):
@@ -275,6 +278,8 @@ class Model:
         Raises ConfigError for a model that the format cannot hold.
         """
         trained = self._to_write(own)
+        if trained.folded().manifest is self.trained.manifest:  # it is not the shared model
+            warn_caller(describe_local_inputs(self.trained))
         export_model(trained.integers() if int8 else trained, Path(path), to)
 
     def _to_write(self, own: bool) -> UsableModel:
@@ -304,7 +309,7 @@ class Model:
     def _inputs(self, readings: Readings) -> Inputs:
         schema = self.trained.manifest.schema
         scale = self.trained.row_scale
-        return read_readings(readings, schema, self._given, scale)
+        return read_readings(with_local_inputs(readings, self.trained), schema, self._given, scale)
 
 
 def load(

@@ -14,6 +14,7 @@ from gossipfl.api.column_order import check_order
 from gossipfl.api.data import is_frame, write_frame
 from gossipfl.api.recording import recorded
 from gossipfl.api.series import is_panel, stacked
+from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
@@ -48,6 +49,23 @@ from gossipfl.tasks.registry import task_of
 Readings = str | PathLike[str] | ArrayLike | Mapping[str, Any] | Sequence[Mapping[str, Any]]
 # Signals that are this many times as strong or weak as usual probably have another unit.
 UNIT_FACTOR: Final = 1000
+
+
+def with_local_inputs(readings: Any, model: UsableModel) -> Any:
+    """An array of the cluster's inputs as one of a local model. It lacks the further columns."""
+    if not (isinstance(model, TrainedModel) and model.is_local and model.stands_for is not None):
+        return readings
+    base = model.stands_for.manifest.schema
+    local = model.manifest.schema
+    if is_frame(readings) or not {*base.names} < {*local.names}:
+        return readings
+    from gossipfl.cluster.local.columns import widen  # few models are local
+
+    try:
+        rows = np.asarray(readings, np.float32)
+    except (TypeError, ValueError):  # a path, or readings by name
+        return readings
+    return widen(rows, base, local) if rows.shape[1:] == (base.width,) else readings
 
 
 def read_readings(

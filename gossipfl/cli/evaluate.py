@@ -69,9 +69,10 @@ def command(
             *(copy, trained.manifest.schema, given, chosen.machine, print_note),
         )
         notable = found.plain.get("accuracy", 1.0) + LEAD_MIN
-        if notable <= 1 and isinstance(trained, TrainedModel) and trained.shared is not None:
+        if notable <= 1 and isinstance(trained, TrainedModel) and trained.has_shared:
             evaluate = partial(task.evaluate, trained.as_shared(), copy)
-            shared = read_matched(evaluate, copy, trained.manifest.schema, given, chosen.machine)
+            schema = trained.as_shared().manifest.schema
+            shared = read_matched(evaluate, copy, schema, given, chosen.machine)
             if shared.plain["accuracy"] >= notable:
                 accuracy = shared.plain.get("accuracy_with_unknown") or shared.plain["accuracy"]
                 print_note(

@@ -50,7 +50,7 @@ def first_of(model: TrainedModel) -> TrainedModel:
     """The model from which a cluster can go on: the shared one of an own model, the first of those
     that were combined, or else the model itself.
     """
-    if model.shared is not None:
+    if model.shared is not None or model.is_local:
         return model.as_shared()
     if not can_combine(model.manifest):
         return model

@@ -1,6 +1,6 @@
 """Sets up the own model of a device for its cluster, on a real node and in a simulation."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 import numpy as np
@@ -16,7 +16,6 @@ from gossipfl.learning.learner import Learner
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.training import FIRST_ROUND, OwnTraining, Terms
 from gossipfl.learning.own.twin import Twin
-from gossipfl.learning.own.unmet.keeping import Teacher
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.prior import prior_decay
@@ -42,7 +41,6 @@ def open_own_training(
     adapts: bool,
     holds_out: bool,
     newest: int = 0,
-    teachers: Callable[[], Sequence[Teacher]] = tuple,
 ) -> OwnTraining | None:
     """For a device that learns from labelled rows. None if only an app knows the rows.
 
@@ -58,8 +56,8 @@ def open_own_training(
         first_round=0 if manifest.continual else FIRST_ROUND,
     )
     if isinstance(learner, Trainer | PrivateLearner):
-        return OwnTraining(learner.own_rows, terms, learner.drawn_rows, teachers)
-    return OwnTraining(learner.own_rows, terms, teachers=teachers)
+        return OwnTraining(learner.own_rows, terms, learner.drawn_rows)
+    return OwnTraining(learner.own_rows, terms)
 
 
 def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:

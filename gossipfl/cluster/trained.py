@@ -4,7 +4,7 @@ The file format is a mark, a checksum, and one msgpack list with manifest, param
 scale, and, if its data files had an unusual format, what is known about that. The fifth part
 is the state of its task, such as the normal profile of a device. The sixth is the shared model, if
 this is a device's own model. The experience is an entry of the fourth part, where earlier releases
-skip what they do not know.
+skip what they do not know. So is the whole file of the shared model, if this one is local.
 """
 
 import hashlib
@@ -43,6 +43,11 @@ if TYPE_CHECKING:
     from gossipfl.learning.int8.inference import Int8Model
 
 EXPERIENCE: Final = "experience"
+SHARED: Final = "shared"
+NO_SHARED: Final = (
+    "this device has learnt alone so far, and has no shared model yet. Without --shared, it gives "
+    "its own model. With privacy, a file of that needs --own"
+)
 CHECKSUM_BYTES: Final = 16
 # Deviations from the mean to which readings count as known (scripts/bench/anomaly-detection).
 KNOWN_DEVIATIONS: Final = np.float32(3)
@@ -169,13 +174,12 @@ class UsableModel(ABC):
         # to the logs of one device.
         shown = attrs.evolve(self.known, headers=(), steps=())
         state = None if self.state is None else self.state.encode()
-        facts = msgpack.unpackb(shown.encode())
-        if self.experience is not None:
-            facts[EXPERIENCE] = self.experience.encode()
+        learnt_facts = self._more_facts()
+        facts = msgpack.unpackb(shown.encode()) | learnt_facts
         more = [msgpack.packb(facts), state, self._packed_shared()]
         while more[-1] is None:
             more.pop()
-        if len(more) == 1 and shown == NOTHING_KNOWN and self.experience is None:
+        if len(more) == 1 and shown == NOTHING_KNOWN and not learnt_facts:
             more.pop()
         body = bytes(msgpack.packb([manifest.body, self._learnt(), scale, *more]))
         return self.MARK + _checksum(body) + body
@@ -227,6 +231,9 @@ class UsableModel(ABC):
     def _packed_shared(self) -> bytes | None:
         return None
 
+    def _more_facts(self) -> dict[str, bytes]:
+        return {} if self.experience is None else {EXPERIENCE: self.experience.encode()}
+
     def _packed_scale(self) -> list[bytes]:
         """Mean and inverse deviation, or nothing without a scale."""
         if self.scale is None:
@@ -251,10 +258,9 @@ class TrainedModel(UsableModel):
     """A model with float parameters f32[d]. Raises StateError if its parts do not fit together.
 
     shared: the parameters of the cluster's model, if this is a device's own model.
-    is_shared_linear: whether that lacks a hidden layer. Only with privacy can the two differ in
-        this, and files then never have both.
-    stands_for: the cluster's present model, if this one has an earlier manifest or scale. Files do
-        not keep it.
+    stands_for: the cluster's present model, if this one has another manifest or scale.
+    is_local: whether the manifest is a device's local definition. Only then do files keep
+        `stands_for`, and without that the device has no shared model.
     """
 
     MARK = b"gossipfl model 1\n"
@@ -268,7 +274,7 @@ class TrainedModel(UsableModel):
     shared: Floats | None = None
     stands_for: "TrainedModel | None" = None
     experience: Experience | None = None
-    is_shared_linear: bool = False
+    is_local: bool = False
 
     def __attrs_post_init__(self) -> None:
         _check("parameters", self.parameters, self.manifest.model().parameters)
@@ -285,19 +291,22 @@ class TrainedModel(UsableModel):
             parameters=parameters,
             temperature=temperature,
             shared=self.parameters,
-            is_shared_linear=not self.manifest.layers,
         )
 
+    @property
+    def has_shared(self) -> bool:
+        """Whether this is an own model, and its files hold the shared one too."""
+        return self.shared is not None or (self.is_local and self.stands_for is not None)
+
     def as_shared(self) -> "TrainedModel":
-        """The cluster's model on which this one is built, or else this one."""
+        """The cluster's model on which this one is built, or else this one. Raises StateError."""
         if self.stands_for is not None:
             return attrs.evolve(self.stands_for, known=self.known, state=self.state)
+        if self.is_local:
+            raise StateError(NO_SHARED)
         if self.shared is None:
             return attrs.evolve(self, experience=None) if self.reveals_rows else self
-        if self.is_shared_linear and self.manifest.layers:
-            manifest = self.manifest.with_layers((), needed_start(self.manifest))
-        else:
-            manifest = self._manifest_for(self.shared)
+        manifest = self._manifest_for(self.shared)
         return TrainedModel(manifest, self.shared, self.scale, self.known, self.state)
 
     def _manifest_for(self, parameters: Floats) -> Manifest:
@@ -321,7 +330,9 @@ class TrainedModel(UsableModel):
         if not self.reveals_rows:
             return self
         experience = self.experience and attrs.evolve(self.experience, is_private=False)
-        return attrs.evolve(self, shared=None, stands_for=None, experience=experience)
+        return attrs.evolve(
+            self, shared=None, stands_for=None, experience=experience, is_local=False
+        )
 
     def folded(self) -> Self:
         """See `UsableModel.folded`. If this model reveals rows, files get the shared one."""
@@ -394,6 +405,12 @@ class TrainedModel(UsableModel):
     def _packed_shared(self) -> bytes | None:
         return None if self.shared is None else pack_floats(self.shared)
 
+    def _more_facts(self) -> dict[str, bytes]:
+        facts = super()._more_facts()
+        if self.is_local and self.stands_for is not None:
+            facts[SHARED] = self.stands_for.encode()
+        return facts
+
     def _divided(self, by: np.float32) -> Self:
         parameters = self.parameters.copy()
         (_, start, _), _ = self.manifest.model().tensors[-2:]
@@ -463,11 +480,15 @@ _KINDS: Final[tuple[type[UsableModel], ...]] = (TrainedModel, IntegerModel)
 
 
 def decode_model_file(
-    content: bytes, state_reader: Callable[[Schema], Callable[[bytes], TaskState]]
+    content: bytes,
+    state_reader: Callable[[Schema], Callable[[bytes], TaskState]],
+    *,
+    is_part: bool = False,
 ) -> UsableModel:
     """The reverse of `encode`. Raises StateError for other content.
 
     state_reader: checks a schema, and returns what decodes the state of its task.
+    is_part: whether it lies within another file, and so can hold no further one.
     """
     kind = next((kind for kind in _KINDS if content.startswith(kind.MARK)), None)
     if kind is None:
@@ -486,9 +507,12 @@ def decode_model_file(
         read_state = state_reader(manifest.schema)
         state = None if packed_state is None else read_state(packed_state)
         model = kind._read(manifest, learnt, _scale(scale), known, state)
-        if packed := dict(msgpack.unpackb(facts)).get(EXPERIENCE):
+        learnt_facts = dict(msgpack.unpackb(facts))
+        if packed := learnt_facts.get(EXPERIENCE):
             experience = decode_experience(packed, manifest.schema)
             model = attrs.evolve(cast("TrainedModel", model), experience=experience)
+        if not is_part and (packed := learnt_facts.get(SHARED)):
+            model = _as_local(model, decode_model_file(packed, state_reader, is_part=True))
         return model if shared is None else _with_shared(model, shared)
     except PluginError:  # it says what to install
         raise
@@ -504,6 +528,12 @@ def needed_start(manifest: Manifest) -> Start | None:
     if manifest.start is not None and manifest.promises_privacy and manifest.has_given_scale:
         return Start(manifest.start.digest)
     return None
+
+
+def _as_local(model: UsableModel, shared: UsableModel) -> TrainedModel:
+    if not (isinstance(model, TrainedModel) and isinstance(shared, TrainedModel)):
+        raise TypeError("only a model of floats is local")
+    return attrs.evolve(model, stands_for=shared, is_local=True)
 
 
 def _with_shared(model: UsableModel, packed: bytes) -> TrainedModel:

@@ -11,3 +11,5 @@ STEPS: Final = 50
 PIECES_MAX: Final = 64
 # The JSON of one call that a program makes to a node; see `jobs/calls/`.
 CALL_BYTES_MAX: Final = 256 * 1024
+# Labelled rows for a first model. Its input statistics need ten training rows.
+LESSONS_MIN: Final = 12

@@ -9,6 +9,7 @@ from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.questions import OPTIONS, Command, Question, describe_questions
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.runtime.context import Context
+from gossipfl.runtime.flags import Flag
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.runtime.state.settings_file import find_settings_file
 
@@ -26,11 +27,15 @@ class Concerns:
 
     had_question: the machines that had one when the node last ran.
     lacking: for each machine, the columns that its newest files lack, as far as that is known.
+    unused: the device's columns that it has asked its cluster to add.
+    changed: set, and then replaced, when these or the problems change.
     """
 
     def __init__(self, context: Context, tasks: Collection[str] = ()) -> None:
         """context: of the first job.  tasks: the names of the further ones."""
         self.lacking: dict[str, Collection[str]] = {}
+        self.unused: tuple[str, ...] = ()
+        self.changed = Flag()
         self._context = context
         self._sizes: dict[str, Sequence[str]] = dict(context.saved.kept.get(SIZES) or {})
         self._found: dict[str, dict[str, tuple[ColumnProblem, ...]]] = {}
@@ -92,11 +97,23 @@ class Concerns:
         command = Command(start, {key: getattr(config, key) for key in OPTIONS}, machine)
         return [describe_questions(questions, command)]
 
+    def note_unused(self, columns: Collection[str]) -> None:
+        if tuple(columns) != self.unused:
+            self.unused = tuple(columns)
+            self._announce()
+
+    def _announce(self) -> None:
+        self.changed.set()
+        self.changed = Flag()
+
     def note(self, machine: str, finder: str, problems: Sequence[ColumnProblem]) -> None:
         """Replace what this finder has said about the machine."""
         while self._gone:
             self.note(*self._gone.pop(), ())
-        self._found.setdefault(machine, {})[finder] = tuple(problems)
+        own = self._found.setdefault(machine, {})
+        if len(own.get(finder, ())) != len(problems):
+            self._announce()
+        own[finder] = tuple(problems)
         former = self._reported.get((machine, finder), ())
         # The numbers in a problem change with each row, and its advice only with its cause.
         known = {(each.column, each.advice) for each in former}
@@ -112,7 +129,7 @@ class Concerns:
         for column in sorted({x.column for x in former} - {x.column for x in problems}):
             observer.emit("data.plausible", column=column)
         self._reported[machine, finder] = tuple(problems)
-        rows = [(*key, *write_concern(x)) for key, own in self._reported.items() for x in own]
+        rows = [(*key, *write_concern(x)) for key, found in self._reported.items() for x in found]
         self._context.journal.put(Kept(CONCERNS, rows or None))
 
 

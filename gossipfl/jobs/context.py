@@ -5,7 +5,7 @@ import shlex
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import trio
 from attrs import Factory, evolve, field
@@ -58,6 +58,33 @@ class Columns(Protocol):
         """The readings of the columns in `marks`. It blocks."""
 
 
+class OwnTable(NamedTuple):
+    """Rows of one machine, with all their texts, under the cluster's names.
+
+    labels: the pairs of its `--labels`.
+    """
+
+    table: "Table"
+    labels: tuple[tuple[str, str], ...]
+    are_lessons: bool
+
+
+class OwnData(Protocol):
+    """The rows of all machines of a device, apart from any job. Its methods block."""
+
+    def read_changes(self) -> object:
+        """A value that changes with the rows and the lessons."""
+
+    def read_tables(self) -> Sequence[OwnTable]:
+        """The newest rows and lessons, as far as they can be read."""
+
+    def open_job(self, manifest: Manifest, of_task: bytes | None) -> Job:
+        """Read all of them once more. Raises GossipFLError.
+
+        of_task: the id of a further job's manifest, or None beside the first job.
+        """
+
+
 @frozen(eq=False, kw_only=True)
 class JobContext(Context):
     """The context of services that need a job's sources, machines or task.
@@ -66,6 +93,7 @@ class JobContext(Context):
     weights: the first ones of a large app.
     offer: describes the columns of this device for the operator. It can be empty.
     open_columns: gives their readings, for the sums of a group.
+    own_data: for a local learner. None without readings.
     lateness: delays of the event loop.
     bulk: held while a thread works on many rows. Several at once would add up their memory.
     privacy: the one ledger that all jobs write. None unless the cluster promises privacy.
@@ -78,6 +106,7 @@ class JobContext(Context):
     weights: "WeightsFile | None" = None
     offer: Callable[[], Awaitable[bytes]] | None = None
     open_columns: Callable[[], Columns | None] = lambda: None
+    own_data: OwnData | None = None
     lateness: Durations = Factory(lambda: Durations(SAMPLES_MAX))
     bulk: trio.Lock = Factory(trio.Lock)
     further: tuple[FurtherJob, ...] = ()

@@ -40,6 +40,7 @@ class Definitions:
     obstacles: the same for each further task that it cannot run, by its name.
     waiting: what the owner is told while there is none, instead of the usual sentence.
     is_alone: whether the device is known to be the only one that has been admitted.
+    is_left_out_here: whether the cluster is known to leave out only what this device's owner does.
     requests: on the node that extends the definitions, the sealed additions that the newest one
         lacks, by the public key of their device.  requested: like `changed`, for a new request.
     releases: the newest signed one of each subject, and whether it is adopted, for a directory with
@@ -68,11 +69,11 @@ class Definitions:
         self.weights_arrived = trio.Event()  # once a large app has fetched its first weights
         self.obstacle = self.waiting = ""
         self.is_alone = False
+        self.is_left_out_here = False
         self.requests: dict[bytes, bytes] = {}
         self.requested = trio.Event()
         # On the device that defines a model from its lessons: the number at which it does.
         self.lessons_due: int | None = None
-        self.lessons_for_scales = 0  # under privacy, once an attempt has shown the columns
         self.releases: dict[int, tuple[bytes, bool]] = {}
         self.released = trio.Event()
         self._authority = authority
@@ -100,6 +101,13 @@ class Definitions:
     @property
     def grows(self) -> bool:
         return is_growing(self.joined, self.newest)
+
+    @property
+    def may_add_columns(self) -> bool:
+        """Whether the operator is known to have left out no column that this device still reads."""
+        if self.newest is None:  # a file has given the columns of the join file
+            return False
+        return self.is_left_out_here or not self.newest.header.leaves_out
 
     @property
     def manifest_id(self) -> bytes:

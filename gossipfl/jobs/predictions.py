@@ -2,10 +2,10 @@
 
 import base64
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Final, TypeVar, cast
+from typing import Any, Final, TypeVar, cast
 
 import trio
 from attrs import evolve
@@ -19,7 +19,6 @@ from gossipfl.errors import ConfigError, StateError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.model import AnsweringModel
-from gossipfl.jobs.answering.snapshot import Snapshot
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.learning.own.gain import summed_gain
@@ -28,11 +27,13 @@ from gossipfl.protocol.wire.messages import USUAL_ERRORS_MAX, UsualErrors
 from gossipfl.runtime.file_watch import FileWatch
 from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.saved import Kept
+from gossipfl.sources.source import Source
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.backlog import Backlog
 from gossipfl.tasks.live.deviations import NoiseFilter, with_event
 from gossipfl.tasks.live.predictions import Episode, NewestRow, Prediction, Stretch
 from gossipfl.tasks.live.predictor import KEPT, Effects, Predictor, Setup
+from gossipfl.tasks.live.targets import Targets
 from gossipfl.tasks.registry import check_sensitivity
 
 # Seconds during which a second question gets the same answer, and at most on slow devices, where
@@ -81,11 +82,13 @@ class Predictions:
         self.backlog = Backlog()
         self.words_from_others: tuple[str, ...] = ()
         self.source = context.job.source
+        self._read_with: Source | None = None  # by the predictor
         self._context = context
         self._model = model
         self._answering = answering
         self._mesh = mesh
-        self.task, self._inputs = context.job.task, rows_of(model.training)
+        self.task = context.job.task
+        self._inputs = rows_of(model.training)
         self._nursery: trio.Nursery | None = None
         self._looking: trio.Event | None = None
         self._lock = trio.Lock()  # threads use the predictor
@@ -103,14 +106,21 @@ class Predictions:
             self._resume()
 
     def _open(self) -> Predictor | None:
-        """None without a source."""
+        """None without a source. Each local definition has its own."""
         context = self._context
-        job = self._context.job
-        if self._predictor is None and job.manifest is not None and job.source is not None:
+        job = self._answering.job
+        if job is None or job.manifest is None:
+            return None
+        source = job.sources.get(context.job.machines[0])
+        if source is not None and source is not self._read_with:
+            kept = self._kept_for(job.manifest)
+            self._read_with = source
+            self.task = job.task
+            self.backlog.batches.clear()
             setup = Setup(
                 job.manifest,
-                job.source,
-                kept=context.saved.kept,
+                source,
+                kept=kept,
                 sure=(context.config.sure or 0) / 100,
                 backlog=self.backlog,
                 is_early=context.begins_early,
@@ -122,6 +132,19 @@ class Predictions:
             self._predictor = self.task.open_predictor(setup)
             self._kept_s = trio.current_time()
         return self._predictor
+
+    def _kept_for(self, manifest: Manifest) -> Mapping[str, Any]:
+        """What a new predictor continues. The day of other classes is predicted anew."""
+        former = self._predictor
+        if former is None:
+            return self._context.saved.kept
+        has_same_classes = former.manifest.schema.classes == manifest.schema.classes
+        return {KEPT: former.encode()} if has_same_classes else {}
+
+    @property
+    def shown_targets(self) -> Targets | None:
+        """Those of the cluster's definition, to which a local class is unknown."""
+        return self._context.job.task.targets
 
     def _resume(self) -> None:
         """Before the first round, so that it trains on the rows that the predictor allows."""
@@ -179,6 +202,13 @@ class Predictions:
             await self._looking.wait()
         return self.latest
 
+    async def for_others(self) -> NewestRow | None:
+        """`newest`, unless its readings may mean something else than those of the cluster."""
+        context = self._context
+        if context.concerns.withholds(context.machine) or not context.job.has_model:
+            return None
+        return await self.newest()
+
     async def _look(self, done: trio.Event) -> None:
         start_s = trio.current_time()
         try:
@@ -193,16 +223,21 @@ class Predictions:
     async def _predict(self) -> NewestRow | None:
         context = self._context
         rounds = self.rounds
-        inputs = self._inputs
-        if context.concerns.withholds(context.machine):
+        inputs = self._answering.rows
+        if self._answering.withholds(context.machine):
             return None
         predictor = self._open() if rounds else None
         self._note_rows()
         now_s = context.environment.wall_clock()
         learner = context.job.learner
         if predictor is None or inputs is None:
-            return None if learner is None else self.task.observe(learner, now_s)
+            return (
+                None
+                if learner is None or self._answering.fixed
+                else self.task.observe(learner, now_s)
+            )
         models = self._answering.snapshot()
+        choose = partial(models.answering, context.agreement)
         if self.task.can_accept:
             self._noise = NoiseFilter(predictor.manifest.schema, models.scale)
         first_s = context.progress.oldest_row_s
@@ -219,7 +254,7 @@ class Predictions:
             if predictor.effects.renews_rows:
                 return_unused()  # of the review, before the history is read
             async with context.bulk:
-                await context.run_blocking(_look_with, predictor, models, rounds, now_s)
+                await context.run_blocking(_look_with, predictor, choose, rounds, now_s)
             if predictor.effects.renews_rows:
                 return_unused()  # measuring what is normal takes much memory for a moment
             await self._act(predictor)
@@ -366,9 +401,11 @@ class Predictions:
             self._context.journal.put(Kept(KEPT, self._predictor.encode(), can_wait=True))
 
 
-def _look_with(predictor: Predictor, models: Snapshot, rounds: int, now_s: float) -> None:
+def _look_with(
+    predictor: Predictor, choose: Callable[[], TrainedModel], rounds: int, now_s: float
+) -> None:
     with suppress(StateError):  # training has diverged, and the node will restore the model
-        predictor.look(models.answering(predictor.manifest), rounds, now_s)
+        predictor.look(choose(), rounds, now_s)
 
 
 def _accepts(neighbour: Neighbour, place: int) -> bool:

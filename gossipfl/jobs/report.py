@@ -5,8 +5,8 @@ from typing import Final
 
 from gossipfl.common.arrays import encode_vector
 from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.jobs.answering.encoding import encode_base
 from gossipfl.jobs.answering.model import AnsweringModel
-from gossipfl.jobs.answering.stored import encode_base
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.status_socket import Answer
@@ -34,6 +34,7 @@ def report_model(
     average: the whole model to predict with; a release on trial takes its place.
     own: the device's own model, which takes its place if there is one. It can be wider.
     base: the shared model, manifest and scale that `own` was built on; see `FixedModel`.
+    is_local: whether these are of a local definition.  has_shared: False if only they count.
     experience: see `Experience`.
     parameters: the gossiped part in its present state.
     best: the whole model with the lowest validation loss.
@@ -41,10 +42,9 @@ def report_model(
     replica = model.mixer.replica
     best = model.training.best.kept
     models = answering.snapshot()
-    manifest = context.job.manifest
     base = own = None
-    if models.fixed is not None and manifest is not None:
-        base = base64.b64encode(encode_base(models.fixed.base, manifest)).decode()
+    if models.fixed is not None:
+        base = base64.b64encode(encode_base(models.fixed.base, context.agreement)).decode()
         own = models.fixed.own
     scale = models.scale
     return {
@@ -53,6 +53,8 @@ def report_model(
         "average": encode_vector(models.adapted),
         "own": None if own is None else encode_vector(own.parameters()),
         "base": base,
+        "is_local": models.fixed is not None and models.fixed.is_local,
+        "has_shared": context.job.has_model,
         "experience": models.experience and base64.b64encode(models.experience.encode()).decode(),
         "parameters": encode_vector(replica.parameters),
         "best": None if best is None else encode_vector(best.parameters),

@@ -15,6 +15,7 @@ from gossipfl.gossip.mixing.model import open_model
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.answering.quality import Quality
 from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.local.service import LocalLearning, may_need_local
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.jobs.training.drift_warning import DRIFT
@@ -44,6 +45,7 @@ class RunningJob:
 
     context: has the job, its name, its store and its progress.
     mesh: the neighbours that run this job.
+    local: learns beside the cluster's definition, whenever that lacks something.
     machines: the predictions for each.  predictions: for the first, which also serve neighbours.
     """
 
@@ -63,6 +65,7 @@ class RunningJob:
         self.rehearsing = self._open_rehearsing(peers, first or self)
         self.batches = self._open_batches(peers)
         quality = Quality(context, self.model, self.answering, self.rehearsing)
+        self.local = self._open_local()
         self.machines = {
             name: Predictions(context, self.model, self.answering, self.mesh, name)
             for name in context.machines
@@ -119,6 +122,18 @@ class RunningJob:
             summaries=self.summaries,
         )
 
+    def _open_local(self) -> LocalLearning | None:
+        if not may_need_local(self.context, self.answering):
+            return None
+        return LocalLearning(
+            self.context,
+            self.mesh,
+            model=self.model,
+            answering=self.answering,
+            rehearsing=self.rehearsing,
+            labels_of=lambda key: late.labels if (late := self._late_results.get(key)) else (),
+        )
+
     def _open_batches(self, peers: Peers) -> "Batches | None":
         if self.training.private is None or not self.context.agreement.has_batches:
             return None
@@ -141,8 +156,13 @@ class RunningJob:
         if key not in self._late_results:
             from gossipfl.jobs.training.late_results import LateResults  # most nodes have none
 
-            self._late_results[key] = LateResults(self.context, inputs, key)
+            self._late_results[key] = LateResults(self.context, inputs, key, self.follow_results)
         return self._late_results[key]
+
+    async def follow_results(self) -> None:
+        """Returns when a local learner has what was just stored."""
+        if self.local is not None:
+            await self.local.follow_results()
 
     async def offer(self, call: RangesWanted | None) -> bytes:
         """Describes the device's columns for the operator, in the form that the cluster allows."""
@@ -167,6 +187,7 @@ class RunningJob:
             self.releases,
             self.sharing if self.sharing.pooled else None,
             self.summaries,
+            self.local,
             *open_watchers(self.context, rows_of(self.training), self._open_late_results),
             task_status=task_status,
         )
@@ -183,6 +204,8 @@ class RunningJob:
         checkpoints = self.model.checkpoints
         if not self.context.job.has_model:  # the store can have one for a later start
             checkpoints.write_members()
+            if self.local is not None:
+                self.answering.write()
             return
         checkpoints.write_model()
         checkpoints.write_links()

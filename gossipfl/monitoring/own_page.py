@@ -10,7 +10,6 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.streaming.curves import Curves, with_targets
 from gossipfl.jobs.answering.examiner import scorer_of
 from gossipfl.jobs.running import RunningJob
-from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.monitoring.disclosing import Disclosing
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.sensors import SensorAnswers
@@ -125,18 +124,20 @@ async def _read_ahead(agent: ShownNode) -> None:
 
 def _supervised(agent: ShownNode) -> RunningJob | None:
     """The first job that learns from labelled rows."""
-    return next((job for job in agent.jobs if job.answering.own is not None), None)
+    return next((job for job in agent.jobs if job.answering.own or job.local), None)
 
 
 def _can_be_tried(agent: ShownNode) -> bool:
     job = _supervised(agent)
+    if job is not None and not job.context.job.has_model:  # a local model can come at any time
+        return True
     manifest = None if job is None else job.context.job.manifest
     return manifest is not None and manifest.schema.has_readings_as_inputs
 
 
 def _read_answers(agent: ShownNode) -> DeviceAnswers | None:
     job = _supervised(agent)
-    if job is None or (manifest := job.context.job.manifest) is None:
+    if job is None or (manifest := job.answering.rows_manifest) is None:
         return None
     return DeviceAnswers(
         schema=manifest.schema,
@@ -150,8 +151,8 @@ def _read_answers(agent: ShownNode) -> DeviceAnswers | None:
 async def _with_targets(agent: ShownNode, machine: Machine, curves: Curves) -> Curves:
     """Curves are read like the inputs of a model, so the targets come from the training rows."""
     job = _supervised(agent)
-    inputs = None if job is None else rows_of(job.training)
-    if job is None or inputs is None or (manifest := job.context.job.manifest) is None:
+    inputs = None if job is None else job.answering.rows
+    if job is None or inputs is None or (manifest := job.answering.rows_manifest) is None:
         return curves
     add = partial(with_targets, curves, manifest.schema)
     return await inputs.read(lambda readings: add(readings.kept()), machine.context.machine)

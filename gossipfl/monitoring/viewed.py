@@ -105,12 +105,12 @@ class Viewed:
         for place, job in enumerate(machine.predictions):
             # The vitals have the first task of a single machine, unless its rows are silent.
             is_sent = place or not is_only or Trouble.NO_ROWS in own.troubles
-            newest = await job.newest() if is_sent else None
-            if newest is not None and job.task.targets is not None:
+            newest = await job.for_others() if is_sent else None
+            if newest is not None and job.shown_targets is not None:
                 # Further rounds would only make each report differ from the last one.
                 said = with_predictions(
                     Vitals(rounds=min(job.rounds, USEFUL_ROUNDS)),
-                    job.task.targets,
+                    job.shown_targets,
                     newest.predictions,
                 )
                 tasks.append((job.manifest_id[:TASK_BYTES], said))

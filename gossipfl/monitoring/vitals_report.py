@@ -81,7 +81,7 @@ class VitalsReport:
         )
         vitals = evolve(vitals, troubles=vitals.troubles | stand_ins)
         is_shown = context.shares_predictions and len(self._machines) == 1
-        newest = await self._machines.first.predictions[0].newest() if is_shown else None
+        newest = await self._machines.first.predictions[0].for_others() if is_shown else None
         # Viewers of earlier releases would count the last prediction for silent rows as present.
         targets = context.job.task.targets
         if newest is None or targets is None or Trouble.NO_ROWS in vitals.troubles:

@@ -226,7 +226,7 @@ class Agent:
 
         machine: whose thresholds or intervals it gets.
         """
-        if not task and not self.context.job.has_model:
+        if not (task or self.context.job.has_model or self.jobs[0].answering.fixed):
             return {"no_model": self._why_no_model()}
         if self.context.agreement.has_long_vector:
             return report_sample(self.model)
@@ -237,7 +237,9 @@ class Agent:
                 except ConfigError as error:
                     return {"no_model": str(error), "manifest": job.context.agreement.id.hex()}
                 predictions = job.machines[name or self.context.name]
-                concerns = [*map(write_concern, self.context.concerns.of(name))]
+                withholds = job.answering.withholds(name)
+                found = (x for x in self.context.concerns.of(name) if withholds or not x.withholds)
+                concerns = [*map(write_concern, found)]
                 answer = report_model(job.context, job.model, job.answering, predictions)
                 return answer | {"machine": name, "concerns": concerns}
         obstacles = self.context.definitions.obstacles if self.context.definitions else {}

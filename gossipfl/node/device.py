@@ -24,6 +24,7 @@ from gossipfl.node.agent import Agent
 from gossipfl.node.dropped_files import DroppedFile, watch_dropped
 from gossipfl.node.listeners import Listeners
 from gossipfl.node.opened_device import OpenedDevice, warm_for
+from gossipfl.node.own_data import DeviceData
 from gossipfl.node.settings import with_answer
 from gossipfl.protocol.gossip.scheme import Scheme
 from gossipfl.protocol.security.identity import peer_id
@@ -373,8 +374,14 @@ class Device(OpenedDevice):
             weights=self.weights,
             offer=_offer_of_chip if extra_links else self._offer,
             open_columns=lambda: self.offering,
+            own_data=self._open_own_data(),
             further=() if self.further is None else tuple(self.further.opened),
         )
+
+    def _open_own_data(self) -> DeviceData | None:
+        if not self._has_readings or self.config.data is None:
+            return None
+        return DeviceData(self.config, self.recorders, self.definitions, self.key.public)
 
     async def _offer(self) -> bytes:
         promised = self.definitions.promised

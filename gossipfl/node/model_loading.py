@@ -1,7 +1,7 @@
 """Loads a model from a file, from the running node, or from the files of a stopped one."""
 
 import base64
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -10,9 +10,10 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Draft
+from gossipfl.cluster.draft import Draft, without_model
 from gossipfl.cluster.manifest import Manifest, open_agreement
-from gossipfl.cluster.trained import TrainedModel, UsableModel
+from gossipfl.cluster.measured.experience import Experience
+from gossipfl.cluster.trained import NO_SHARED, TrainedModel, UsableModel
 from gossipfl.common.arrays import decode_vector
 from gossipfl.common.files import read_bytes
 from gossipfl.common.machine_names import ONLY, kept_prefix, own_name
@@ -22,14 +23,10 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
+from gossipfl.jobs.answering import stored_local
+from gossipfl.jobs.answering.encoding import decode_base, read_experience
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
-from gossipfl.jobs.answering.stored import (
-    carry_answers,
-    decode_base,
-    read_experience,
-    read_snapshot,
-    stored_scale,
-)
+from gossipfl.jobs.answering.stored import carry_answers, read_snapshot, stored_scale
 from gossipfl.jobs.concerns import CONCERNS, read_concern
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.trainer.offsets import with_offsets
@@ -49,7 +46,7 @@ from gossipfl.runtime.state.format_file import FormatFile
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import ADMISSION, FORMER
 from gossipfl.runtime.state.reading import Damaged, OtherCluster, read_kept, read_learnt, read_model
-from gossipfl.runtime.state.saved import ANSWERING_BASE, Saved
+from gossipfl.runtime.state.saved import ANSWERING_BASE, LOCAL_MODEL, Saved
 from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.registry import live_task
@@ -117,6 +114,9 @@ def _model_of_node(
         with suppress(StateError):  # no node is running
             answer = ask_blocking(home.status_socket, "model", **which)
     if answer is None:
+        alone = None if best or shared else _stored_alone(database, manifest)
+        if alone is not None:
+            return alone, []
         model, key = _stored(device, database, _of_layers(manifest), machine, best, shared)
         stored = _stored_concerns(home, first_agreement(*agreed).id)
         concerns = [fields for name, _, *fields in stored if name == key]
@@ -141,7 +141,7 @@ def former_model(
     """The model that answers while a running node prepares this definition, or cannot use it."""
     wanted = agreement.id.hex()
     running = answer.get("manifest", None if "no_model" in answer else wanted)
-    if running == wanted or not isinstance(agreement, Manifest):
+    if running == wanted or answer.get("is_local") or not isinstance(agreement, Manifest):
         return None
     saved = _find_former(home, agreement)
     return None if saved is None else _model_in(saved, agreement, machine)[0]
@@ -151,7 +151,29 @@ def _find_former(home: Home, manifest: Manifest) -> Saved | None:
     """What the node will begin this definition with, if a former model can answer for it."""
     first = [home.database] if home.database.exists() else []
     kept = find_learnt(home, manifest, carry_answers, *first)
-    return Saved(None, {}, [], kept) if ANSWERING_BASE in kept else None
+    return Saved(None, {}, [], kept) if _has_fixed(kept) else None
+
+
+def _has_fixed(kept: Mapping[str, Any]) -> bool:
+    return bool(kept.get(ANSWERING_BASE) or kept.get(LOCAL_MODEL))
+
+
+def _stored_alone(database: Path, agreement: Agreement) -> TrainedModel | None:
+    """The local model of a stopped node whose cluster has no definition."""
+    if isinstance(agreement, Draft) and database.exists():
+        with suppress(StateError):
+            kept = read_learnt(database, agreement.id).kept
+            return _standing_alone(agreement, *stored_local.read(agreement, kept))
+    return None
+
+
+def _standing_alone(
+    agreement: Agreement, local: FixedModel | None, experience: Experience | None
+) -> TrainedModel:
+    """Raises StateError without a local model."""
+    nothing = np.zeros(0, np.float32)
+    models = Snapshot(parameters=nothing, scale=None, fixed=local, experience=experience)
+    return models.answering(without_model(agreement, agreement.protection))
 
 
 def _stored_concerns(home: Home, first: bytes) -> Sequence[Sequence[object]]:
@@ -184,7 +206,12 @@ def answered_model(
     """The model in a running node's answer. Raises StateError."""
     if "no_model" in answer:
         raise StateError(str(answer["no_model"]))
-    if answer.get("manifest", agreement.id.hex()) != agreement.id.hex():
+    is_switching = answer.get("manifest", agreement.id.hex()) != agreement.id.hex()
+    if answer.get("is_local") and (is_switching or not answer["has_shared"]):
+        if best or shared:
+            raise StateError(NO_SHARED)
+        return _standing_alone(agreement, *_answered_local(answer, agreement))
+    if is_switching:
         raise StateError("the node is switching to another definition: ask again in a moment")
     manifest = _of_layers(agreement)
     try:
@@ -205,21 +232,38 @@ def answered_model(
         models = Snapshot(parameters=common, scale=scale, offsets=offsets, temperature=temperature)
         model = models.shared(manifest)
         if not (best or shared):
-            experience = read_experience(manifest, base64.b64decode(answer.get("experience") or ""))
-            fixed = _answered_fixed(answer, model)
+            fixed, experience = _answered_fixed(answer, model)
             model = attrs.evolve(models, fixed=fixed, experience=experience).answering(manifest)
         return attrs.evolve(model, state=state)
     except (KeyError, TypeError, ValueError):
         raise StateError("the running node is of another version: restart it") from None
 
 
-def _answered_fixed(answer: dict[str, Any], shared: TrainedModel) -> FixedModel | None:
+def _answered_fixed(
+    answer: dict[str, Any], shared: TrainedModel
+) -> tuple[FixedModel | None, Experience | None]:
     """Nodes up to release 0.7 send no base."""
+    if answer.get("is_local"):
+        return _answered_local(answer, shared.manifest)
     packed = answer.get("base")
     base = decode_base(base64.b64decode(packed), shared.manifest) if packed else shared
+    experience = _answered_experience(answer, shared.manifest)
     if answer.get("own"):
-        return FixedModel(base, OwnModel(base.manifest.model(), decode_vector(answer["own"])))
-    return FixedModel(base) if packed else None
+        own = OwnModel(base.manifest.model(), decode_vector(answer["own"]))
+        return FixedModel(base, own), experience
+    return FixedModel(base) if packed else None, experience
+
+
+def _answered_local(
+    answer: dict[str, Any], agreement: Agreement
+) -> tuple[FixedModel, Experience | None]:
+    base = decode_base(base64.b64decode(answer["base"]), agreement)
+    model = attrs.evolve(base, parameters=decode_vector(answer["own"]))
+    return FixedModel.of_local(model), _answered_experience(answer, model.manifest)
+
+
+def _answered_experience(answer: dict[str, Any], manifest: Manifest) -> Experience | None:
+    return read_experience(manifest, base64.b64decode(answer.get("experience") or ""))
 
 
 def _nothing_judged() -> StateError:
@@ -279,6 +323,6 @@ def _read_saved(home: Home, database: Path, manifest: Manifest) -> Saved | None:
         if (former := _find_former(home, manifest)) is None:
             raise
         return former
-    if saved is not None and (saved.model or saved.kept.get(ANSWERING_BASE)):
+    if saved is not None and (saved.model or _has_fixed(saved.kept)):
         return saved
     return _find_former(home, manifest)

@@ -160,6 +160,10 @@ class Offering:
         """
         return self._machines[machine].take_table()
 
+    def read_all(self, machine: str) -> tuple[Table | None, Table | None]:
+        """The rows and the lessons of a machine, without an outline. It blocks."""
+        return self._machines[machine].read_all()
+
     def marks(self) -> dict[str, tuple[str, float]]:
         """Unit and highest `Series.mark` of as many columns of numbers as fit into an offer."""
         found: dict[str, tuple[str, float]] = {}
@@ -260,6 +264,11 @@ class _Machine:
                 self._rows, self._columns = rows, columns
                 self._until_s = trio.current_time() + FRESH_S
             return self._outline
+
+    def read_all(self) -> tuple[Table | None, Table | None]:
+        """See `Offering.read_all`."""
+        self._renamed = self._recorder.renamed if self._recorder else self._renamed
+        return None if self._config.has_only_calls else self.take_table(), self.lessons.read()
 
     def take_table(self) -> Table | None:
         """The rows that the last outline has kept, or else those of the files. It blocks."""

@@ -67,7 +67,7 @@ def report_status(
         definition=_definition(context),
         uptime_s=round(time.monotonic() - started_s, 1),
         watched=report_machines(context, machines, replica.rounds),
-        job=_job(context, first.model),
+        job=_job(first),
         mode=progress.mode.value,
         private=list(context.agreement.private),
         privacy=report_privacy(jobs),
@@ -78,8 +78,8 @@ def report_status(
         best_round=best.round if best else None,
         best_error=_best_error(context, first.model),
         best_rows=training.best.rows,
-        recognised=_recognised(context),
-        errors=_errors(context),
+        recognised=_recognised(first),
+        errors=_errors(first),
         learning_rate=progress.learning_rate,
         slowed=progress.slowed,
         pause=progress.pause,
@@ -182,10 +182,14 @@ def _describe_aim(schema: Schema) -> str:
     return f"{join_names(schema.target)} ({task})" if schema.target else task
 
 
-def _job(context: JobContext, model: NodeModel) -> JobStatus:
+def _job(job: RunningJob) -> JobStatus:
+    context = job.context
+    model = job.model
     progress = context.progress
-    manifest = context.job.manifest
-    exports_own = manifest is not None and not manifest.promises_privacy
+    local = job.answering.local
+    of_rows = progress if local is None else local.progress
+    manifest = job.answering.rows_manifest
+    exports_own = not context.agreement.promises_privacy
     return JobStatus(
         manifest=context.agreement.id.hex(),
         model=context.agreement.summary(),
@@ -194,13 +198,13 @@ def _job(context: JobContext, model: NodeModel) -> JobStatus:
         state=progress.state,
         rounds=model.rounds,
         exchanges=model.mixer.applied,
-        readings=model.training.inputs.seen,
+        readings=model.training.inputs.seen if local is None else local.inputs.seen,
         accuracy=progress.accuracy,
         error=progress.error,
         validation_loss=progress.validation_loss,
         validation_rows=progress.validation_rows,
-        rows_left_out=progress.rows_left_out,
-        rows_limited=progress.rows_limited,
+        rows_left_out=of_rows.rows_left_out,
+        rows_limited=of_rows.rows_limited,
         basis=progress.basis,
         growth=progress.growth,
         metrics={name: metric.value for name, metric in progress.metrics.items()},
@@ -221,7 +225,7 @@ def _job(context: JobContext, model: NodeModel) -> JobStatus:
 def _task(job: RunningJob, oldest_s: float | None) -> TaskStatus:
     """Its `trouble` is any reason why it does not learn.  oldest_s: Unix time of the first row."""
     context = job.context
-    own = _job(job.context, job.model)
+    own = _job(job)
     obstacles = filter(None, (source.obstacle() for source in context.job.sources.values()))
     trouble = own.trouble or next(obstacles, None) or group_problem(own.group)
     begins_s = 0.0
@@ -270,17 +274,17 @@ def _best_error(context: JobContext, own: NodeModel) -> float | None:
     return float(best.loss**0.5 * deviations_of(model.target_scale, 1)[0])
 
 
-def _errors(context: JobContext) -> dict[str, float]:
-    errors = context.progress.errors
-    manifest = context.job.manifest
+def _errors(job: RunningJob) -> dict[str, float]:
+    errors = job.context.progress.errors
+    manifest = job.answering.rows_manifest
     if manifest is None or not errors:
         return {}
     return dict(zip(manifest.schema.value_names, errors, strict=True))
 
 
-def _recognised(context: JobContext) -> dict[str, tuple[int, int]]:
-    hits = context.progress.hits
-    manifest = context.job.manifest
+def _recognised(job: RunningJob) -> dict[str, tuple[int, int]]:
+    hits = job.context.progress.hits
+    manifest = job.answering.rows_manifest
     if manifest is None or len(hits) != len(manifest.schema.classes):
         return {}
     return dict(zip(manifest.schema.classes, hits, strict=True))

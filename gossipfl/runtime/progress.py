@@ -43,6 +43,7 @@ class Progress:
     temperature: corrects the probabilities of the model, see learning/calibration.py.
     offsets: adapt the model to this device, see learning/trainer/offsets.py.
     own: the model with which this device answers, if it is not the shared one with the offsets.
+    has_local_rows: whether the quality is measured on rows of a local definition.
     gain: what the cluster gains this device, or None until that is measured.
     constant_loss: the approximate validation loss of a model that always predicts the same. None
         if a model need not be better, as in clusters without labels.
@@ -94,6 +95,7 @@ class Progress:
     temperature: float = 1.0
     offsets: Vector = NO_OFFSETS
     own: OwnModel | None = None
+    has_local_rows: bool = False
     gain: Gain | None = None
     machine_gains: dict[int, Gain] = Factory(dict)  # by place, if `gain` is their sum
     constant_loss: float | None = None

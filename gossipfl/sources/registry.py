@@ -41,28 +41,38 @@ def open_recorders(
 
 
 def open_sources(
-    config: NodeConfig, schema: Schema, recorders: Mapping[str, "Recorder"] = NO_RECORDERS
+    config: NodeConfig,
+    schema: Schema,
+    recorders: Mapping[str, "Recorder"] = NO_RECORDERS,
+    *,
+    is_local: bool = False,
 ) -> dict[str, Source]:
     """The source of each machine; see `open_source`."""
     return {
-        machine: open_source(own, schema, recorders.get(machine), machine)
+        machine: open_source(own, schema, recorders.get(machine), machine, is_local=is_local)
         for machine, own in config.machines.items()
     }
 
 
 def open_source(
-    config: NodeConfig, schema: Schema, recorder: "Recorder | None" = None, machine: str = ONLY
+    config: NodeConfig,
+    schema: Schema,
+    recorder: "Recorder | None" = None,
+    machine: str = ONLY,
+    *,
+    is_local: bool = False,
 ) -> Source:
     """The source that the settings of one machine name. Nothing is read yet. Raises ConfigError.
 
     recorder: of the addresses. Without one, the source has the rows that were recorded before.
+    is_local: whether the schema is that of a local definition, beside the cluster's.
     """
     if config.data is None:
         raise ConfigError(NO_DATA)
     if config.has_only_calls:
         from gossipfl.sources.calls.source import CallSource
 
-        source = CallSource(config, schema, machine)
+        source = CallSource(config, schema, machine, is_local=is_local)
         if not source.takes_results:
             raise ConfigError(NO_DATA)
         return source

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import reduce
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 import numpy as np
 from attrs import Factory, evolve
@@ -46,6 +46,7 @@ from gossipfl.standalone.local_zone import clock_zone
 from gossipfl.tasks.registry import task_of
 
 if TYPE_CHECKING:
+    from gossipfl.sources.results.following import FollowedResults
     from gossipfl.sources.results.joining import Joined
     from gossipfl.sources.results.results import Results
     from gossipfl.sources.results.store import ResultStore
@@ -54,6 +55,7 @@ if TYPE_CHECKING:
 FILE_BYTES_MAX: Final = 128 * 2**20
 # Classes to report, those with the most rows first.
 UNKNOWN_MAX: Final = 20
+LOCAL_SPLIT: Final = "local-split"
 DOUBTS_MAX: Final = 1000
 NAMED_MAX: Final = 8
 # Old logs are deleted in the end. That is only a problem if fewer rows than both of these are left.
@@ -92,6 +94,7 @@ class TrainingRows:
     maintenance: has the times whose rows teach nothing.
     failures: why one of several machines had no rows at the start.
     results_path, lessons_path: where late results are stored. None if the model takes none.
+    is_local: whether the cluster's job has the same rows, and stores their results.
     """
 
     readings: Readings
@@ -105,6 +108,7 @@ class TrainingRows:
     maintenance: MaintenanceFile | None = None
     results_path: Path | None = None
     lessons_path: Path | None = None
+    is_local: bool = False
     _results: list["Results"] = Factory(list)  # at most one
 
     @property
@@ -117,15 +121,25 @@ class TrainingRows:
 
     def open_results(self) -> "Results":
         """The late results."""
-        from gossipfl.sources.results.results import Results  # most nodes have none
+        from gossipfl.sources.results.following import FollowedResults  # most nodes have none
+        from gossipfl.sources.results.results import Results
 
         assert isinstance(self.folder, Source)
         assert self.results_path is not None
         assert self.lessons_path is not None
         if not self._results:
             paths = self.results_path, self.lessons_path
-            self._results.append(Results(self.folder, *paths, is_private=self.privacy is not None))
+            kind = FollowedResults if self.is_local else Results
+            self._results.append(kind(self.folder, *paths, is_private=self.privacy is not None))
         return self._results[0]
+
+    def follow_results(self, *, is_edited: bool) -> "Joined | None":
+        """See `FollowedResults.follow`. None while there are no results."""
+        assert self.results_path is not None
+        assert self.lessons_path is not None
+        if not (self.has_results or has_store(self.results_path) or has_store(self.lessons_path)):
+            return None
+        return cast("FollowedResults", self.open_results()).follow(is_edited=is_edited)
 
     @property
     def stores(self) -> list["ResultStore"]:
@@ -232,6 +246,7 @@ def read_machines(
     may_fail: bool = False,
     has_former_split: bool = False,
     folder: Path | None = None,
+    is_local: bool = False,
 ) -> dict[str, TrainingRows]:
     """`read_rows` for each machine. They share the limits, and one that fails stops no other."""
     if ONLY in sources:
@@ -245,6 +260,7 @@ def read_machines(
             may_fail=may_fail,
             has_former_split=has_former_split,
             folder=folder,
+            is_local=is_local,
         )
         return {ONLY: only}
     rows_max = max(1, config.rows_max // len(sources))
@@ -252,7 +268,9 @@ def read_machines(
     for name, source in sources.items():
         own = evolve(config.machines[name], rows_max=rows_max)
         reporter = observer.adding(machine=name)
-        found[name] = read_rows(source, own, seed, reporter, privacy, folder=folder, machine=name)
+        found[name] = read_rows(
+            source, own, seed, reporter, privacy, folder=folder, machine=name, is_local=is_local
+        )
     if not may_fail and not any(each.readings.seen for each in found.values()):
         for error in (error for each in found.values() for error in each.failures):
             if not (may_wait and isinstance(error, TooFewRows)):
@@ -275,6 +293,7 @@ def read_rows(
     has_former_split: bool = False,
     folder: Path | None = None,
     machine: str = ONLY,
+    is_local: bool = False,
 ) -> TrainingRows:
     """Read all present rows. Raises DataError or StateError.
 
@@ -282,13 +301,15 @@ def read_rows(
     may_fail: no rows are an error, because the device is going to ask its owner about them.
     has_former_split: see `Readings`.
     folder: where the split and the format are stored. Default: the state directory.
+    is_local: see `TrainingRows`. Its split is another one, and it stores no format.
     """
     home = Home(config.state)
     schema = source.schema
     arrival = None
     room = source.rows_max(config.rows_max)
     folder = folder or home.path
-    split = SplitFile(folder / own_name(home.split.name, machine), config.validation)
+    split_name = LOCAL_SPLIT if is_local else home.split.name
+    split = SplitFile(folder / own_name(split_name, machine), config.validation)
     format_ = FormatFile(folder / own_name(home.format.name, machine), source.address)
     given = _given(config, schema, format_.load(), observer)
     source.follow_format(given)
@@ -328,6 +349,8 @@ def read_rows(
     )
     followed = source if source.can_grow else None
     found = TrainingRows(readings, followed, split, format_, privacy, failures=failures)
+    if is_local:
+        found = evolve(found, format=None, is_local=True)
     found = evolve(found, maintenance=MaintenanceFile(home.path, machine))
     if source.is_live:
         _read_all(found, source, observer)

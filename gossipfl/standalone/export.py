@@ -14,7 +14,7 @@ from gossipfl.data.transforms.picture_inputs import PictureInputs
 from gossipfl.errors import ConfigError
 from gossipfl.standalone.c_names import subtractions
 from gossipfl.standalone.c_source import c_header, name_of
-from gossipfl.standalone.export_sizes import offer_shared
+from gossipfl.standalone.export_sizes import describe_local_inputs, offer_shared
 from gossipfl.standalone.formats.c_run import run_c
 from gossipfl.standalone.formats.numpy_file import numpy_file
 from gossipfl.standalone.formats.numpy_program import MARK, numpy_program
@@ -74,9 +74,11 @@ def export_model(
     be written.
     """
     if not (isinstance(model, TrainedModel) and model.reveals_rows):
-        return *_export(model.folded(), path, form, name), *offer_shared(model)
+        lines = _export(model.folded(), path, form, name)
+        return *lines, *describe_local_inputs(model), *offer_shared(model)
     if own:
-        return *_export(model.unprotected().folded(), path, form, name), UNPROTECTED
+        lines = _export(model.unprotected().folded(), path, form, name)
+        return *lines, *describe_local_inputs(model), UNPROTECTED
     return *_export(model.folded(), path, form, name), PROTECTED
 
 

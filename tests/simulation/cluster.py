@@ -16,7 +16,7 @@ from typing import Any, Final
 import numpy as np
 import trio
 import trio.testing
-from attrs import evolve
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.groups import Groups
@@ -207,6 +207,7 @@ class Cluster:
             store=store,
             saved=saved,
             environment=environment,
+            own_data=_OwnRows(device) if isinstance(device.readings, Dataset) else None,
             extra_links={DEVICE: job.learner.plan.replayed()} if is_proxy else {},
         )
 
@@ -242,17 +243,21 @@ class Cluster:
             return device.readings
         if not isinstance(device.readings, Dataset):
             return Job(device.manifest, learner=device.readings)
-        records = open_records(device) if device.manifest.privacy else None
-        seed = seed_of_rows(device.manifest, device.key.public)
+        return self.job_with_rows(device, device.manifest)
+
+    @staticmethod
+    def job_with_rows(device: Device, manifest: Manifest) -> Job:
+        records = open_records(device) if manifest.privacy else None
+        seed = seed_of_rows(manifest, device.key.public)
         readings = Readings(
             *(device.config.validation, device.config.rows_max, seed),
             blind=records is not None,
-            is_supervised=task_of(device.manifest.schema).is_supervised,
+            is_supervised=task_of(manifest.schema).is_supervised,
         )
         readings.add(device.readings, "", newest_share=device.config.validation)
-        folder = Folder(device.folder, device.manifest.schema) if device.folder else None
-        sources = open_sources(device.config, device.manifest.schema) if device.config.data else {}
-        return Job(device.manifest, sources, {"": TrainingRows(readings, folder, privacy=records)})
+        folder = Folder(device.folder, manifest.schema) if device.folder else None
+        sources = open_sources(device.config, manifest.schema) if device.config.data else {}
+        return Job(manifest, sources, {"": TrainingRows(readings, folder, privacy=records)})
 
     async def stop(self, *devices: Device) -> None:
         """Stop these devices, or all of them, at the same moment, as SIGTERM does."""
@@ -440,6 +445,22 @@ def open_records(device: Device) -> PrivacyRecords:
 async def settle() -> None:
     """Run all tasks that can run now, without advancing the virtual clock."""
     await trio.testing.wait_all_tasks_blocked()
+
+
+@frozen
+class _OwnRows:
+    """The `OwnData` of a device whose rows are an array, and so have only the cluster's columns."""
+
+    device: Device
+
+    def read_changes(self) -> object:
+        return None
+
+    def read_tables(self) -> tuple[()]:
+        return ()
+
+    def open_job(self, manifest: Manifest, _of_task: bytes | None) -> Job:
+        return Cluster.job_with_rows(self.device, manifest)
 
 
 async def until(condition: Callable[[], bool], *, within_s: float, every_s: float = 0.1) -> None:

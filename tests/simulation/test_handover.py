@@ -211,9 +211,7 @@ async def test_privacy_keeps_the_class_of_another_device_until_it_is_withdrawn(
             await cluster.stop(a)
             a.config = evolve(a.config, forget_before=forgets_before)
             cluster.start(a)
-            await until(
-                lambda: a.agent.jobs[0].answering.own.fits and not is_former(a), within_s=90
-            )
+            await until(lambda: a.agent.jobs[0].answering.fixed and not is_former(a), within_s=90)
             await trio.sleep(5)
             assert names(a, "cutting")
             assert names(a, "jammed") == (forgets_before is None)

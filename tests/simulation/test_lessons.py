@@ -7,8 +7,8 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
-from gossipfl.jobs.calls.limits import LESSONS_MIN
 from gossipfl.sources.calls.places import with_calls
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted
@@ -187,14 +187,15 @@ async def test_lessons_do_not_hide_that_the_log_of_an_alarm_has_ended(autojump_c
         assert "new rows" in str(mill.status()["problems"])
 
 
-async def test_a_joined_device_says_where_the_first_lessons_belong(
+async def test_a_joined_device_answers_before_the_first_one_has_lessons(
     autojump_clock, cluster, hall, rng
 ):
     attic = cluster.admit("attic", **only_calls(cluster, "attic"))
     async with cluster.open():
         await teach(attic, rooms(rng, 20))
         await trio.sleep(15)
-        assert f"give {LESSONS_MIN} lessons to `learn` there" in (await ask(attic))["note"]
+        assert (await ask(attic))["value"] is not None
+        assert not schema_of(attic)
         await teach(hall, rooms(rng, LESSONS_MIN))
         await until(lambda: schema_of(attic), within_s=60)
         assert len(kept(attic)) == 20
@@ -233,19 +234,24 @@ async def test_a_constant_value_waits_and_a_reading_may_count_up(autojump_clock,
         assert "outdoor" in reply["note"]
 
 
-async def test_the_countdown_under_privacy_ends_with_a_model(autojump_clock, cluster, rng):
+async def test_under_privacy_the_own_model_comes_long_before_the_definition(
+    autojump_clock, cluster, rng
+):
     settings = only_calls(cluster, "hall")
     hall = cluster.found_by("hall", target="setpoint", privacy="epsilon=2", **settings)
     async with cluster.open():
-        assert "at least" in (await ask(hall))["note"]
-        await teach(hall, rooms(rng, 60))
-        await trio.sleep(5)
-        await teach(hall, rooms(rng, (await ask(hall))["lessons_missing"] - 1))
+        await teach(hall, rooms(rng, LESSONS_MIN - 1))
         await trio.sleep(5)
         assert (await ask(hall))["lessons_missing"] == 1
-        assert not schema_of(hall)
         await teach(hall, rooms(rng, 1))
-        await until(lambda: schema_of(hall), within_s=5)
+        await trio.sleep(2)
+        assert (await ask(hall))["value"] is not None
+        assert not schema_of(hall)
+        await teach(hall, rooms(rng, 200))
+        for _ in range(100):  # the definition takes the answers away at no moment
+            await trio.sleep(0.1)
+            assert not hall.agent.started.is_set() or (await ask(hall))["value"] is not None
+        assert schema_of(hall)
 
 
 async def test_withdrawn_lessons_leave_the_interval(autojump_clock, cluster, hall, rng):

@@ -10,9 +10,9 @@ import pytest
 import trio
 
 from gossipfl.cli.status import _facts
+from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.quality.screen import Screen
 from gossipfl.data.results.matching import Result
-from gossipfl.jobs.calls.limits import LESSONS_MIN
 from gossipfl.sources.calls.places import lessons_path
 from gossipfl.sources.results import dropping
 from gossipfl.sources.results.store import read_lessons

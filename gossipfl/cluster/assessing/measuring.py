@@ -154,7 +154,7 @@ def measure_rows(
     is_known = bool(met) and np.isfinite([part.extent[0] for part in met]).any(0).all()
     if len(sample) < ROWS_MIN or not _has_rows(manifest) or not is_known:
         return Experience(floor=floor, ceiling=ceiling)
-    extent = joined_extent([part.extent for part in (*met, *_met_before(manifest))])
+    extent = joined_extent([part.extent for part in (*met, *met_before(manifest))])
     rows = np.clip(sample[:, -schema.width :], *extent).astype(np.float64)
     background = make_background(schema, rows)
     if former is not None and former.extent is not None and (former.extent == extent).all():
@@ -184,7 +184,7 @@ def with_errors(
     return evolve(experience, intervals=calibrate(answers, targets) or experience.intervals)
 
 
-def _met_before(manifest: Manifest) -> list[Met]:
+def met_before(manifest: Manifest) -> list[Met]:
     """By the model with which the cluster began, or in the ranges that its operator has stated."""
     scale = manifest.given_scale or agreed_scale(manifest.schema)
     if scale is None or not scale.inverse_deviation.all():

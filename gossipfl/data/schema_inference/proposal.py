@@ -115,9 +115,11 @@ class Proposer:
         self.choices, self.given = choices, given
         self._notes: tuple[str, ...] = ()
 
-    def propose(self, path: Path, builder_of: Callable[[Schema], ExampleBuilder]) -> Proposal:
+    def propose(
+        self, path: Path | Table, builder_of: Callable[[Schema], ExampleBuilder]
+    ) -> Proposal:
         """Raises DataError, which names column and remedy, if there is nothing to learn from."""
-        table, grid, optional = self._load(path)
+        table, grid, optional = (path, None, []) if isinstance(path, Table) else self._load(path)
         table = self._with_names(table)
         if not grid and (whole_rows := self.whole_windows(table)):
             schema, note = whole_rows

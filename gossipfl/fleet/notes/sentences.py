@@ -99,6 +99,9 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "This device received definition {number} of the cluster's columns and model.",
         about=("number",),
     ),
+    "definition.local": Sentence(
+        "This device has a local definition: {summary}.", about=("summary",)
+    ),
     "definition.used": Sentence(
         "This device began to learn with version {number} of the cluster's columns and layers.",
         about=("number",),

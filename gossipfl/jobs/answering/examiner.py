@@ -1,7 +1,7 @@
 """Answers a node's new rows before it learns from them, and keeps its own model up to date."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 import attrs
@@ -16,9 +16,9 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.fleet.gain import describe_gain, describe_growth
-from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering import matching
 from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.jobs.answering.snapshot import FixedModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.answers.record import Figures, Record
@@ -46,18 +46,22 @@ class RowExaminer:
     """Measures the answers of a node with labelled rows. Its methods run between two fits."""
 
     def __init__(
-        self, context: JobContext, inputs: TrainingData, answering: AnsweringModel, model: NodeModel
+        self,
+        context: JobContext,
+        inputs: TrainingData,
+        answering: AnsweringModel,
+        own: OwnTraining,
+        grown_model: Callable[[], Vector | None],
     ) -> None:
+        """grown_model: returns the whole shared model f32[d], or None while it is too young."""
         manifest = context.job.manifest
-        own = answering.own
         assert manifest is not None
-        assert own is not None
         self._answering = answering
         self._context = context
         self._schema = manifest.schema
         self._inputs = inputs
         self._own = own
-        self._model = model
+        self._grown_model = grown_model
         # Answers outlast a new definition, if its outputs mean the same or it adds classes.
         self._outputs = self._schema.target, self._schema.classes, self._schema.units
         self._stored_rounds = context.saved.model.rounds if context.saved.model else 0
@@ -87,13 +91,10 @@ class RowExaminer:
 
     async def _look(self) -> None:
         """Exchanges change the model meanwhile, so the thread gets a copy."""
-        await self._context.run_blocking(self._answer_new_rows, self._grown_model())
+        models = self._grown_model(), self._answering.fixed
+        await self._context.run_blocking(self._answer_new_rows, *models)
 
-    def _grown_model(self) -> Vector | None:
-        """The whole shared model f32[d], or None while it is too young to count."""
-        return self._model.to_predict_with(None)[0] if self._model.rounds >= FIRST_ROUND else None
-
-    def _answer_new_rows(self, shared: Vector | None) -> None:
+    def _answer_new_rows(self, shared: Vector | None, fixed: FixedModel | None) -> None:
         record = self._record
         is_start = self._removed is None
         before = record.answers
@@ -107,7 +108,7 @@ class RowExaminer:
         for rows, count in self._inputs.take_unanswered():
             # A model that has only just begun says nothing about later ones.
             if shared is not None and (new := self._unlearnt(rows) if is_start else rows):
-                self._answer(new, count * len(new) // len(rows), shared, is_start=is_start)
+                self._answer(new, count * len(new) // len(rows), shared, fixed, is_start=is_start)
         newest = [float(moments_of_rows(rows).max()) for rows in self._inputs.kept()]
         if newest and max(newest) > 0 and max(newest) != self._learnt_moment:
             self._learnt_moment = max(newest)
@@ -126,7 +127,9 @@ class RowExaminer:
         places = np.flatnonzero(is_new)
         return rows.take(places) if places.size else None
 
-    def _answer(self, raw: Dataset, count: int, shared: Vector, *, is_start: bool) -> None:
+    def _answer(
+        self, raw: Dataset, count: int, shared: Vector, fixed: FixedModel | None, *, is_start: bool
+    ) -> None:
         """With the scale from before these rows. They have already moved the present one."""
         own = self._own
         scale = self._inputs.scale
@@ -135,7 +138,7 @@ class RowExaminer:
         scorer = self._record.scorer
         targets = raw.targets.reshape(len(raw), -1).astype(np.float32)
 
-        if (fixed := self._answering.fixed) is not None:
+        if fixed is not None:
             together = fixed.outputs(raw.features)
         else:
             features = self._inputs.features_of(raw, scale)
@@ -173,6 +176,7 @@ class RowExaminer:
             order=lambda: np.argsort(np.concatenate(moments), kind="stable"),
             judges_held=False,
             has_company=self._had_company,
+            has_shared=bool(shared.any()),
         )
         return self._own.recall(train, next(filter(None, held), None), shared, then)
 
@@ -288,6 +292,7 @@ class RowExaminer:
             weights = self._own.weights.encode(), self._own.twin_weights.encode()
             values = *stored, self._features, *weights, self._corrected
             self._context.journal.put(Kept(ANSWERS, values, can_wait=True))
+            self._context.saved.kept[ANSWERS] = values  # for the examiner of other rows
             self._is_saved = True
 
     def _report_sensor(self) -> None:

@@ -1,69 +1,54 @@
 """Keeps the `Experience` of a node up to date with its rows, its cluster and its answers."""
 
-import math
-from collections.abc import Iterator, Sequence, Set
-from typing import Final
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.assessing.measuring import (
-    ASSUMED_DEVIATIONS,
-    Met,
-    measure_rows,
-    sample_of,
-    with_errors,
-)
+from gossipfl.cluster.assessing.measuring import Met, measure_rows, sample_of, with_errors
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.dataset import Dataset, pieces
-from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
 from gossipfl.errors import StateError
-from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.jobs.answering.others import Others
 from gossipfl.jobs.context import JobContext
-from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.answers.table import Answers
-
-# Evenly spread readings reach this many deviations.
-EVEN_DEVIATIONS: Final = math.sqrt(3)
 
 
 class ExperienceKeeper:
     """Gives its results to the `AnsweringModel`, which stores them."""
 
     def __init__(
-        self, context: JobContext, inputs: TrainingData, answering: AnsweringModel, model: NodeModel
+        self, context: JobContext, inputs: TrainingData, answering: AnsweringModel, others: Others
     ) -> None:
         assert context.job.manifest is not None
         self._manifest = context.job.manifest
         self._context = context
         self._inputs = inputs
         self._answering = answering
-        self._model = model
+        self._others = others
         self._state: tuple[object, ...] = ()
         self._answers: Answers | None = None
         self._removed_at_start = inputs.removed
 
-    async def update(self, rehearsing: Rehearsing | None) -> None:
+    async def update(self) -> None:
         """Measure again what has changed."""
         answering = self._answering
         experience = answering.experience or Experience()
-        summarised = () if rehearsing is None else rehearsing.met
         # Without an own model, the slopes follow the shared one whenever its rounds have doubled.
-        fit = answering.fixed.base if answering.fixed else self._model.rounds.bit_length()
+        fit = answering.fixed.base if answering.fixed else answering.rounds.bit_length()
         version = fit, self._context.progress.release
-        is_described = self._is_described(set() if rehearsing is None else rehearsing.described)
-        state = version, self._inputs.refreshes, summarised, is_described
+        state = version, self._inputs.refreshes, self._others.edition
         if state != self._state:
             try:
-                model = answering.snapshot().answering(self._manifest)
+                model = answering.model()
             except StateError:  # training has diverged
                 return
-            others = [*summarised, *self._met_in_statistics(has_summaries=bool(summarised))]
-            if not is_described:
-                others.append(Met.unknown(self._manifest.schema))
+            if model.manifest.schema.names != self._manifest.schema.names:  # a release is on trial
+                return
+            others = self._others.met()
             former = experience if self._state[:1] == (version,) else None
             measured = await self._inputs.hold(lambda: self._measure(model, others, former))
             if measured.extent is not None or experience.extent is None:
@@ -82,29 +67,6 @@ class ExperienceKeeper:
             )
             self._answers = answers
         answering.experience = experience
-
-    def _is_described(self, described: Set[bytes]) -> bool:
-        """Whether own rows and the summaries of these devices show all that was learnt."""
-        manifest = self._manifest
-        if manifest.start is not None or manifest.has_groups or manifest.promises_privacy:
-            return False
-        if self._model.has_company and not described:
-            return False
-        # Unlike `has_company`, statistics outlast a restart.
-        return all(entry.owner in described for entry in self._statistics_of_others())
-
-    def _statistics_of_others(self) -> Iterator[Moments]:
-        own = self._context.own_key[:OWNER_BYTES]
-        for entry in self._model.training.moments.entries():
-            if entry.owner != own and entry.count > COUNT_MIN:  # withdrawn ones have that count
-                yield entry
-
-    def _met_in_statistics(self, *, has_summaries: bool) -> Iterator[Met]:
-        """By the other devices. Summaries know their tails better."""
-        deviations = EVEN_DEVIATIONS if has_summaries else ASSUMED_DEVIATIONS
-        for entry in self._statistics_of_others():
-            reach = deviations * np.sqrt(entry.variance)
-            yield Met.around(entry.mean, reach, self._manifest.schema.width)
 
     def _measure(
         self, model: TrainedModel, others: Sequence[Met], former: Experience | None

@@ -4,36 +4,45 @@ The first of these that exists answers:
 
 1. A release on trial.
 2. The model from before a restart or a definition, until handover.py lets it give way.
-3. The device's own model, see learning/own/.
+3. The device's own model, see learning/own/. The cluster's rows teach it, or those of jobs/local/.
 4. The shared model with the device's offsets.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
 import numpy as np
+import trio
 from attrs import astuple, evolve
 
+from gossipfl.cluster.local.definition import is_separate
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.own_models import open_own_training
-from gossipfl.cluster.teachers import as_teacher
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
+from gossipfl.common.records import frozen
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering import stored
+from gossipfl.jobs.answering import stored, stored_local
+from gossipfl.jobs.answering.encoding import read_experience
 from gossipfl.jobs.answering.handover import Handover, compare, sample_rows
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
 from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.job import Job
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.jobs.training.local_training import rows_of
+from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.learner import NO_OFFSETS, Learner
 from gossipfl.learning.own.stored import OWN_TEMPERATURE
 from gossipfl.learning.own.training import OwnTraining
-from gossipfl.learning.own.unmet.keeping import Teacher
+from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.learning.trainer.training import Trainer
+from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.registry import task_of
 
@@ -41,21 +50,45 @@ from gossipfl.tasks.registry import task_of
 NO_WITHDRAWALS: Final = 0, 0.0
 
 
+@frozen(eq=False)
+class LocalRows:
+    """job: has the local manifest and its sources.  own: is fitted on the rows of `inputs`.
+
+    progress: of reading them.  stands_alone: whether the cluster adds nothing to them.
+    """
+
+    job: Job
+    inputs: TrainingData
+    own: OwnTraining
+    progress: Progress
+    stands_alone: bool
+
+
 class AnsweringModel:
     """Restores, chooses and stores the model that answers for one job.
 
-    own: fits the device's own model. None unless the node learns from labelled rows.
+    own: fits an own model on the cluster's rows. None unless the node learns from labelled rows.
+    is_separate: whether only local rows may teach the own model.
+    local: the rows that teach it now, unless these are the cluster's.
+    teachers: the former shared models, see cluster/local/teachers.py.
     experience: goes with each of these models; see experience.py.
+    switching: `use` waits while this is held.  on_switch: `use` calls it.
     """
 
     def __init__(self, context: JobContext, model: NodeModel, releases: Releases) -> None:
         manifest = context.job.manifest
         kept = context.saved.kept
-        self._teachers = stored.read_teachers(manifest, kept) if manifest else []
-        self._has_stored_teachers = bool(self._teachers)
-        self.own = _open_own(context, model.training.learner, self._translate_teachers)
+        self.teachers = stored.read_teachers(manifest, kept) if manifest else []
+        self._has_stored_teachers = bool(self.teachers)
+        self.own = _open_own(context, model.training.learner)
+        self._adapts = self.own is not None and self.own.adapts
+        may_be_local = self._adapts and can_learn_locally(context)
+        self.is_separate = may_be_local and is_separate(context.agreement)
+        self.local: LocalRows | None = None
+        self.switching = trio.Lock()
+        self.on_switch: Callable[[], None] = lambda: None
         packed = self._stored_experience = kept.get(stored.EXPERIENCE)
-        self.experience = stored.read_experience(manifest, packed) if manifest else None
+        self.experience = read_experience(manifest, packed) if manifest else None
         self._context = context
         self._manifest = manifest
         self._model = model
@@ -66,7 +99,6 @@ class AnsweringModel:
         self._uses_offsets = context.config.own_offsets and bool(manifest and manifest.has_offsets)
         if self._uses_offsets:
             self._progress.offsets = np.array(kept.get(stored.OFFSETS, ()), np.float32)
-        self._adapts = self.own is not None and self.own.adapts
         self._release = context.progress.release
         self._stored_names = {name for name in stored.NAMES if kept.get(name)}
         self._stored_base: TrainedModel | None = None
@@ -75,24 +107,91 @@ class AnsweringModel:
         self._withdrawals = tuple(kept.get(stored.WITHDRAWALS) or NO_WITHDRAWALS)
         self._stored_withdrawals = self._withdrawals
         self._follow_withdrawals()
-        self._handover = stored.read_handover(kept) or Handover(ready_round=model.rounds)
-        self._progress.own = None if self.fixed is None else self.fixed.own
-        model.checkpoints.with_model.append(self._write)
+        self._awaits_local = self._former is not None and self._former.is_local
+        # Local rows are read at once, and the cluster's summaries only with its next round.
+        ready_round = model.rounds + 2 * self._awaits_local
+        self._handover = stored.read_handover(kept) or Handover(ready_round=ready_round)
+        self._note_fixed()
+        model.checkpoints.with_model.append(self.write)
 
     def _restore(self) -> FixedModel | None:
+        context = self._context
+        if can_learn_locally(context):
+            former, experience = stored_local.read(context.agreement, context.saved.kept)
+            if former is not None and (self._manifest is not None or is_wanted(context, former)):
+                self.experience = experience
+                return former
         if self._manifest is None or self._inputs is None or not self._stored_names:
             return None
-        former = stored.read_snapshot(self._manifest, self._context.saved).fixed
+        former = stored.read_of_cluster(self._manifest, context.saved).fixed
         if former is None or self._adapts:
             return former
         if stored.HANDOVER not in self._stored_names:  # the owner has switched own models off
             return None
-        return former if self._context.config.own_offsets else FixedModel(former.base)
+        return former if context.config.own_offsets else FixedModel(former.base)
+
+    @property
+    def has_local_rows(self) -> bool:
+        """Whether the cluster's rows are not those of the model, or may turn out not to be."""
+        return self.local is not None or self._awaits_local
+
+    @property
+    def rows_manifest(self) -> Manifest | None:
+        """That of the rows that teach the own model, and on which the answers are judged."""
+        return self._manifest if self.local is None else self.local.job.manifest
+
+    @property
+    def rows(self) -> TrainingData | None:
+        """Those rows."""
+        return self._inputs if self.local is None else self.local.inputs
+
+    async def use(self, local: LocalRows | None) -> None:
+        """Let these rows teach the own model, or else the cluster's."""
+        if local is None and not self.has_local_rows:
+            return
+        async with self.switching:
+            manifest = self._manifest if local is None else local.job.manifest
+            fixed = self._former or self._fitted
+            if self._former is None:
+                self._handover = Handover(ready_round=0)
+            self._former = fixed
+            self._fitted = None
+            if local is not None and local.stands_alone and fixed and not fixed.is_local:
+                self._former = fixed = None  # its readings can mean something else
+            before = self._manifest if fixed is None else fixed.base.manifest
+            if manifest is not None and before is not None:
+                self._translate(before, manifest)
+            self.local = local
+            self._awaits_local = False
+            self._progress.has_local_rows = local is not None
+            self._note_fixed()
+            self.on_switch()
+
+    def _translate(self, old: Manifest, new: Manifest) -> None:
+        """The former model has to read the new rows."""
+        if _reads_alike(old, new):
+            return
+        self._former = self._former and self._former.translated(new)
+        if old.schema.names != new.schema.names:
+            self.experience = None
+        if {*new.schema.classes} - {*old.schema.classes}:
+            self._handover = evolve(self._handover, adds_classes=True)
+
+    @property
+    def job(self) -> Job | None:
+        """The job whose sources read rows for the model that answers, if there is one."""
+        fixed = self.fixed_in_use
+        if fixed is None or (self.local is None and not fixed.is_local):
+            return self._context.job
+        if self.local is not None:
+            return self.local.job
+        suits = self._manifest is not None and _reads_alike(fixed.base.manifest, self._manifest)
+        return self._context.job if suits else None
 
     @property
     def fixed(self) -> FixedModel | None:
         """What answers in place of the shared model, unless a release is on trial."""
-        if self._release != self._progress.release:  # it replaces what the cluster has learnt
+        if self.is_replaced:
             return None
         return self._former or self._fitted
 
@@ -110,7 +209,19 @@ class AnsweringModel:
     def rounds(self) -> int:
         """The model that answers has learnt for at least this number of rounds."""
         before = max(1, self._handover.ready_round) if self.is_former else 0
+        fixed = self.fixed
+        if fixed is not None and fixed.is_local:  # it needs no rounds
+            before = max(before, USEFUL_ROUNDS)
         return max(self._model.rounds, before)
+
+    def withholds(self, machine: str) -> bool:
+        """Whether a machine gets no answers. A model that stands alone needs no common meaning."""
+        is_alone = self.local is not None and self.local.stands_alone and self.fixed_in_use
+        return not is_alone and self._context.concerns.withholds(machine)
+
+    def model(self) -> TrainedModel:
+        """The one that answers. Raises StateError without any, and if training has diverged."""
+        return self.snapshot().answering(self._context.agreement)
 
     def snapshot(self) -> Snapshot:
         """The present models."""
@@ -119,7 +230,16 @@ class AnsweringModel:
             return self._snapshot_with(self.fixed)
         parameters, scale = self._model.to_predict_with(released)
         # Its last layer has its temperature.
-        return Snapshot(parameters=parameters, scale=scale, experience=self.experience)
+        return Snapshot(parameters=parameters, scale=scale, experience=self._experience_of(None))
+
+    def _experience_of(self, fixed: FixedModel | None) -> Experience | None:
+        """A release answers for a while before the local model, and lacks its further inputs."""
+        manifest = self._manifest
+        own = self._former or self._fitted
+        measured = self.local.job.manifest if self.local else own and own.base.manifest
+        if fixed is None and manifest and measured and not _reads_alike(manifest, measured):
+            return None
+        return self.experience
 
     def _snapshot_with(self, fixed: FixedModel | None) -> Snapshot:
         parameters, scale = self._model.to_predict_with(self._model.mixer.replica.average.copy())
@@ -129,20 +249,13 @@ class AnsweringModel:
             offsets=self._progress.offsets,
             temperature=self._progress.temperature,
             fixed=fixed,
-            experience=self.experience,
+            experience=self._experience_of(fixed),
         )
 
     def forget_former(self) -> None:
         """Let the present models answer at once, because former knowledge is unwanted."""
         self._former = None
-        self._teachers = []
-
-    def _translate_teachers(self) -> list[Teacher]:
-        if self._manifest is None or self._inputs is None:
-            return []
-        if self._release != self._progress.release:  # `review` drops them only after this fit
-            return []
-        return [as_teacher(model, self._manifest, self._inputs.scale) for model in self._teachers]
+        self.teachers = []
 
     def _follow_withdrawals(self) -> None:
         """A fixed model would keep what the owner has withdrawn since it was made."""
@@ -153,21 +266,30 @@ class AnsweringModel:
         self._withdrawals = devices, before_s
         if devices > known_devices or before_s > known_s:
             self.forget_former()
-            if self.own is not None:
-                self.own.expire()
+            if (own := self.local.own if self.local else self.own) is not None:
+                own.expire()
 
-    async def review(self, average: Vector) -> None:
-        """Choose again, after the own model was updated on this averaged model f32[d]."""
-        if self._release != self._progress.release:
+    @property
+    def is_replaced(self) -> bool:
+        """Whether a release has replaced what the cluster had learnt, since the last `review`."""
+        return self._release != self._progress.release
+
+    async def review(self, fitted: FixedModel | None, rounds: float) -> None:
+        """Choose again, after an update of the own model.  rounds: those that it has waited for."""
+        if self.is_replaced:
             self._release = self._progress.release
             self.forget_former()
         self._follow_withdrawals()
-        self._fitted = self._fix_own(average)
-        if self._former is not None and await self._gives_way(self._former):
+        self._fitted = fitted
+        if self._former is not None and await self._gives_way(self._former, rounds):
             self._former = None
+        self._note_fixed()
+
+    def _note_fixed(self) -> None:
         self._progress.own = None if self.fixed is None else self.fixed.own
 
-    def _fix_own(self, average: Vector) -> FixedModel | None:
+    def fix_own(self, average: Vector) -> FixedModel | None:
+        """The own model of the cluster's rows, after its update on this averaged model f32[d]."""
         own = None if self.own is None else self.own.model
         if own is None or self._manifest is None or self._inputs is None:
             return None
@@ -176,29 +298,24 @@ class AnsweringModel:
             return evolve(fitted, own=own)  # with the newest temperature
         return FixedModel(TrainedModel(self._manifest, average, self._inputs.scale), own)
 
-    async def _gives_way(self, former: FixedModel) -> bool:
-        assert self._manifest is not None
-        assert self._inputs is not None
+    async def _gives_way(self, former: FixedModel, rounds: float) -> bool:
+        inputs = self.rows
+        assert inputs is not None
+        if self.local is not None and self._fitted is None:  # the shared model has other inputs
+            return False
         try:
-            successor = self._snapshot_with(self._fitted).chosen(self._manifest)
+            successor = self._snapshot_with(self._fitted).chosen(self._context.agreement)
         except StateError:  # training has diverged
             return False
         parts = []
-        for machine in self._inputs.machines:
-            parts += await self._inputs.read(partial(self._sample, machine), machine)
+        for machine in inputs.machines:
+            parts += await inputs.read(partial(_sample, inputs, machine), machine)
         ratios = await self._context.run_blocking(compare, successor, former.whole(), parts)
-        rounds: float = self._model.rounds
         if rounds >= self._handover.ready_round:  # the patience of a quiet node ends as soon
             rounds += self._progress.spared_rounds
         awaits_own = self._adapts and former.own is not None and self._fitted is None
         has_company = self._model.has_company
         return self._handover.is_due(ratios, rounds, has_company=has_company, awaits_own=awaits_own)
-
-    def _sample(self, machine: str, readings: Readings) -> list[Dataset]:
-        assert self._inputs is not None
-        screening = self._inputs.screening
-        parts = (screening.answerable(machine, sample_rows(rows)) for rows in readings.kept())
-        return [rows for rows in parts if rows]
 
     def find_offsets(self, average: Vector) -> Vector:
         """Those for the averaged model f32[d], see learning/trainer/offsets.py. It can block."""
@@ -207,16 +324,22 @@ class AnsweringModel:
             return learner.own_offsets(average)
         return NO_OFFSETS
 
-    def _write(self) -> None:
+    def write(self) -> None:
+        """Queue the models for the store."""
         values = self._encode_changes()
-        values[stored.TEMPERATURE] = self._progress.temperature
-        values[stored.OFFSETS] = self._progress.offsets.tolist()
-        if self._has_stored_teachers and not self._teachers:
+        if self._manifest is not None:  # otherwise the store can have them for a later start
+            values[stored.TEMPERATURE] = self._progress.temperature
+            values[stored.OFFSETS] = self._progress.offsets.tolist()
+        if self._has_stored_teachers and not self.teachers:
             values[stored.TEACHERS] = None
             self._has_stored_teachers = False
         if self._withdrawals != self._stored_withdrawals:
             values[stored.WITHDRAWALS] = self._stored_withdrawals = self._withdrawals
-        if self.experience and (packed := self.experience.encode()) != self._stored_experience:
+        fixed = self.fixed
+        experience = self._experience_of(fixed)
+        if fixed is not None and fixed.is_local:
+            values |= stored_local.encode_state(fixed, experience)
+        elif experience and (packed := experience.encode()) != self._stored_experience:
             values[stored.EXPERIENCE] = self._stored_experience = packed
         for name, value in values.items():
             self._context.journal.put(Kept(name, value, can_wait=True))
@@ -225,21 +348,48 @@ class AnsweringModel:
         """The vectors are large and seldom change, so they are written only then."""
         fixed = self.fixed
         if fixed is not None and fixed.base is self._stored_base:
-            return {} if fixed.own is None else {OWN_TEMPERATURE: fixed.own.temperature}
+            if fixed.own is None or fixed.is_local:
+                return {}
+            return {OWN_TEMPERATURE: fixed.own.temperature}
         values = {}
-        if fixed is not None and self._manifest is not None:
-            values = stored.encode_fixed(fixed, self._manifest)
+        if fixed is not None:
+            encode = stored_local.encode_model if fixed.is_local else stored.encode_fixed
+            values = encode(fixed, self._context.agreement)
             if self.is_former:
                 values[stored.HANDOVER] = astuple(self._handover)
         removed = dict.fromkeys(sorted(self._stored_names))
-        self._stored_names = set(values)
+        self._stored_names = {*values}
+        if fixed is not None and fixed.is_local:
+            self._stored_names.update(stored_local.NAMES)
         self._stored_base = None if fixed is None else fixed.base
         return removed | values
 
 
-def _open_own(
-    context: JobContext, learner: Learner, teachers: Callable[[], Sequence[Teacher]]
-) -> OwnTraining | None:
+def can_learn_locally(context: JobContext) -> bool:
+    """Whether the device has rows, and its settings allow an own model."""
+    config = context.config
+    return context.own_data is not None and config.own_offsets and config.validation > 0
+
+
+def is_wanted(context: JobContext, local: FixedModel) -> bool:
+    """Whether a cluster without a usable definition is going to predict the model's target."""
+    wanted = context.definitions.targets() if context.definitions else []
+    own = local.base.manifest.schema.target
+    return bool(wanted) and all(find_name(name, own) for name in wanted[0])
+
+
+def _reads_alike(first: Manifest, second: Manifest) -> bool:
+    one = first.schema
+    other = second.schema
+    return (one.names, one.offsets, one.classes) == (other.names, other.offsets, other.classes)
+
+
+def _sample(inputs: TrainingData, machine: str, readings: Readings) -> list[Dataset]:
+    parts = (inputs.screening.answerable(machine, sample_rows(rows)) for rows in readings.kept())
+    return [rows for rows in parts if rows]
+
+
+def _open_own(context: JobContext, learner: Learner) -> OwnTraining | None:
     manifest = context.job.manifest
     if manifest is None or not context.job.rows or not task_of(manifest.schema).is_supervised:
         return None
@@ -250,5 +400,4 @@ def _open_own(
         adapts=config.own_offsets,
         holds_out=config.validation > 0,
         newest=config.newest_rows,
-        teachers=teachers,
     )

@@ -1,4 +1,4 @@
-"""Judges a node's model on its validation rows, and lets the examiner judge its answers."""
+"""Judges the shared model, and updates the own one unless a local learner does that."""
 
 import math
 from collections.abc import Sequence
@@ -6,29 +6,25 @@ from typing import Final
 
 import trio
 
-from gossipfl.cluster.assessing.measuring import can_have_experience
 from gossipfl.cluster.own_models import cluster_decay
 from gossipfl.common.arrays import Vector
 from gossipfl.common.recycling import copy_vector
 from gossipfl.common.systems.memory import return_freed
 from gossipfl.data.transforms.statistics import Moments
-from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering.examiner import RowExaminer
-from gossipfl.jobs.answering.experience import ExperienceKeeper
+from gossipfl.jobs.answering.learner import OwnLearner, note_quality
 from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.jobs.answering.others import Others
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.learning.evaluation import with_errors
 from gossipfl.learning.learner import Evaluation
-from gossipfl.learning.own.training import Moment
-from gossipfl.learning.rehearsal.claims import Claim
+from gossipfl.learning.own.training import FIRST_ROUND, Moment
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.offsets import with_offsets
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.runtime.environment import has_threads
-from gossipfl.tasks.registry import has_plain_outputs
 
 # Least seconds between two returns of free memory to the system.
 RETURN_S: Final = 5.0
@@ -53,83 +49,69 @@ class Quality:
         self._model = model
         self._training = model.training
         self._mixer = model.mixer
-        self._tested: tuple[object, ...] = ()
-        self._known: list[Claim] = []
         self._returned_s = -math.inf
-        self._examiner = None
-        rows = rows_of(model.training)
-        if rows is not None and answering.own is not None:
-            self._examiner = RowExaminer(context, rows, answering, model)
-        self._keeper = None
-        manifest = self._manifest
-        is_assessed = (
-            manifest and has_plain_outputs(manifest.schema) and can_have_experience(manifest)
-        )
-        if rows is not None and is_assessed:
-            self._keeper = ExperienceKeeper(context, rows, answering, model)
+        self._context = context
+        self._others = Others(context, model, rehearsing)
+        self._learner: OwnLearner | None = None
+        self._follow_rows_in_use()
+        answering.on_switch = self._follow_rows_in_use
+
+    def _follow_rows_in_use(self) -> None:
+        """The cluster's rows teach the own model unless there are local ones."""
+        answering = self._answering
+        rows = rows_of(self._training)
+        if self._learner is not None:
+            self._learner.close()
+        self._learner = None
+        if rows is not None and not answering.has_local_rows:
+            own = None if answering.is_separate else answering.own
+            self._learner = OwnLearner(
+                self._context, rows, answering, self._others, own=own, grown_model=self._grown_model
+            )
+
+    def _grown_model(self) -> Vector | None:
+        return self._model.to_predict_with(None)[0] if self._model.rounds >= FIRST_ROUND else None
 
     async def measure(self, *, may_train: bool) -> None:
         """See `Judge`."""
+        async with self._answering.switching:
+            await self._measure(may_train=may_train)
+        self._return_memory()
+
+    async def _measure(self, *, may_train: bool) -> None:
         training = self._training
         progress = self._progress
+        answering = self._answering
         average = copy_vector(self._mixer.replica.average)
         may_decay = self._rehearsing is None or self._rehearsing.may_decay
         statistics = training.moments.entries() if may_decay else ()
         now = self._moment(may_train=may_train)
-        examiner = self._examiner
+        learner = self._learner
 
         def judge() -> tuple[Vector, Vector, Evaluation, Evaluation]:
             offsets, shared, of_shared = self._judge(average, statistics)
-            of_answers = of_shared if examiner is None else examiner.examine(shared, now, of_shared)
+            of_answers = of_shared if learner is None else learner.examine(shared, now, of_shared)
             return offsets, shared, of_shared, of_answers
 
         progress.offsets, shared, of_shared, evaluation = await self._run_blocking(judge)
         training.best.note(of_shared, shared, now.rounds, training.inputs.edition)
-        temperature = of_shared.temperature
-        await self._answering.review(average)
-        if examiner is not None:
-            known = await self._test_claims() if examiner.has_rival else []
-            examiner.report(known, has_company=now.has_company)
-            if self._answering.fixed is None:  # the answers are those of the shared model
-                temperature = evaluation.temperature
-        progress.temperature = temperature
-        self._note(evaluation)
-        if self._keeper is not None:
-            await self._keeper.update(self._rehearsing)
-        self._return_memory()
+        if answering.has_local_rows:
+            progress.temperature = of_shared.temperature
+            return
+        await answering.review(answering.fix_own(average), self._model.rounds)
+        # Without a fixed model, the answers are those of the shared one.
+        progress.temperature = (evaluation if answering.fixed is None else of_shared).temperature
+        note_quality(progress, evaluation, has_units=training.has_units)
+        if learner is not None:
+            await learner.conclude(now)
 
     def _return_memory(self) -> None:
         """Fits and saves leave megabytes free. Many nodes in one process use them in turn."""
         now_s = trio.current_time()
         is_due = now_s - self._returned_s >= RETURN_S
-        if is_due and self._examiner is not None and has_threads(self._run_blocking):
+        if is_due and self._answering.own is not None and has_threads(self._run_blocking):
             self._returned_s = now_s
             return_freed()
-
-    async def _test_claims(self) -> list[Claim]:
-        """Those that hold for the model that answers."""
-        claims = () if self._rehearsing is None else self._rehearsing.claims
-        if not claims or self._manifest is None:
-            return []
-        fixed = self._answering.fixed_in_use
-        # The base of a fixed model is replaced with each fit, and no temperature changes an answer.
-        base = None if fixed is None else fixed.base
-        if base is not None and self._tested == (base, claims):
-            return self._known
-        try:
-            model = self._answering.snapshot().answering(self._manifest)
-        except StateError:  # training has diverged
-            return []
-        spec = self._manifest.model()
-
-        def test() -> list[Claim]:
-            return [
-                claim for claim in claims if claim.holds(spec, model.outputs(claim.rows.features))
-            ]
-
-        self._known = await self._run_blocking(test)
-        self._tested = base, claims
-        return self._known
 
     def _moment(self, *, may_train: bool) -> Moment:
         training = self._training
@@ -140,7 +122,7 @@ class Quality:
             may_train=may_train,
             spared_rounds=self._progress.spared_rounds,
             has_company=self._model.has_company,
-            has_gaps=self._rehearsing is None or self._rehearsing.has_gaps,
+            has_gaps=self._others.has_gaps,
         )
 
     def _follow_rows(self, statistics: Sequence[Moments]) -> None:
@@ -175,20 +157,6 @@ class Quality:
         assert rows.held_back is not None
         answers = execution.predict(self._manifest.model(), whole, rows.held_back.features)
         return with_errors(evaluation, answers, rows.logged_values)
-
-    def _note(self, evaluation: Evaluation) -> None:
-        progress = self._progress
-        progress.validation_loss = evaluation.loss if evaluation.samples else None
-        progress.validation_rows = evaluation.samples
-        progress.accuracy = evaluation.accuracy
-        progress.hits = evaluation.hits
-        progress.metrics = evaluation.metrics
-        progress.metrics_left_out = evaluation.metrics_left_out
-        is_from_chip = evaluation.naive_error is not None
-        if self._training.has_units or is_from_chip:
-            progress.error = evaluation.error
-            progress.errors = evaluation.errors
-            progress.naive_error = evaluation.naive_error
 
     def report_round(self, *, neighbours: int) -> None:
         """See `Judge`."""

@@ -6,12 +6,14 @@ Live predictions, commands, Python and exports all call `Snapshot.answering`.
 import numpy as np
 from attrs import evolve
 
+from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Floats, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import Scale
+from gossipfl.errors import StateError
 from gossipfl.learning.learner import NO_OFFSETS
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.trainer.offsets import with_offsets
@@ -21,15 +23,29 @@ from gossipfl.learning.trainer.offsets import with_offsets
 class FixedModel:
     """A model with its own manifest and scale, so that no change of the cluster spoils it.
 
-    base: the shared model as it was.
+    base: the shared model as it was. A local model is its own base.
     own: what the device has built on it, if anything.
     """
 
     base: TrainedModel
     own: OwnModel | None = None
 
+    @classmethod
+    def of_local(cls, model: TrainedModel, temperature: float = 1.0) -> "FixedModel":
+        """model: of a local definition, before the temperature."""
+        own = OwnModel(model.manifest.model(), model.parameters, temperature)
+        return cls(evolve(model, is_local=True), own)
+
+    @property
+    def is_local(self) -> bool:
+        return self.base.is_local
+
     def whole(self) -> TrainedModel:
-        return self.base if self.own is None else self.base.with_own(self.own.parameters())
+        if self.own is None:
+            return self.base
+        if self.is_local:
+            return evolve(self.base, parameters=self.own.parameters())
+        return self.base.with_own(self.own.parameters())
 
     def outputs(self, features: Floats) -> Floats:
         """As `TrainedModel.outputs`, but before the temperature."""
@@ -45,6 +61,8 @@ class FixedModel:
             return None
         if self.own is None:
             return FixedModel(base)
+        if self.is_local:
+            return FixedModel.of_local(base, self.own.temperature)
         own = translate(self.base.with_own(self.own.vector), new)
         if own is None:
             return None
@@ -77,21 +95,26 @@ class Snapshot:
         """The cluster's model."""
         return TrainedModel(manifest, self.parameters, self.scale, temperature=self.temperature)
 
-    def answering(self, manifest: Manifest) -> TrainedModel:
-        """The model with which the device answers."""
-        model = self.chosen(manifest)
-        if self.experience is None:
+    def answering(self, agreement: Agreement) -> TrainedModel:
+        """The model with which the device answers.  agreement: that of its cluster."""
+        model = self.chosen(agreement)
+        is_private = agreement.promises_privacy or model.manifest.promises_privacy
+        if self.experience is None and not (is_private and model.is_local):
             return model
-        is_private = manifest.promises_privacy or model.manifest.promises_privacy
-        return evolve(model, experience=evolve(self.experience, is_private=is_private))
+        experience = self.experience or Experience()
+        return evolve(model, experience=evolve(experience, is_private=is_private))
 
-    def chosen(self, manifest: Manifest) -> TrainedModel:
+    def chosen(self, agreement: Agreement) -> TrainedModel:
         """The same without the experience."""
-        shared = self.shared(manifest)
         fixed = self.fixed
+        if not isinstance(agreement, Manifest):
+            if fixed is None:
+                raise StateError("this device has no model yet: `gossipfl status` says why")
+            return fixed.whole()
+        shared = self.shared(agreement)
         if fixed is None:
             return shared.with_own(self.adapted, self.temperature) if self.offsets.any() else shared
-        if fixed.own is not None and _have_same_inputs(fixed.base, shared):
+        if fixed.own is not None and not fixed.is_local and _have_same_inputs(fixed.base, shared):
             return shared.with_own(fixed.own.parameters())
         return evolve(fixed.whole(), stands_for=shared)
 

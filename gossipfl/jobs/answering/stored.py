@@ -4,23 +4,23 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
-import msgpack
 import numpy as np
 from attrs import astuple, evolve
 
-from gossipfl.cluster.manifest import Manifest, decode_manifest
-from gossipfl.cluster.measured.experience import Experience, decode_experience
-from gossipfl.cluster.teachers import can_teach
+from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Vector, pack_floats, unpack_floats
+from gossipfl.common.arrays import Vector, pack_floats
 from gossipfl.data.transforms.statistics import MomentSet, Scale
 from gossipfl.errors import StateError, Untrusted
+from gossipfl.jobs.answering import stored_local
+from gossipfl.jobs.answering.encoding import decode_base, encode_base, read_experience
 from gossipfl.jobs.answering.handover import Handover
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.own import stored as stored_own
 from gossipfl.learning.own.training import FIRST_ROUND
-from gossipfl.runtime.state.saved import ANSWERING_BASE, UNREADABLE, ModelCheckpoint, Saved
+from gossipfl.runtime.state.saved import ANSWERING_BASE, ModelCheckpoint, Saved
 from gossipfl.tasks.live.registry import live_task
 
 # Names in the store.
@@ -30,34 +30,12 @@ HANDOVER: Final = "handover"
 WITHDRAWALS: Final = "withdrawals"
 EXPERIENCE: Final = "experience"
 TEACHERS: Final = "teachers"
-NAMES: Final = ANSWERING_BASE, HANDOVER, *stored_own.NAMES
+NAMES: Final = ANSWERING_BASE, HANDOVER, *stored_own.NAMES, *stored_local.NAMES
 
 
-def encode_base(base: TrainedModel, manifest: Manifest) -> bytes:
-    """`FixedModel.base`, for a reader that knows this manifest."""
-    body = b"" if base.manifest.id == manifest.id else base.manifest.body
-    scale = () if base.scale is None else (base.scale.mean, base.scale.inverse_deviation)
-    vectors = map(pack_floats, (base.parameters, *scale))
-    return bytes(msgpack.packb([body, float(base.temperature), *vectors]))
-
-
-def decode_base(packed: bytes, manifest: Manifest) -> TrainedModel:
-    """The reverse of `encode_base`. Raises StateError."""
-    with suppress(*UNREADABLE, Untrusted):
-        body, temperature, parameters, *vectors = msgpack.unpackb(packed)
-        own = decode_manifest(body) if body else manifest
-        scale = None
-        if vectors:
-            mean, inverse = map(unpack_floats, vectors)
-            scale = Scale(mean=mean, inverse_deviation=inverse)
-        if isinstance(own, Manifest) and 0 < temperature < np.inf:
-            return TrainedModel(own, unpack_floats(parameters), scale, temperature=temperature)
-    raise StateError("the node's model is of another version: restart the node")
-
-
-def encode_fixed(fixed: FixedModel, manifest: Manifest) -> dict[str, Any]:
+def encode_fixed(fixed: FixedModel, agreement: Agreement) -> dict[str, Any]:
     """The values for the store."""
-    values: dict[str, Any] = {ANSWERING_BASE: encode_base(fixed.base, manifest)}
+    values: dict[str, Any] = {ANSWERING_BASE: encode_base(fixed.base, agreement)}
     if fixed.own is not None:
         values[stored_own.OWN_VECTOR] = pack_floats(fixed.own.vector)
         values[stored_own.OWN_TEMPERATURE] = fixed.own.temperature
@@ -66,6 +44,13 @@ def encode_fixed(fixed: FixedModel, manifest: Manifest) -> dict[str, Any]:
 
 def read_snapshot(manifest: Manifest, saved: Saved) -> Snapshot:
     """The models that were stored last, or those with which the node will begin."""
+    snapshot = read_of_cluster(manifest, saved)
+    local, experience = stored_local.read(manifest, saved.kept)
+    return snapshot if local is None else evolve(snapshot, fixed=local, experience=experience)
+
+
+def read_of_cluster(manifest: Manifest, saved: Saved) -> Snapshot:
+    """The same without a local model."""
     learnt = saved.model or saved.carried
     if saved.model is not None:
         parameters = completed(saved.model, manifest)
@@ -81,13 +66,6 @@ def read_snapshot(manifest: Manifest, saved: Saved) -> Snapshot:
     with suppress(StateError):  # the next fit replaces it
         return evolve(snapshot, fixed=_read_fixed(manifest, saved.kept, snapshot))
     return snapshot
-
-
-def read_experience(manifest: Manifest, packed: bytes | None) -> Experience | None:
-    """None from releases up to 0.7, and if it is unreadable. The node then measures it again."""
-    with suppress(*UNREADABLE):
-        return decode_experience(packed, manifest.schema) if packed else None
-    return None
 
 
 def _read_fixed(manifest: Manifest, kept: Mapping[str, Any], others: Snapshot) -> FixedModel | None:
@@ -113,7 +91,10 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
         return {}
     try:
         snapshot = read_snapshot(old, saved)
-        fixed = snapshot.as_fixed(old).translated(new)
+        fixed: FixedModel | None = snapshot.as_fixed(old)
+        assert fixed is not None
+        is_local = fixed.is_local
+        fixed = stored_local.continued(fixed, new) if is_local else fixed.translated(new)
     except (StateError, Untrusted):  # training had diverged, or the start is lost
         return {}
     if fixed is None:
@@ -122,7 +103,11 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
     had_company = bool(saved.links or saved.rows) or old.has_groups
     pending = read_handover(saved.kept) or Handover(ready_round=0)
     handover = pending.followed_by(old, new, rounds, had_company=had_company)
-    values = encode_fixed(fixed, new) | {HANDOVER: astuple(handover)}
+    values: dict[str, Any] = {HANDOVER: astuple(handover)}
+    if is_local:
+        values |= {name: saved.kept.get(name) for name in stored_local.NAMES}
+    else:
+        values |= encode_fixed(fixed, new)
     teachers = read_teachers(old, saved.kept)
     if new.protection.measures and had_company and rounds >= FIRST_ROUND:
         # The last one is the oldest, which can have learnt without any noise.
@@ -138,13 +123,17 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
 
 
 def read_teachers(manifest: Manifest, kept: Mapping[str, Any]) -> list[TrainedModel]:
-    """The former shared models, see cluster/teachers.py."""
+    """The former shared models, see cluster/local/teachers.py."""
     with suppress(StateError, TypeError):
         return [decode_base(packed, manifest) for packed in kept.get(TEACHERS) or ()]
     return []
 
 
 def _encode_teachers(teachers: Sequence[TrainedModel], new: Manifest) -> list[bytes]:
+    if not teachers:
+        return []
+    from gossipfl.cluster.local.teachers import can_teach  # only protected clusters have any
+
     translated = filter(None, (FixedModel(teacher).translated(new) for teacher in teachers))
     models = [fixed.base for fixed in translated]
     return [encode_base(model, new) for model in models if can_teach(model.manifest, new)]

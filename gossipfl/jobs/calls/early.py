@@ -2,12 +2,14 @@
 
 from collections.abc import Sequence
 from http import HTTPStatus
-from typing import Any, Final, NoReturn
+from typing import Any, Final
 
 import trio
 
+from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
+from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.lessons import (
     all_readings,
     find_ignored,
@@ -22,7 +24,8 @@ from gossipfl.jobs.calls.lessons import (
     write_receipt,
     write_withdrawal,
 )
-from gossipfl.jobs.calls.limits import Document, Refusal, lessons_needed
+from gossipfl.jobs.calls.limits import Document, Refusal
+from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Question, is_withdrawal, read_question, read_truth
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
@@ -48,6 +51,8 @@ class EarlyEndpoint:
         context = self._context = job.context.of_machine(machine)
         if context.definitions is None or not (wanted := context.definitions.targets()):
             raise Refusal("", NO_MODEL, UNAVAILABLE)
+        self._job = job
+        self._present = PresentAnswerer(job, machine)
         self._definitions = context.definitions
         self._given = context.config.format
         self._targets = [dict(self._given.columns).get(name) or name for name in wanted[0]]
@@ -57,8 +62,11 @@ class EarlyEndpoint:
         self._expected_s = trio.current_time() + DEFINITION_S
         self._labels: list[Cell] | None = None  # see `ResultStore.read_first_labels`
 
-    def answerer(self) -> NoReturn:
-        raise Refusal("", NO_MODEL, UNAVAILABLE)
+    def answerer(self) -> Answerer:
+        """That of the local model."""
+        if self._job.answering.fixed is None:
+            raise Refusal("", NO_MODEL, UNAVAILABLE)
+        return self._present.get()
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """A node with other data refuses, as it does whenever it cannot answer."""
@@ -66,14 +74,17 @@ class EarlyEndpoint:
         missing, note = self._describe_wait()
         replies = []
         named = []
-        for request in requests:
+        answers = await self._answer(requests, is_quick=is_quick)
+        for place, request in enumerate(requests):
             try:
                 question = read_question(request, self._given.zone)
                 asked = None if question.id is None else self._read_rows(question)
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
                 continue
-            if self._context.config.has_only_calls:
+            if answers:
+                replies.append(answers[place])
+            elif self._context.config.has_only_calls:
                 replies.append(write_no_answer(question, self._targets[0], missing, note))
             else:
                 replies.append(Refusal("", note, UNAVAILABLE).reply(request))
@@ -82,32 +93,32 @@ class EarlyEndpoint:
         await self._ids.add(named)
         return replies
 
+    async def _answer(self, requests: Sequence[Any], *, is_quick: bool) -> list[Document]:
+        """The replies of the local model, or none without one."""
+        if self._job.answering.fixed is None:
+            return []
+        arguments = requests, self._context.environment.wall_clock()
+        answer = self._present.get().answer
+        if is_quick:
+            return [reply for reply, _ in answer(*arguments)]
+        return [reply for reply, _ in await self._context.run_blocking(answer, *arguments)]
+
     def _describe_wait(self) -> tuple[int | None, str]:
         definitions = self._definitions
         if definitions.obstacle:
             return None, f"this device has no model yet: {definitions.obstacle}"
-        protection = definitions.joined.protection
-        needed = definitions.lessons_for_scales or lessons_needed(protection)
-        if self._is_definer and definitions.newest is None:
-            missing = needed - self._lessons.tally.kept
+        is_near = definitions.newest is not None or trio.current_time() < self._expected_s
+        is_plain = not definitions.joined.protection.measures
+        learns_here = self._job.local is not None or (self._is_definer and is_plain)
+        if learns_here and definitions.newest is None and (self._is_definer or not is_near):
+            missing = LESSONS_MIN - self._lessons.tally.kept
             if missing > 0:
                 count = "1 more lesson" if missing == 1 else f"{missing} more lessons"
-                if definitions.lessons_for_scales:
-                    count += f". {definitions.next_step}"
-                elif protection.privacy:
-                    count += " at least. Under privacy, the number grows with the columns"
                 return missing, f"this device has no model yet: it needs {count}"
             if self._labels is not None and len(self._labels) == 1:
                 kind = "class" if isinstance(self._labels[0], str) else "value"
                 return 1, f"this device has no model yet: it needs a lesson with another {kind}"
-        is_near = definitions.newest is not None or trio.current_time() < self._expected_s
-        note = f"this device has no model yet. {definitions.next_step}"
-        if definitions.newest is None and definitions.definer and not self._is_definer:
-            note += (
-                " Lessons here are stored, but only the first device's rows define the model. "
-                f"If it has none, give {needed} lessons to `learn` there."
-            )
-        return 0 if is_near else None, note
+        return 0 if is_near else None, f"this device has no model yet. {definitions.next_step}"
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         await self._open()
@@ -163,6 +174,7 @@ class EarlyEndpoint:
             self._expected_s = trio.current_time() + DEFINITION_S
         overflow: Overflow | None = await self._context.run_blocking(self._append, lessons)
         self._definitions.note_lessons(self._lessons.tally.kept)
+        await self._job.follow_results()
         return overflow
 
     def _append(self, lessons: Sequence[Result]) -> Overflow | None:

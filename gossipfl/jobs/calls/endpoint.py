@@ -36,6 +36,7 @@ from gossipfl.jobs.calls.lessons import (
     write_withdrawal,
 )
 from gossipfl.jobs.calls.limits import Document, Refusal
+from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.reading import UNFIT, Reader
 from gossipfl.jobs.calls.requests import (
     Question,
@@ -53,8 +54,6 @@ from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.sources.result_values import check_value
 from gossipfl.sources.source import Source
 
-# Seconds after which the model is taken again, even without a round.
-FRESH_S: Final = 1.0
 # Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0
 # A first answer waits for this many rounds, if they take at most these seconds.
@@ -102,9 +101,7 @@ class Endpoint:
         self._source = context.job.source
         self._naming = _Naming.of(self._source)
         self._late = job.late_results_of(machine)
-        self._answerer: Answerer | None = None
-        self._version: object = None
-        self._until_s = -math.inf
+        self._present = PresentAnswerer(job, machine)
         self._ready_s = math.inf
         self._ids = None if self._late is None else StoredIds(context, self._late.lessons)
 
@@ -130,7 +127,7 @@ class Endpoint:
         if not self._has_learnt:
             return False
         now_s = trio.current_time()
-        is_new = self._model.rounds < FIRST_ROUNDS and not self._answering.is_former
+        is_new = self._answering.rounds < FIRST_ROUNDS and not self._answering.is_former
         is_quick = FIRST_ROUNDS * self._model.progress.interval_s <= FIRST_ROUNDS_S
         waits = is_new and is_quick and not (self._source.has_log or self._model.has_fetched)
         self._ready_s = min(self._ready_s, now_s + FIRST_ROUNDS_S if waits else now_s)
@@ -138,25 +135,9 @@ class Endpoint:
 
     def answerer(self) -> Answerer:
         """That of the present model."""
-        version = self._answering.rounds, self._answering.fixed
-        now_s = trio.current_time()
-        if self._answerer is not None and version == self._version and now_s < self._until_s:
-            return self._answerer
         if not self._has_learnt:
             raise Refusal("", UNTRAINED, UNAVAILABLE)
-        try:
-            model = self._answering.snapshot().answering(self._manifest)
-        except StateError as error:
-            raise Refusal("", str(error), UNAVAILABLE) from None
-        schema = model.manifest.schema
-        given = self._source.own_format
-        reader = None if self._answerer is None else self._answerer.reader
-        if reader is None or (reader.schema, reader.given) != (schema, given):
-            reader = Reader(schema, given)
-        self._answerer = Answerer(model, reader, (self._context.config.sure or 0) / 100)
-        self._version = version
-        self._until_s = now_s + FRESH_S
-        return self._answerer
+        return self._present.get()
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
@@ -207,9 +188,13 @@ class Endpoint:
         return replies
 
     def _follow_format(self) -> None:
-        if (given := self._source.own_format) != self._reader.given:
-            self._reader = Reader(self._manifest.schema, given)
-            self._naming = _Naming.of(self._source)
+        """Lessons are checked by the local definition, so that they keep its further columns."""
+        local = self._answering.local
+        source = self._source if local is None or local.stands_alone else self._present.source
+        source = source or self._source
+        if (source.schema, source.own_format) != (self._reader.schema, self._reader.given):
+            self._reader = Reader(source.schema, source.own_format)
+            self._naming = _Naming.of(source)
 
     def _to_keep(self, question: Question, rows: list[Row], reader: Reader, now_s: float) -> Asked:
         """With the readings that the model lacks, unless a file says which columns there are."""
@@ -222,7 +207,7 @@ class Endpoint:
     def _check_concerns(self) -> list[str]:
         concerns = self._context.concerns.of(self._context.machine)
         for concern in concerns:
-            if concern.withholds:
+            if concern.withholds and self._answering.withholds(self._context.machine):
                 reason = f"the node has a question. {concern.problem} {concern.advice}"
                 raise Refusal("", reason, UNAVAILABLE)
         return [concern.problem for concern in concerns if concern.trouble is Trouble.DOUBT]
@@ -374,7 +359,7 @@ class Endpoint:
 
     def _read_values(self, value: object, *, may_be_new: bool = False) -> tuple[Cell, ...]:
         """may_be_new: whether to take a class that the model lacks."""
-        classes = self._manifest.schema.classes
+        classes = self._naming.schema.classes
         cells: list[Cell] = []
         for place, cell in enumerate(name_values(value, self._naming.own_targets).values()):
             given = read_cell(cell)

@@ -1,12 +1,9 @@
 """The limits of calls, and the error for a request that is refused."""
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from gossipfl.errors import DataError
-
-if TYPE_CHECKING:
-    from gossipfl.cluster.protection import Protection
 
 BATCH_MAX: Final = 1000
 EXPLAINED_MAX: Final = 16  # in one batch
@@ -21,10 +18,6 @@ READINGS_MAX: Final = 1024
 # Ids that wait for a result, and their readings together, for each machine and model.
 WAITING_MAX: Final = 10_000
 WAITING_READINGS_MAX: Final = 100_000
-# Lessons for a first model. Its input statistics need ten training rows.
-# Under a protection, its scales cannot be measured again.
-LESSONS_MIN: Final = 12
-PROTECTED_LESSONS_MIN: Final = 60
 Document = dict[str, Any]
 
 
@@ -41,10 +34,6 @@ class Refusal(DataError):
         name = request.get("id") if isinstance(request, dict) else None
         reply = {"id": name} if is_id(name) else {}
         return reply | {"error": str(self), "field": self.field or None, "status": self.status}
-
-
-def lessons_needed(protection: "Protection") -> int:
-    return PROTECTED_LESSONS_MIN if protection.measures else LESSONS_MIN
 
 
 def is_id(value: object) -> bool:

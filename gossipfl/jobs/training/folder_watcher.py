@@ -51,8 +51,13 @@ class FolderWatcher:
         folder: Folder,
         job_progress: Progress,
         open_late: OpenLate = lambda _: None,
+        *,
+        is_second: bool = False,
     ) -> None:
-        """context: of the machine, which can have a progress of its own."""
+        """context: of the machine, which can have a progress of its own.
+
+        is_second: whether another watcher has the same files, and reports their drift.
+        """
         self._open_late = open_late
         # A recording can get a stamped message at any time.
         self._late = None if context.job.recorder is None else open_late(context.machine)
@@ -65,8 +70,8 @@ class FolderWatcher:
         # Rows without labels are judged one by one. Some hours always differ from a whole day.
         # Each new recording has one class, and so differs from the whole too.
         self._watches_drift = context.machine not in inputs.find_excluded
-        self._watches_drift &= folder.has_rows_in_files
-        first = self._rows.readings.train
+        self._watches_drift &= folder.has_rows_in_files and not is_second
+        first = None if is_second else self._rows.readings.train
         self._watch = None if first is None else DriftWatch(first, context.rng)
         self._compared_day = -math.inf
         self._corrected = 0
@@ -161,7 +166,10 @@ class FolderWatcher:
             await trio.lowlevel.checkpoint_if_cancelled()  # a recording is removed at a stop
             self._observer.emit("data.refused", file=name, reason=str(error))
             return
+        unknown = dict(self._rows.unknown)
         self._rows.note_unknown(self._folder.unknown, self._observer)
+        if unknown != self._rows.unknown:
+            self._job_progress.stir()
         if arrived is None:
             return
         self._is_edited |= arrived.rewrite is not None

@@ -1,6 +1,6 @@
 """The one way by which late results reach the training rows of a running node."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -21,10 +21,20 @@ if TYPE_CHECKING:
 
 
 class LateResults:
-    """Those of one machine for one job. It loads no code until there are any."""
+    """Those of one machine for one job. It loads no code until there are any.
 
-    def __init__(self, context: JobContext, inputs: TrainingData, machine: str) -> None:
-        """context: of the job.  machine: its key there."""
+    labels: the results that follow from the owner's labels.
+    """
+
+    def __init__(
+        self,
+        context: JobContext,
+        inputs: TrainingData,
+        machine: str,
+        on_stored: Callable[[], Awaitable[None]],
+    ) -> None:
+        """context: of the job.  machine: its key there.  on_stored: is awaited after a change."""
+        self._on_stored = on_stored
         self.source: Source = context.job.sources[machine]
         self._job_progress = context.progress
         self._context = context.of_machine(machine)
@@ -33,7 +43,7 @@ class LateResults:
         self._rows = inputs.machines[machine]
         self._lock = trio.Lock()
         self._following = trio.Lock()
-        self._labels: Sequence[Result] = ()
+        self.labels: Sequence[Result] = ()
         self._recorder = self._context.job.recorder
         if self._recorder is not None:
             self._recorder.late.follow(context.task, lambda: self.source.own_targets)
@@ -73,12 +83,13 @@ class LateResults:
     async def follow_labels(self, labels: Sequence["Result"]) -> list[int]:
         """Replace the results that follow from labels. Returns the number of rows of each."""
         async with self._following:  # or a withdrawal could overtake its label
-            if labels != self._labels:
+            if labels != self.labels:
                 removed = self._rows.readings.removed
                 await self._change(partial(_with_labels, labels))
-                if {*self._labels} <= {*labels}:  # none was withdrawn
+                if {*self.labels} <= {*labels}:  # none was withdrawn
                     self._warn_of_overruled(self._rows.readings.removed - removed)
-                self._labels = labels
+                self.labels = labels
+                await self._on_stored()
             return [self._rows.open_results().rows[label.key] for label in labels]
 
     def _warn_of_overruled(self, rows: int) -> None:
@@ -132,6 +143,8 @@ class LateResults:
         if joined.waiting:
             self._rows.note_unknown(self.source.unknown, self._context.observer)
             self._job_progress.stir()
+        if joined.parts or joined.additions or joined.waiting:
+            await self._on_stored()
         return joined
 
     async def _apply(self, joined: "Joined") -> None:

@@ -17,6 +17,7 @@ from gossipfl.data.dataset import Dataset, mixed_rows, pieces
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.sampling.readings import NEWEST, Readings
+from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import prepare, transform
 from gossipfl.data.transforms.statistics import COUNT_MAX, Moments, Scale, moments_of
 from gossipfl.errors import StateError
@@ -333,6 +334,12 @@ class TrainingData(Inputs):
             raw = raw.take(np.argsort(raw.spans[:, 0], kind="stable"))
         keys = keys_of(raw)
         return prepare(self._basis, raw, self.present_scale(), is_copy=True), keys
+
+    def use_basis(self, basis: Basis) -> None:
+        """The next `refresh` prepares all rows with it."""
+        self._basis = basis
+        self._used = None
+        self._grown = True
 
     def present_scale(self) -> Scale | None:
         """The scale of the inputs: given by a trained start, or agreed by the cluster."""

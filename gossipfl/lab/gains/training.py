@@ -6,6 +6,8 @@ from typing import Final
 import attrs
 import numpy as np
 
+from gossipfl.cluster.local.definition import is_separate
+from gossipfl.cluster.local.training import Knowledge
 from gossipfl.cluster.own_models import recipe_of, twin_outputs
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Floats
@@ -14,6 +16,7 @@ from gossipfl.data.datasets.devices import joined_devices
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.simulation.experiment import Experiment
+from gossipfl.lab.simulation.local import fit_locally
 from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.studies.live import FinalModels, run_here
 from gossipfl.lab.studies.study import Case
@@ -66,6 +69,9 @@ def answer_alone(
     manifest = shared.manifest
     if not task_of(manifest.schema).is_supervised or len(rows) < ROWS_MIN:
         return None
+    if is_separate(manifest):
+        local = fit_locally(manifest, Knowledge(), rows, None, rounds)
+        return None if local is None else local[0].outputs(readings)
     spec = manifest.model()
     prepared = prepare(manifest.input_basis(), rows, shared.scale)
     train, _ = model_rows(spec, prepared, None, class_weights(spec, manifest.training))

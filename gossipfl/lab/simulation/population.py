@@ -9,6 +9,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gossipfl.cluster.local.definition import is_separate
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.privacy.learner import PrivateLearner
@@ -218,6 +219,8 @@ class Population:
             caution=robust,
             has_offsets=manifest.has_offsets,
             holds_out=self.own_validation > 0,
+            has_company=len(self) > 1,
+            local_rows=(train, held) if self.own_validation and is_separate(manifest) else None,
         )
 
     def members(self) -> list[Member]:

@@ -3,16 +3,19 @@
 from collections.abc import Sequence
 from typing import Protocol
 
-from attrs import frozen
+from attrs import evolve, frozen
 
+from gossipfl.cluster.local.training import Knowledge
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.own_models import open_own_training
+from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.lab.simulation.churn import Presence
 from gossipfl.lab.simulation.engine import Engine
+from gossipfl.lab.simulation.local import fit_locally
 from gossipfl.lab.simulation.network import Network
 from gossipfl.lab.simulation.threat import NO_THREAT, Threat
 from gossipfl.lab.simulation.views import Views
@@ -36,7 +39,8 @@ class Member:
     held: its own validation rows, prepared for the model, if it has any.
     rates: lowers the learning rate if training diverges, as on a real node.
     has_offsets: whether it adapts the model to its own rows, see learning/trainer/offsets.py.
-    holds_out: for its own model, see `Terms`.
+    holds_out: for its own model, see `Terms`.  has_company: see `Moment`.
+    local_rows: its raw training and validation rows, if a real node has a local learner for them.
     """
 
     def __init__(
@@ -50,7 +54,11 @@ class Member:
         caution: RobustMixing | None = None,
         has_offsets: bool = False,
         holds_out: bool = False,
+        has_company: bool = True,
+        local_rows: tuple[Dataset, Dataset | None] | None = None,
     ) -> None:
+        self._has_company = has_company
+        self._local_rows = local_rows
         self.has_offsets = has_offsets
         self._holds_out = holds_out
         self.learner = learner
@@ -102,6 +110,8 @@ class Member:
         manifest = shared.manifest
         if not (task_of(manifest.schema).is_supervised and manifest.is_shared_whole):
             return shared
+        if (local := self._fit_locally(shared, rounds)) is not None:
+            return local[0]
         adapted = self.adapt(shared.parameters)
         if (own := self._fit_own(manifest, adapted, rounds)) is not None:
             return shared.with_own(own.parameters())
@@ -111,15 +121,28 @@ class Member:
         """Whether `own_model` does; see `OwnModel`."""
         if not task_of(shared.manifest.schema).is_supervised:
             return True
+        if (local := self._fit_locally(shared, rounds)) is not None:
+            return local[1]
         own = self._fit_own(shared.manifest, self.adapt(shared.parameters), rounds)
         return own is None or own.uses_shared
+
+    def _fit_locally(self, shared: TrainedModel, rounds: int) -> tuple[TrainedModel, bool] | None:
+        if self._local_rows is None:
+            return None
+        adapted = evolve(shared, parameters=self.adapt(shared.parameters))
+        learner = self.learner
+        drawn = learner.drawn_rows() if isinstance(learner, Trainer | PrivateLearner) else None
+        found = fit_locally(shared.manifest, Knowledge(adapted, drawn), *self._local_rows, rounds)
+        return found and (evolve(found[0], stands_for=shared), found[1])
 
     def _fit_own(self, manifest: Manifest, adapted: Vector, rounds: int) -> OwnModel | None:
         own = open_own_training(manifest, self.learner, adapts=True, holds_out=self._holds_out)
         if own is None:
             return None
         has_gaps = bool(manifest.protection.measures) or not manifest.can_rehearse
-        now = Moment(rounds=rounds, judges_held=False, has_company=False, has_gaps=has_gaps)
+        now = Moment(
+            rounds=rounds, judges_held=False, has_company=self._has_company, has_gaps=has_gaps
+        )
         own.finish(adapted, now)
         return own.model
 

@@ -171,9 +171,10 @@ class FinalModels:
 
     def _with_experience(self, model: TrainedModel, member: Owner) -> TrainedModel:
         """For tables, whose prepared rows begin with their readings. No answers are recorded."""
-        manifest = model.manifest
+        of_rows = model.stands_for or model  # a local model has other scales
+        manifest = of_rows.manifest
         schema = manifest.schema
-        scale = model.scale
+        scale = of_rows.scale
         is_table = schema.is_tabular and manifest.groups == schema.inputs
         is_plain = has_plain_outputs(schema) and not manifest.promises_privacy
         if scale is None or not (is_table and is_plain and scale.inverse_deviation.all()):

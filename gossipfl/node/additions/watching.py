@@ -96,6 +96,7 @@ class RowWatch:
         signs = self._signs()
         evidence = self._evidence_signs()
         additions = await self._find()
+        self._context.concerns.note_unused([each.name for each in additions.columns])
         self._seen = signs
         self._evidence = evidence
         self._due_s = trio.current_time() + self._read_pause_s

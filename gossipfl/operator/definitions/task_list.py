@@ -37,6 +37,7 @@ from gossipfl.tasks.draft_options import (
     FROM_FILES,
     NAMED_COLUMNS,
     OF_TASK,
+    UNOFFERED,
     Options,
     corrected,
     name_of,
@@ -193,6 +194,12 @@ def leaves_out(options: Options) -> bool:
     """Whether they keep a column out that a device could add."""
     has_diagnostic = any(each.endswith("diagnostic") for each in options.get("kind", ()))
     return bool(options.get("without") or options.get(NAMED_COLUMNS) or has_diagnostic)
+
+
+def leaves_out_more(options: Options) -> bool:
+    """The same for other columns than those that the first device leaves out by itself."""
+    decided = {*options.get("without", ())} - {*options.get(UNOFFERED, ())}
+    return leaves_out({**options, "without": tuple(decided)})
 
 
 def restricts(former: Sequence[Task], tasks: Sequence[Task]) -> bool:

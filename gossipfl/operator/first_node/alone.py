@@ -27,7 +27,13 @@ from gossipfl.operator.definitions.changes import WIDENS
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.growth import NAMED_MAX, Growth, define_by_itself, name_columns
 from gossipfl.operator.definitions.proposing import Proposal, about
-from gossipfl.operator.definitions.task_list import Task, plan, tasks_of, used_columns
+from gossipfl.operator.definitions.task_list import (
+    Task,
+    leaves_out_more,
+    plan,
+    tasks_of,
+    used_columns,
+)
 from gossipfl.operator.directory import ALONE, VIEWER, Operator
 from gossipfl.operator.first_node.extending import NextLook, pause
 from gossipfl.operator.first_node.founding import has_example, with_tasks
@@ -121,6 +127,7 @@ class Definer:
         tasks = self._wanted_tasks(device, former)
         devices = [each.name for each in operator.members if VIEWER not in each.roles]
         definitions.is_alone = len(devices) == 1
+        definitions.is_left_out_here = not any(leaves_out_more(x.options) for x in former)
         self._is_empty = False
         if await self._define_from_lessons(device, offering, tasks, growth):
             return newest is not None and not definitions.requests

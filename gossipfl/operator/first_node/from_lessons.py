@@ -9,8 +9,8 @@ from typing import Final
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.scales import TooFewForScales
 from gossipfl.common.files import read_present, write_private
+from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import names_row_number
@@ -18,7 +18,6 @@ from gossipfl.data.quality.sizes import widened
 from gossipfl.data.results.matching import Result
 from gossipfl.data.transforms.pieces import even_knots, usual_pieces
 from gossipfl.errors import DataError, StateError, TooFewRows
-from gossipfl.jobs.calls.limits import lessons_needed
 from gossipfl.node.device import Device
 from gossipfl.node.offering import Offering
 from gossipfl.operator.definitions.first_file import with_models
@@ -38,6 +37,8 @@ from gossipfl.sources.results.store import read_lessons
 # Scales are measured again when the lessons have grown by this factor, until there are this many.
 GROWTH: Final = 3
 SETTLED_LESSONS: Final = 1000
+# Lessons for the first definition of a protected cluster, whose scales cannot be measured again.
+PROTECTED_LESSONS_MIN: Final = 60
 # Fewer lessons do not show where the pieces of a column belong.
 KNOTS_LESSONS: Final = 30
 # With other members, only a scale that is too narrow by this factor is worth a definition.
@@ -96,7 +97,7 @@ class LessonModels:
         definitions = self._definitions
         present = task.manifest
         if present is None:
-            due = lessons_needed(definitions.joined.protection)
+            due = PROTECTED_LESSONS_MIN if definitions.joined.protection.measures else LESSONS_MIN
         elif self._may_renew(task):
             due = GROWTH * self.measured
         else:
@@ -168,8 +169,6 @@ class LessonModels:
                 hider = ScaleHider(self._device.home, self._device)
                 (made,) = hider.hide([made], [task], partial(rows_of_file, sample))
         except DataError as error:
-            if isinstance(error, TooFewForScales):
-                self._definitions.lessons_for_scales = len(lessons) + error.missing
             raise TooFewRows(str(error).replace(str(path), SOURCE)) from None
         finally:
             path.unlink(missing_ok=True)

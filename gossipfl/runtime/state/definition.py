@@ -19,7 +19,13 @@ from gossipfl.runtime.state.audit_table import HISTORY, note_model_end
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.reading import KEPT_PREFIX
 from gossipfl.runtime.state.recovery import RUNNING, TABLES, settle
-from gossipfl.runtime.state.saved import OWN_SUMMARIES, SIGNED_SUMMARIES, with_checksum
+from gossipfl.runtime.state.saved import (
+    LOCAL_MODEL,
+    LOCAL_STATE,
+    OWN_SUMMARIES,
+    SIGNED_SUMMARIES,
+    with_checksum,
+)
 from gossipfl.runtime.state.store import backup_path, writing
 from gossipfl.runtime.state.written import begin_inventory
 
@@ -33,16 +39,17 @@ MACHINES: Final = "machines"
 TITLED: Final = "titled"
 # Folder with the database of the definition before the present one.
 EARLIER: Final = "earlier"
-# What services keep in the database that does not depend on the model: all of the alarms, what
-# is known about other members, what the MQTT broker has got, and the device's group with its shares
-# of ranges. On a gateway also the key and counter of the chip, and whether those are the newest.
+# What services keep in the database that does not depend on the model: all of the alarms, the
+# local model, what is known about other members, what the MQTT broker has got, and the device's
+# group with its shares of ranges. On a gateway also the key and counter of the chip, and whether
+# those are the newest.
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
     *("beyond limits", "delivery", "levels", "watched"),
     *("members", "fleet", "timeline", "absences", "mqtt topics", MACHINES, TITLED),
     *("groups", "own group", "ranges", "concerns", "sizes", "answers", "steady answers"),
     *("device", "stamp", RUNNING),
-    *(SIGNED_SUMMARIES, OWN_SUMMARIES),
+    *(SIGNED_SUMMARIES, OWN_SUMMARIES, LOCAL_MODEL, LOCAL_STATE),
 )
 
 

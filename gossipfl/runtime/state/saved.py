@@ -27,6 +27,9 @@ SIGNED_SUMMARIES: Final = "signed summaries"
 OWN_SUMMARIES: Final = "own summaries"
 # The name of the shared model within the one that answers, see jobs/answering/stored.py.
 ANSWERING_BASE: Final = "answering base"
+# The names of a local model and of its measurements, see jobs/answering/stored_local.py.
+LOCAL_MODEL: Final = "local model"
+LOCAL_STATE: Final = "local state"
 _KINDS: Final[tuple[type[Record], ...]] = (Offered, Applied, Resynced)
 _CHECKSUM_BYTES: Final = 16
 # The first bytes, in msgpack, of an array with up to 15 entries, and of bytes with a 32-bit length.

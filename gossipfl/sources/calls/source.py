@@ -32,10 +32,13 @@ class CallSource(Source):
     is_live: ClassVar[bool] = True
     has_log: ClassVar[bool] = False
 
-    def __init__(self, config: NodeConfig, schema: Schema, machine: str) -> None:
+    def __init__(
+        self, config: NodeConfig, schema: Schema, machine: str, *, is_local: bool = False
+    ) -> None:
         assert isinstance(config.data, Path)
         path = lessons_path(config.data, machine, schema.target, schema.windowing.horizon)
-        super().__init__(path.with_name(f"{path.name}.csv"), schema)
+        ending = ".local.csv" if is_local else ".csv"
+        super().__init__(path.with_name(path.name + ending), schema)
         self._given = config.format
         self.follow_format(config.format)
         inputs = own_inputs(schema, self.format).items()

@@ -32,6 +32,14 @@ class Overflow(NamedTuple):
     note: str
 
 
+class Change(NamedTuple):
+    """result: without values if it is withdrawn.  is_first: whether it has replaced none."""
+
+    number: int
+    result: Result
+    is_first: bool
+
+
 class ResultStore:
     """Its methods block, and raise StateError. It creates its file with the first write.
 
@@ -129,6 +137,26 @@ class ResultStore:
                 return
             last = rows[-1][0]
             yield results
+
+    def read_changes(self, after: int) -> Iterator[list[Change]]:
+        """What was stored or withdrawn after this result of `count_changes`, in parts."""
+        query = f"SELECT number, arrival, {COLUMNS} FROM results WHERE number > ? ORDER BY number"
+        while self._connection.exists:
+            with self._connection.reading() as db:
+                rows = db.execute(f"{query} LIMIT {PART}", (after,)).fetchall()
+                changes = [self._decode_change(*row) for row in rows]
+            if changes:
+                yield changes
+            if len(changes) < PART:
+                return
+            after = changes[-1].number
+
+    def _decode_change(self, number: int, arrival: int, *row: Any) -> Change:
+        """A damaged result counts as withdrawn."""
+        name, until_s, since_s, body, _ = row
+        result = None if body is None else self._connection.codec.decode(row)
+        withdrawal = Result(since_s, until_s, (), 0.0, id=_as_name(name))
+        return Change(number, result or withdrawal, number == arrival)
 
     def find(self, keys: Iterable[Key]) -> dict[Key, Result]:
         found = self._select(tables.HAS_KEY, [*map(tables.encode_key, keys)])

@@ -1,0 +1,211 @@
+"""Fits the own model on local rows. With its own clock, it waits for no round and delays none."""
+
+from typing import Final
+
+import numpy as np
+import trio
+from attrs import evolve
+
+from gossipfl.cluster.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
+from gossipfl.common.arrays import Vector
+from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.jobs.answering.learner import OwnLearner, note_quality
+from gossipfl.jobs.answering.model import AnsweringModel, LocalRows
+from gossipfl.jobs.answering.snapshot import FixedModel
+from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.local.cluster_view import LocalOthers, read_knowledge
+from gossipfl.jobs.local.rows import LocalReader
+from gossipfl.jobs.training.rehearsing import Rehearsing
+from gossipfl.learning.learner import NOT_JUDGED, Evaluation
+from gossipfl.learning.own.training import Moment
+from gossipfl.runtime.flags import until_set
+
+# The least seconds between two updates, and the most usual intervals while nothing changes.
+UPDATE_S: Final = 1.0
+QUIET_INTERVALS: Final = 64
+# The shared model is news when it has moved by this share of its length.
+MOVED_SHARE: Final = 0.01
+# The scales are measured again when the rows have grown by the first factor. At the second one,
+# they are replaced even if they still suit, because more rows give better knots.
+MEASURED_GROWTH: Final = 1.1
+RENEWED_GROWTH: Final = 3.0
+MEASURED_AGAIN_ROWS: Final = 1000
+
+
+class LocalLearner:
+    """Lasts as long as its local definition."""
+
+    def __init__(
+        self,
+        context: JobContext,
+        reader: LocalReader,
+        *,
+        model: NodeModel,
+        answering: AnsweringModel,
+        rehearsing: Rehearsing | None,
+    ) -> None:
+        """context, model, rehearsing: of the cluster's job."""
+        self._context = context
+        self._reader = reader
+        self._inputs = reader.inputs
+        self._model = model
+        self._answering = answering
+        self._rehearsing = rehearsing
+        self._interval_s = context.config.usual_interval_s
+        self._started_s = trio.current_time()
+        self._first_round = model.rounds
+        self._updates = 0
+        self._quiet_intervals = 1
+        self._knowledge = self._read_knowledge()
+        self._measured_rows = self._encoded_rows = self._inputs.seen
+        self._usual = np.zeros((0, 0), np.float32)
+        self._fitted: FixedModel | None = None
+        self._training, self._others, self._learner = self._open()
+
+    def _open(self) -> tuple[LocalTraining, LocalOthers, OwnLearner]:
+        """The parts that depend on the scales."""
+        context = self._context
+        cluster = context.job.manifest
+        newest = context.config.newest_rows
+        training = LocalTraining(self._reader.encoding, cluster, lambda: self._usual, newest)
+        training.knowledge = self._knowledge
+        self._inputs.replace_rows = training.replace_rows
+        others = LocalOthers(context, self._model, self._rehearsing, training)
+        learner = OwnLearner(
+            evolve(context, job=self._reader.job),
+            self._inputs,
+            self._answering,
+            others,
+            own=training.own,
+            grown_model=lambda: None if self._answering.fixed is None else training.shared(),
+        )
+        return training, others, learner
+
+    def _read_knowledge(self) -> Knowledge:
+        if self._reader.definition.stands_alone:
+            return Knowledge()
+        return read_knowledge(self._context, self._model, self._answering)
+
+    async def run(self) -> None:
+        """Run until cancelled."""
+        inputs = self._inputs
+        await inputs.hold(lambda: self._training.replace_rows(inputs.train, inputs.held_back))
+        await self._announce()
+        while True:
+            self._reader.progress.news = trio.Event()
+            await self._update()
+            await self._wait()
+
+    async def _announce(self) -> None:
+        reader = self._reader
+        own = self._training.own
+        is_alone = reader.definition.stands_alone
+        local = LocalRows(reader.job, self._inputs, own, reader.progress, is_alone)
+        await self._answering.use(local)
+
+    async def _update(self) -> None:
+        context = self._context
+        inputs = self._inputs
+        await context.gate.measure()
+        await self._reader.follow_results()
+        self._knowledge = self._training.knowledge = self._read_knowledge()
+        await inputs.review(self._training.shared, rounds=1)
+        await inputs.refresh()
+        await self._follow_scales()
+        if self._knowledge.shared is not None:
+            self._usual = await self._reader.read_usual()
+        self._updates += 1
+        now = self._moment()
+        evaluation = await context.run_blocking(self._fit, now)
+        waited = self._first_round + now.usual_rounds - FIRST_ROUNDS
+        await self._answering.review(self._fix(), max(waited, self._model.rounds))
+        note_quality(context.progress, evaluation, has_units=True)
+        _, held = self._training.own.rows()
+        context.progress.constant_loss = held.constant_loss() if held else None
+        await self._learner.conclude(now)
+        if not context.job.has_model:  # otherwise the checkpoints of the rounds do that
+            self._answering.write()
+
+    def _fit(self, now: Moment) -> Evaluation:
+        return self._learner.examine(self._training.shared(), now, NOT_JUDGED)
+
+    def _fix(self) -> FixedModel | None:
+        own = self._training.own.model
+        fitted = self._fitted
+        if own is None:
+            self._fitted = None
+        elif fitted is None or fitted.base.parameters is not own.vector:
+            self._fitted = FixedModel.of_local(self._training.as_model(own), own.temperature)
+        elif fitted.own is not None and fitted.own.temperature != own.temperature:
+            self._fitted = evolve(fitted, own=evolve(fitted.own, temperature=own.temperature))
+        return self._fitted
+
+    def _moment(self) -> Moment:
+        context = self._context
+        intervals = (trio.current_time() - self._started_s) / self._interval_s
+        has_shared = self._knowledge.shared is not None
+        return Moment(
+            rounds=FIRST_ROUNDS + self._updates,
+            edition=self._inputs.edition + self._knowledge.edition,
+            release=context.progress.release,
+            may_train=context.gate.pause is None,
+            spared_rounds=max(0.0, intervals - self._updates),
+            has_company=has_shared and self._model.has_company,
+            has_gaps=self._others.has_gaps,
+            has_shared=has_shared,
+        )
+
+    async def _follow_scales(self) -> None:
+        """Begin again with other scales, if the rows or the cluster have left the present ones."""
+        rows = self._inputs.seen
+        covered = self._knowledge.encodings
+        has_more_models = len(covered) > self._reader.covered
+        due_rows = min(
+            MEASURED_GROWTH * self._measured_rows, self._measured_rows + MEASURED_AGAIN_ROWS
+        )
+        if rows < due_rows and not has_more_models:
+            return
+        self._measured_rows = rows
+        encoding = await self._reader.measure(covered)
+        has_grown = rows >= RENEWED_GROWTH * self._encoded_rows
+        if encoding is None or not (
+            has_more_models or has_grown or self._reader.encoding.differs(encoding)
+        ):
+            return
+        self._encoded_rows = rows
+        self._learner.close()
+        self._reader.encode_with(encoding, len(covered))
+        self._inputs.replace_rows = None
+        await self._inputs.refresh()
+        self._training, self._others, self._learner = self._open()
+        inputs = self._inputs
+        await inputs.hold(lambda: self._training.replace_rows(inputs.train, inputs.held_back))
+        await self._announce()
+
+    async def _wait(self) -> None:
+        """Until there is news. Without any, the pauses double, since a fit can still be due."""
+        progress = self._reader.progress
+        await trio.sleep(UPDATE_S)
+        due_s = trio.current_time() + self._quiet_intervals * self._interval_s
+        while not (progress.news.is_set() or self._has_cluster_news()):
+            if trio.current_time() >= due_s:
+                self._quiet_intervals = min(2 * self._quiet_intervals, QUIET_INTERVALS)
+                return
+            with until_set(progress.stirred):
+                await trio.sleep(max(self._interval_s, UPDATE_S))
+        self._quiet_intervals = 1
+
+    def _has_cluster_news(self) -> bool:
+        before = self._knowledge
+        now = self._read_knowledge()
+        if self._answering.is_replaced or now.edition != before.edition:
+            return True
+        if before.shared is None or now.shared is None:
+            return False
+        return now.drawn is not before.drawn or _has_moved(
+            before.shared.parameters, now.shared.parameters
+        )
+
+
+def _has_moved(former: Vector, present: Vector) -> bool:
+    return bool(np.linalg.norm(present - former) > MOVED_SHARE * np.linalg.norm(former))

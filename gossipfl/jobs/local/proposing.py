@@ -1,0 +1,176 @@
+"""Finds the schema that an unprotected lone node would have for a device's rows. It has no I/O."""
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from typing import Final
+
+import numpy as np
+from attrs import evolve
+
+from gossipfl.cluster.local.columns import extend, with_optional
+from gossipfl.common.limits import LESSONS_MIN
+from gossipfl.common.records import frozen
+from gossipfl.data.cells.machines import match_columns
+from gossipfl.data.cells.words import find_name
+from gossipfl.data.cleaning.survey import Finding, names_row_number
+from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.recipe import CLASS_ROWS_MIN, ColumnRule
+from gossipfl.data.schema import Schema
+from gossipfl.data.schema_inference.choices import Choices
+from gossipfl.data.schema_inference.column_rules import with_fill
+from gossipfl.data.schema_inference.proposal import Proposal, Proposer
+from gossipfl.data.table import Table
+from gossipfl.data.windows import Windowing
+from gossipfl.errors import DataError, TooFewRows
+from gossipfl.jobs.context import OwnTable
+from gossipfl.sources.calls.examples import readings_needed
+from gossipfl.tasks.registry import task_of
+
+TOO_FEW: Final = f"a first model needs {LESSONS_MIN} rows with a target that changes"
+
+
+@frozen
+class Limits:
+    """What a device may add to the schema of its cluster.
+
+    columns: None allows each one that is no diagnostic, such as a signal strength.
+    fixed: see `extend`.
+    """
+
+    columns: Collection[str] | None
+    fixed: Collection[str]
+
+
+class _TableProposer(Proposer):
+    """Another machine or a caller can lack a column, so each rule gets a usual reading."""
+
+    def rule(self, finding: Finding) -> ColumnRule:
+        return with_fill(super().rule(finding), finding, self.choices)
+
+
+def propose_alone(tables: Sequence[OwnTable], targets: Sequence[str], choices: Choices) -> Schema:
+    """The schema without a cluster. Raises DataError, and TooFewRows if waiting helps."""
+    tables = sorted(tables, key=lambda own: -_count_labelled(own.table, targets))
+    if not tables or _count_labelled(tables[0].table, targets) < LESSONS_MIN:
+        raise TooFewRows(TOO_FEW)
+    fullest, *others = tables
+    column = fullest.table.find(targets[0])
+    assert column is not None
+    if len(np.unique(column.values[~column.missing])) < 2:
+        raise TooFewRows(TOO_FEW)
+    schema = _propose(fullest, targets, choices).schema
+    extended = propose_beside(schema, others, Limits(None, ()))
+    return _for_incomplete_lessons(extended, schema, fullest)
+
+
+def propose_beside(base: Schema, tables: Sequence[OwnTable], limits: Limits) -> Schema:
+    """The schema that extends another one. Tables that cannot teach it add nothing."""
+    schema = extend(base, base, (), ())
+    choices = evolve(choices_of(base), more_classes=base.classes, clock=(), has_window=True)
+    for own in tables:
+        if _count_labelled(own.table, base.target) < CLASS_ROWS_MIN:
+            continue
+        try:
+            found = _propose(own, base.target, choices)
+        except DataError:
+            continue
+        added = [name for name in found.schema.row_columns if _may_add(name, found, limits)]
+        schema = extend(schema, _without_rare(found, base), added, limits.fixed)
+        schema = _for_incomplete_lessons(schema, found.schema, own)
+    return schema
+
+
+def choices_of(schema: Schema) -> Choices:
+    """Those that a schema shows."""
+    return Choices(
+        predict="class" if schema.classes else "value",
+        clock=tuple(rule.unit for rule in schema.rules if rule.kind == "clock"),
+        empty_class=schema.empty_class,
+    )
+
+
+def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposal:
+    table = own.table
+    choices = _for_table(choices, table)
+    if own.are_lessons:
+        choices = _for_lessons(choices, table, targets)
+    proposer = _TableProposer(targets, Windowing(), choices, FileFormat(labels=own.labels))
+    return proposer.propose(table, lambda schema: task_of(schema).builder)
+
+
+def _for_table(choices: Choices, table: Table) -> Choices:
+    """Without the choices for columns that only other devices have."""
+
+    def names(given: Sequence[str]) -> tuple[str, ...]:
+        return tuple(name for name in given if table.find(name))
+
+    def by_name(given: Mapping[str, object]) -> dict[str, object]:
+        return {name: given[name] for name in names([*given])}
+
+    lists = {key: names(getattr(choices, key)) for key in ("columns", "without", "increases")}
+    mappings = {key: by_name(getattr(choices, key)) for key in ("fills", "units", "kinds")}
+    return evolve(choices, **lists, **mappings)  # type: ignore[arg-type]  # each keeps its type
+
+
+def _for_lessons(choices: Choices, table: Table, targets: Sequence[str]) -> Choices:
+    """A program sends what matters, so a number that is constant or counts up is an input too."""
+    numbers = [column.name for column in table.columns if column.kind == "numbers"]
+    is_value = find_name(targets[0], numbers) is not None
+    inputs = [x for x in numbers if not find_name(x, targets) and not names_row_number(x)]
+    predict = choices.predict or ("value" if is_value else "class")
+    return evolve(choices, columns=(*choices.columns, *inputs), predict=predict, has_window=True)
+
+
+def _count_labelled(table: Table, targets: Sequence[str]) -> int:
+    columns = [table.find(name) for name in targets]
+    present = [~column.missing for column in columns if column is not None]
+    return int(np.logical_and.reduce(present).sum()) if len(present) == len(targets) else 0
+
+
+def _may_add(name: str, found: Proposal, limits: Limits) -> bool:
+    if limits.columns is None:
+        return found.kinds.get(name) != "diagnostic"
+    return find_name(name, limits.columns) is not None
+
+
+def _without_rare(found: Proposal, base: Schema) -> Schema:
+    """Without the further classes and texts that could be typing errors."""
+    schema = found.schema
+    rows = found.examples.dataset
+    known_rules = base.named_rules
+    cluster_names = match_columns([*schema.row_columns], [*base.row_columns]).found
+    recipe = []
+    for (name, rule), lane in zip(schema.named_rules.items(), schema.places, strict=True):
+        if rule.values and known_rules.get(cluster_names.get(name, ""), ColumnRule()).values:
+            counts = (rows.features[:, lane.start : lane.start + len(rule.values)] == 1).sum(0)
+            pairs = zip(rule.values, counts, strict=True)
+            texts = [text for text, count in pairs if count >= CLASS_ROWS_MIN]
+            rule = rule.of_texts(texts) if texts else ColumnRule()
+        recipe.append(rule)
+    classes = schema.classes
+    if classes:
+        counted = Counter(classes[code] for code in rows.targets.tolist())
+        known = {*map(label_key, base.classes)}
+        classes = tuple(x for x in classes if counted[x] >= CLASS_ROWS_MIN or label_key(x) in known)
+    return evolve(schema, recipe=recipe if schema.recipe else (), classes=classes)
+
+
+def _for_incomplete_lessons(schema: Schema, found: Schema, own: OwnTable) -> Schema:
+    """A lesson needs half of the inputs, unless the device has lost their sensors."""
+    if not own.are_lessons:
+        return schema
+    table = own.table
+    names = match_columns([*schema.required_columns], table.names).found
+    absent = np.ones(len(table), np.bool_)
+    missing = {
+        name: table.column(names[name]).missing if name in names else absent
+        for name in schema.required_columns
+    }
+    given = len(missing) - np.sum([*missing.values()], axis=0)
+    waits = (given > 0) & (given < readings_needed(schema))
+    if np.sum(waits) < CLASS_ROWS_MIN:
+        return schema
+    return with_optional(
+        schema, found, [name for name, gaps in missing.items() if gaps[waits].mean() > 0.5]
+    )
