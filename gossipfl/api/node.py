@@ -25,15 +25,19 @@ from gossipfl.common.options import keywords_in_errors
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
-from gossipfl.errors import ConfigError, StateError
+from gossipfl.errors import ConfigError, GossipFLError, StateError
+from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
-from gossipfl.node.joining.joining import ADMITTED, join_cluster
+from gossipfl.node.joining.joiner import FIRST_S, Joiner
+from gossipfl.node.joining.joining import ADMITTED
+from gossipfl.node.listeners import Listeners
 from gossipfl.node.model_loading import answered_model, find_model, former_model, with_known_format
 from gossipfl.node.saved_settings.device_files import machines_of
 from gossipfl.node.settings import given_config, replaced_lists
 from gossipfl.operator.custody import Custody
 from gossipfl.runtime.blocking_client import ask_blocking
+from gossipfl.runtime.observer import Sink
 from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
 from gossipfl.runtime.state.home import Home, is_locked
@@ -48,6 +52,8 @@ if TYPE_CHECKING:
     from gossipfl.api.keywords import NodeOptions
 
 LOOK_S: Final = 0.05
+# Seconds for which `start(wait=False)` only asks for the admission.
+FIRST_UNWAITED_S: Final = 1.0
 
 Time = datetime | float | str | None
 T = TypeVar("T")
@@ -146,33 +152,70 @@ class Node:
         `nursery.start(node.run)` returns the node's address when peers can connect.
         Raises ConfigError, DataError or StateError.
         """
+        await self._run(waits=True, task_status=task_status)
 
+    async def _run(self, *, waits: bool, task_status: trio.TaskStatus[str]) -> None:
+        """waits: see `start`."""
         is_ready = False
 
-        def report(event: dict[str, Any]) -> None:
+        def start(address: str = "") -> None:
             nonlocal is_ready
-            if event["event"] == "node.ready" and not is_ready:  # each definition repeats it
+            if not is_ready:  # each definition repeats `node.ready`
                 is_ready = True
-                task_status.started(event["address"])
+                task_status.started(address)
+
+        def report(event: dict[str, Any]) -> None:
+            if event["event"] == "node.ready":
+                start(event["address"])
             if self._on_event is not None:
                 _notify(self._on_event, event)
 
         if self._device is not None:
             raise StateError("this node runs already: stop it first")
-        device = await trio.to_thread.run_sync(self._open, report)
-        try:
-            agent = device.agent = None if device.is_pending else device.make_agent()
-        except BaseException:
-            device.close()
-            raise
+        keep_kernels_in(self._config.state)
         self._token = trio.lowlevel.current_trio_token()
         self._pid = os.getpid()
-        self._device = device
+        joiner = None
+        if self._join is not None:
+            joiner = Joiner(self._config, self._join, _log_joining, goes_on=not waits)
         try:
-            await device.serve(agent)
+            if joiner is None or await joiner.try_first(FIRST_S if waits else FIRST_UNWAITED_S):
+                await self._run_member(report)
+            else:
+                await self._run_applicant(joiner, report, (lambda: None) if waits else start)
         finally:
             self._rounds = self._made()
             self._device = None
+
+    async def _run_member(self, report: Sink) -> None:
+        device = await trio.to_thread.run_sync(self._open, report)
+        try:
+            device.agent = None if device.is_pending else device.make_agent()
+        except BaseException:
+            device.close()
+            raise
+        self._device = device
+        await device.serve(device.agent)
+
+    async def _run_applicant(
+        self, joiner: Joiner, report: Sink, on_working: Callable[[], None]
+    ) -> None:
+        from gossipfl.node.applicant import Applicant  # few starts need it
+
+        def open_device(joining: JoinWait | None) -> Device:
+            self._device = self._open(report, listeners, joining)
+            return self._device
+
+        listeners = Listeners(self._config)
+        refusal = None
+        async with listeners.open():
+            try:
+                member = await Applicant(joiner, open_device, on_working).run()
+                await member.serve(None)
+            except GossipFLError as error:  # raised below, so that it is in no group
+                refusal = error
+        if refusal is not None:
+            raise refusal
 
     @property
     def _own_device(self) -> Device | None:
@@ -184,27 +227,28 @@ class Node:
         device = self._own_device
         return None if device is None else device.agent
 
-    def _open(self, report: Callable[[dict[str, Any]], None]) -> Device:
-        keep_kernels_in(self._config.state)
-        if self._join is not None:
-            join_cluster(self._config, self._join, _log_joining)
-        config = with_calls(self._config)
-        if config.may_be_alone or config.model_options:
+    def _open(
+        self, report: Sink, listeners: Listeners | None = None, joining: JoinWait | None = None
+    ) -> Device:
+        config = with_calls(self._config, is_invited=joining is not None)
+        if joining is None and (config.may_be_alone or config.model_options):
             from gossipfl.operator.first_node.founding import (
                 open_alone,  # other members do not need it
             )
 
             open_alone(config, warn=lambda sentence: warn_caller([sentence]))
-        return Device(config, report, open_custody=Custody)
+        return Device(config, report, open_custody=Custody, listeners=listeners, joining=joining)
 
-    def start(self) -> Self:
+    def start(self, *, wait: bool = True) -> Self:
         """Run in a thread. Returns when peers can connect, and raises the same errors as `run`.
 
         The end of the program also stops the node.
+        wait: False returns also without the admission of `join`. The node then works by itself,
+            and keeps asking. `status` shows what it waits for, and a refusal as a problem.
         """
         if self._thread is not None and self._thread.is_alive():
             raise StateError("this node runs already: stop it first")
-        self._thread = NodeThread(self.run)
+        self._thread = NodeThread(partial(self._run, waits=wait))
         try:
             self._thread.start_and_wait()
         except BaseException:
@@ -393,8 +437,8 @@ class Node:
 
     @property
     def _is_client(self) -> bool:
-        """Whether another program or object runs the node."""
-        return self._own_device is None and is_locked(self._config.state)
+        """Whether another program or object runs the node, or the own one is still loading."""
+        return self._agent is None and is_locked(self._config.state)
 
     def _running(self) -> tuple[Agent, trio.lowlevel.TrioToken]:
         agent = self._agent

@@ -1,6 +1,5 @@
 """`gossipfl node`: runs the node on this device."""
 
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,7 +10,7 @@ from gossipfl.cli.options.shared import given_options
 from gossipfl.cli.support.node_settings import load_node, uses_saved
 from gossipfl.cli.support.running import CONFIG, EVENTS, JOIN, run_device
 from gossipfl.cli.support.sections import SectionedCommand
-from gossipfl.config import KEYS
+from gossipfl.config import KEYS, NodeConfig
 
 SECTIONS: Final = {
     "Usual options": (
@@ -88,14 +87,23 @@ def command(config: Path | None, join: Path | None, events: str, save: bool, **f
     from gossipfl.node.saved_settings.writing import check_savable
 
     start = read_start(config, flags).without_former_task(joins=join is not None)
-    start = start.after_leaving(join)
+    if join is None:
+        start = start.after_leaving()
     chosen_events = events if "events" in given_options() else start.saved.events
-    on_open = None
+
+    def after_join() -> NodeConfig:
+        nonlocal start
+        start = start.after_leaving()
+        return start.settings
+
+    def on_open() -> None:
+        if save:
+            start.save(chosen_events)
+
     if save:
         check_savable(start.settings)
-        on_open = partial(start.save, chosen_events)
         if join is None and start.is_answer():
             on_open()
             start.send_answer()
             return
-    run_device(start.settings, None if start.has_joined else join, chosen_events or events, on_open)
+    run_device(start.settings, join, chosen_events or events, on_open, after_join if join else None)

@@ -231,6 +231,7 @@ def _condition(status: NodeStatus, watched: MachinesStatus, *, is_brief: bool = 
         *prediction_lines(title, watched),
         ("node", f"{named} of cluster {status.cluster}"),
         ("state", _state(status)),
+        *([("joining", status.joining)] if status.joining else []),
         *alarm_lines(watched),
         *_group(status.job.group),
         *_hindrances(status, watched),

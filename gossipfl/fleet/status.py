@@ -352,6 +352,7 @@ class NodeStatus:
     """Counts, aggregates and predictions. Of readings, only the newest ones of addresses.
 
     job: the first one. `tasks` has all that have a model.
+    joining: what the device waits for, until --join has admitted it.
     best_error, errors: root mean squared error of the best model, and of each predicted value.
     best_rows: number of validation rows that have chosen the best model.
     recognised: for each class, the rows with a correct prediction, and all of them. Among new
@@ -365,6 +366,7 @@ class NodeStatus:
     address: str
     cluster: str
     definition: DefinitionStatus | None = None
+    joining: str | None = None
     uptime_s: float
     watched: MachinesStatus = field(metadata=INLINE)
     job: JobStatus = field(metadata=INLINE)

@@ -17,6 +17,7 @@ from gossipfl.common.machine_names import kept_prefix
 from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.fleet.columns import ColumnProblem
+from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.jobs.concerns import Concerns
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import FurtherJob, Job
@@ -90,6 +91,7 @@ class JobContext(Context):
     """The context of services that need a job's sources, machines or task.
 
     definitions: of the device.  further: its jobs after the first one that could be opened.
+    joining: None unless the device waits for an admission.
     weights: the first ones of a large app.
     offer: describes the columns of this device for the operator. It can be empty.
     open_columns: gives their readings, for the sums of a group.
@@ -103,6 +105,7 @@ class JobContext(Context):
     if TYPE_CHECKING:  # as a field, it would be set after the defaults that read it
         job: Job
     definitions: Definitions | None = None
+    joining: JoinWait | None = None
     weights: "WeightsFile | None" = None
     offer: Callable[[], Awaitable[bytes]] | None = None
     open_columns: Callable[[], Columns | None] = lambda: None
@@ -127,6 +130,11 @@ class JobContext(Context):
     @concerns.default
     def _open_concerns(self) -> Concerns:
         return Concerns(self, [each.task for each in self.further])
+
+    @property
+    def has_cluster(self) -> bool:
+        """False until the device's first admission. It has no links until then."""
+        return self.joining is None or self.joining.has_cluster
 
     @property
     def column_problems(self) -> tuple[ColumnProblem, ...]:

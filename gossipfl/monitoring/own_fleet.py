@@ -207,6 +207,8 @@ class OwnFleet:
         )
         if context.definitions is not None:
             state = context.definitions.explain(state)
+        if context.joining is not None:
+            state = context.joining.explain(state)
         mesh = self._peers.mesh
         living = {each.name for each in mesh.living + mesh.central + mesh.apart}
         shown = attrs.evolve(

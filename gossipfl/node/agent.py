@@ -116,13 +116,14 @@ class Agent:
             *self._of_app,
             self.parts.teaching,
             self.parts.calls,
-            self.network,  # after all services that take the messages of links
+            self.network if context.has_cluster else None,  # after all that take its messages
             self._certificate_watch,
             lateness if context.config.lateness_interval_s else None,
             self.machines,
             writers=[job.context.journal.run for job in self.jobs],
         ):
-            context.observer.emit("node.ready", name=context.name, address=self.peers.address)
+            if context.joining is None:  # scripts take the event for the end of --join
+                context.observer.emit("node.ready", name=context.name, address=self.peers.address)
             task_status.started(self.peers.address)
             self.started.set()
             async with running(*(job.rounds for job in further)):

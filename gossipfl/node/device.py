@@ -15,6 +15,7 @@ from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.common.systems.memory import return_unused
 from gossipfl.config import USUAL_INTERVAL_S, NodeConfig
 from gossipfl.errors import ConfigError, GossipFLError, Untrusted
+from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.jobs import defined
 from gossipfl.jobs.answering.stored import carry_answers
 from gossipfl.jobs.context import JobContext
@@ -96,6 +97,7 @@ class Device(OpenedDevice):
 
     agent: the one that `serve` runs.
     next_config: the settings with the owner's answer, if `run` has ended to start again with it.
+    is_serving: set once the first agent has started.
     """
 
     def __init__(
@@ -108,6 +110,7 @@ class Device(OpenedDevice):
         may_move: bool = True,
         open_custody: Callable[["Device"], KeyCustody] | None = None,
         listeners: Listeners | None = None,
+        joining: JoinWait | None = None,
     ) -> None:
         """Raises ConfigError, DataError or StateError. See `OpenedDevice` for the other arguments.
 
@@ -116,6 +119,7 @@ class Device(OpenedDevice):
         """
         self.agent: Agent | None = None
         self.next_config: NodeConfig | None = None
+        self.is_serving = trio.Event()
         self._answered_config = config
         self._answered: trio.Event | None = None
         self._links_max = links_max
@@ -123,10 +127,15 @@ class Device(OpenedDevice):
         self._has_started = False
         self.listeners = listeners or Listeners(config)
         super().__init__(
-            config, *sinks, run_blocking=run_blocking, opener=opener, may_move=may_move
+            config,
+            *sinks,
+            run_blocking=run_blocking,
+            opener=opener,
+            may_move=may_move,
+            joining=joining,
         )
         self.own_knocks = OwnKnocks(self.home.path)
-        self.custody = None if open_custody is None else open_custody(self)
+        self.custody = open_custody(self) if open_custody and self.has_cluster else None
         if not config.pictures_mb:  # also without a page or a camera
             from gossipfl.monitoring.pictures.store import PictureStore
 
@@ -157,9 +166,13 @@ class Device(OpenedDevice):
     async def _stop_when_answered(self, answered: trio.Event, scope: trio.CancelScope) -> None:
         await answered.wait()
         await trio.sleep(REPLY_S)  # a signal meanwhile stops the node for good
+        await self.prepare_to_hand_on()
+        scope.cancel()
+
+    async def prepare_to_hand_on(self) -> None:
+        """Let requests end. Further ones and the lasting work are left to the next device."""
         await self.listeners.pause()
         self.next_config = self._answered_config
-        scope.cancel()
 
     async def serve(self, agent: Agent | None) -> None:
         """Like `live`, with page and MQTT entities. A new definition replaces the agent.
@@ -211,6 +224,7 @@ class Device(OpenedDevice):
     async def _cancel_for_another_job(self, agent: Agent, scope: trio.CancelScope) -> None:
         # Half a start would leave listeners closed, and what the agent has reported unstored.
         await agent.started.wait()
+        self.is_serving.set()
         await self._prepare_another_job()
         await self.listeners.pause()
         scope.cancel()
@@ -371,6 +385,7 @@ class Device(OpenedDevice):
             extra_links=extra_links,
             is_drafted=isinstance(self.definitions.starting, Draft),
             definitions=self.definitions,
+            joining=self.joining,
             weights=self.weights,
             offer=_offer_of_chip if extra_links else self._offer,
             open_columns=lambda: self.offering,
@@ -415,7 +430,8 @@ class Device(OpenedDevice):
                 DroppedFile(self.home.definition, SIGNED_MAX, self.take_definition),
             )
             watch = partial(watch_dropped, has_events=agent.context.environment.watches_files)
-            nursery.start_soon(watch, dropped, self.run_blocking, self.observer)
+            if self.has_cluster:
+                nursery.start_soon(watch, dropped, self.run_blocking, self.observer)
             async with self.listeners.answering(answers, self.observer):
                 await agent.run()
 

@@ -18,6 +18,7 @@ from gossipfl.common.systems.memory import return_large_blocks, return_medium_bl
 from gossipfl.config import NodeConfig
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError, Untrusted
+from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.gossip.links.topology_view import parse_own_topology
 from gossipfl.jobs.defined import DefinedJobs, OpenJob
 from gossipfl.jobs.definitions import Definitions
@@ -66,7 +67,13 @@ from gossipfl.runtime.state.protections import (
 from gossipfl.runtime.state.reading import OtherCluster
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
+from gossipfl.runtime.state.unadmitted import (
+    forget_draft,
+    keep_draft,
+    stored_draft,
+)
 from gossipfl.runtime.state.volatile import warn_if_volatile
+from gossipfl.sources.calls.places import UNNAMED, has_store, lessons_path
 from gossipfl.sources.registry import NO_RECORDERS, open_recorders
 from gossipfl.tasks.conflicts import check
 from gossipfl.transports.tcp import refuse_used_port
@@ -77,6 +84,7 @@ if TYPE_CHECKING:
     from gossipfl.sources.live.recorder import Recorder
 
 FIRST = "To make one, give --data with --target COLUMN or --anomalies."
+AWAITS_ADMISSION = "It gets the columns from its cluster, once it is admitted."
 FOLDERS = "If the folders in --data are the classes, the target is --target folder1."
 INVITED = (
     "To join one, add --join INVITATION, which `gossipfl cluster invite{role}` prints on its first "
@@ -105,13 +113,17 @@ class OpenedDevice:
         run_blocking: RunBlocking,
         opener: JobOpener,
         may_move: bool,
+        joining: JoinWait | None = None,
     ) -> None:
         """Raises ConfigError, DataError or StateError, with the remedy in one line.
 
         run_blocking: runs training and writes, off the event loop or on it.
         opener: opens the readings, the app, or a seed's coordinator.
         may_move: whether the device can join another cluster.
+        joining: if it only runs until it has an admission. Then it changes no membership.
         """
+        self.joining = joining
+        self.has_cluster = joining is None or joining.has_cluster
         self.further: FurtherJobs | None = None
         self._has_readings = opener is open_job  # seeds and viewers read no sensors
         self.run_blocking = run_blocking
@@ -167,7 +179,7 @@ class OpenedDevice:
         if self._has_readings and not (self.home.path / FORMER).exists():
             with suppress(StateError):
                 open_ledger(self.home)
-        joining = take_request(self.home, self.key)
+        joining = None if self.joining else take_request(self.home, self.key)
         former = frozenset[str]()
         if joining is None:
             self._prepare(self._admission(), self.home.revocations, self._open_first)
@@ -175,7 +187,7 @@ class OpenedDevice:
             with suppress(Untrusted):  # of another version
                 former = current_agreement(self.home, self._admission()).protection.measures
             self._join(joining)
-        if has_consent(self.config, self.home, self.definitions.terms):
+        if self.has_cluster and has_consent(self.config, self.home, self.definitions.terms):
             record_decision(self.home, DOWNGRADE, self.definitions.terms)
         self._note_promise(self.observer, former)
         if isinstance(self.manifest, Draft):
@@ -193,7 +205,7 @@ class OpenedDevice:
         """Store the protection of the newest definition.  former: see `note_protections`."""
         definitions = self.definitions
         definitions.update_promise()
-        if definitions.promised is None:
+        if definitions.promised is None or not self.has_cluster:
             return
         authority = self.credentials.authority
         stored = read_promise(self.home, authority) or definitions.joined.protection
@@ -235,12 +247,39 @@ class OpenedDevice:
     def _open_job_state(self, observer: Observer) -> None:
         """Open the jobs of the newest definition, and their databases. It blocks."""
         self._note_promise(observer)
+        self._name_lessons()
         self.job = self._jobs.open(observer, self._open_first)
+        unadmitted = stored_draft(self.home)
+        if not self.has_cluster:
+            assert self.definitions.draft is not None
+            keep_draft(self.home, self.definitions.draft)
         self.store, self.saved = self._open_store(observer)
+        if unadmitted is not None and unadmitted != self.definitions.draft:
+            self._warn_of_unused(unadmitted, observer)
+        if self.has_cluster and self.home.unadmitted.exists():
+            forget_draft(self.home)
         has_models = self.job.has_model or bool(self.definitions.further)
         self.is_pending = has_models and bool(self.job.recorders)
         if not self.is_pending:
             self._complete(observer)
+
+    def _name_lessons(self) -> None:
+        """Give the cluster's target to the lessons that have come without one."""
+        paths = (lessons_path(self.home.path, each, UNNAMED) for each in self.config.machines)
+        targets = next(iter(self.definitions.targets()), ()) if any(map(has_store, paths)) else ()
+        if len(targets) == 1:
+            from gossipfl.node.joining.early_lessons import name_lessons  # few devices need it
+
+            with suppress(StateError, OSError):  # the next start tries again
+                name_lessons(self.config, targets[0])
+
+    def _warn_of_unused(self, unadmitted: Draft, observer: Observer) -> None:
+        from gossipfl.node.joining.early_lessons import warn_of_unused
+
+        former = unadmitted.options.get("target", UNNAMED)
+        taught = self.definitions.targets() + ([] if self.has_cluster else [UNNAMED])
+        with suppress(StateError):
+            warn_of_unused(self.config, former, taught, observer)
 
     def _complete(self, observer: Observer) -> None:
         """Open the further jobs, and load the kernels of all."""
@@ -310,7 +349,9 @@ class OpenedDevice:
             self.definitions.update_promise(may_weaken=may_weaken)
         agreement = self.definitions.starting
         if self._has_readings:
-            check_protections(self.config, self.home, agreement, self.definitions.terms)
+            if self.has_cluster:
+                check_protections(self.config, self.home, agreement, self.definitions.terms)
+            self._name_lessons()
             schema = next((each.schema for each in self.definitions.manifests()), None)
             self.recorders = open_recorders(self.config, self._name, self.observer, schema)
             self._opener = partial(open_job, recorders=self.recorders)
@@ -319,6 +360,11 @@ class OpenedDevice:
             from gossipfl.jobs.apps.preparing import prepare_large
 
             self.weights = prepare_large(self.config, agreement, self.credentials, self.observer)
+        if not self.has_cluster:
+            self.definitions.waiting = AWAITS_ADMISSION
+            self._opener = lambda config, draft, *_: open_without_model(
+                config, draft, self.recorders
+            )
         self.job = open_(agreement, self.observer)
         refuse_used_port(self.config.listen)
 
@@ -423,6 +469,10 @@ class OpenedDevice:
         )
 
     def _admission(self) -> Admission:
+        if not self.has_cluster:
+            from gossipfl.node.joining.provisional import provisional_admission
+
+            return provisional_admission(self.config, self.home, self.key)
         if not self.home.admission.exists():
             role = "" if self._has_readings else " --role seed"
             key = encode_public(self.key.public)
@@ -440,6 +490,16 @@ class OpenedDevice:
 
     def _credentials(self, admission: Admission, revocations: Path) -> DeviceCredentials:
         """A member starts also if it is revoked or expired: for its alarms, and to be renewed."""
+        if not self.has_cluster:
+            return DeviceCredentials(
+                self.key,
+                admission,
+                wall_clock=self.clock,
+                stored_revocations=None,
+                keep_revocations=_discard,
+                keep_archive=_discard,
+                may_be_refused=True,
+            )
         # An invitation brings a new certificate, which only a wrong clock takes for expired.
         is_invited = noted_inviter(self.home, cluster_id_of(admission.authority)) is not None
         has_begun = is_invited or self.home.database.exists()
@@ -469,7 +529,7 @@ class OpenedDevice:
         try:
             store, saved, aside = open_store(path, owner, is_large=is_large)
         except OtherCluster:
-            if self.definitions.draft or self.definitions.number:
+            if self.definitions.draft or self.definitions.number or self.home.unadmitted.exists():
                 hand_over(self.home, owner)
             elif self._may_move:  # version 0.2 replaced the admission only
                 move(self.home, read_bytes(self.home.admission, JOIN_FILE_MAX))
@@ -489,6 +549,10 @@ def check_alarms(config: NodeConfig, *agreements: Agreement, has_readings: bool 
         from gossipfl.monitoring.alarms.rules import open_rules
 
         open_rules(config, *agreements, has_readings=has_readings)
+
+
+async def _discard(_: bytes) -> None:
+    """Nothing of a provisional admission is stored."""
 
 
 def _cluster_of(admission: Admission) -> str:

@@ -65,6 +65,7 @@ def report_status(
         address=peers.address,
         cluster=context.agreement.cluster,
         definition=_definition(context),
+        joining=context.joining.text if context.joining else None,
         uptime_s=round(time.monotonic() - started_s, 1),
         watched=report_machines(context, machines, replica.rounds),
         job=_job(first),

@@ -82,6 +82,7 @@ class DeviceClock:
             if uptime_s > BOOTING_S:
                 tolerance_s = DRIFT_S
         self._boot_s = now_s - uptime_s
+        has_seen = self._seen_s > 0  # not at the first start without an admission
         was_behind = self._is_behind
         self._is_behind = now_s < self._past_s
         if was_behind and not self._is_behind:
@@ -94,7 +95,7 @@ class DeviceClock:
                 advice="the later date is used for certificates until the clock is set "
                 f"(timedatectl set-ntp true); if that date is wrong, delete {self._file}",
             )
-        elif not self._is_behind and now_s - self._seen_s > tolerance_s:
+        elif has_seen and not self._is_behind and now_s - self._seen_s > tolerance_s:
             observer.emit(
                 "clock.ahead",
                 clock=_date(now_s),

@@ -4,9 +4,8 @@ import os
 import signal
 import sys
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -27,6 +26,13 @@ from gossipfl.runtime.starting import (
     look_for_numba,
     undisturbed_start,
 )
+
+if TYPE_CHECKING:
+    from gossipfl.fleet.join_wait import JoinWait
+    from gossipfl.node.applicant import OpenDevice
+    from gossipfl.node.device import Device
+    from gossipfl.node.joining.joiner import Joiner
+    from gossipfl.runtime.observer import Sink
 
 INVITATION_VARIABLE: Final = "GOSSIPFL_INVITATION"
 
@@ -75,11 +81,13 @@ def run_device(
     join: Path | None,
     events: str,
     on_open: Callable[[], None] | None = None,
+    after_join: Callable[[], NodeConfig] | None = None,
     **brought: Any,
 ) -> None:
     """Run a node or a seed until it is stopped.
 
-    on_open: called when the device has accepted its settings.
+    on_open: called when the member has accepted its settings.
+    after_join: gives the settings that count once the cluster is known.
     brought: additional arguments of `Device`.
     """
     has_only_data = not any(getattr(settings, name) for name in SOURCES if name != "data")
@@ -94,65 +102,143 @@ def run_device(
     share_free_blocks()
     with undisturbed_start():
         is_node = "opener" not in brought
-        if join is not None:  # before the long imports, so a refusal comes at once
+        has_work = is_node and has_only_data and bool(settings.data or settings.expects_calls)
+        joiner = None
+        # Before the long imports, so a refusal comes at once.
+        if join is not None and has_work:
+            joiner = _try_joining(settings, join)
+        elif join is not None:
             take_join(settings, join, role="peer" if is_node else "seed")
 
         with lasting_imports():
             import trio
 
             from gossipfl.node.device import Device
+            from gossipfl.node.listeners import Listeners
             from gossipfl.operator.custody import Custody
-            from gossipfl.runtime.event_printers import SINKS
             from gossipfl.runtime.late_masks import postpone_masks
-            from gossipfl.runtime.state.home import Home
-            from gossipfl.runtime.state.moving import FORMER, settle_move
-            from gossipfl.sources.calls.places import with_calls
 
         if has_only_data:
             postpone_masks()
         forget_sources()
-        home = Home(settings.state)
-        # Other members do without the operator's code, which takes 2 MB.
-        settle_move(home)
-        if is_node and settings.expects_calls:
-            settings = with_calls(settings)
-        may_found = settings.may_be_alone or (home.path / FORMER).exists()
-        makes_cluster = may_found and not home.admission.exists()
-        if is_node and (settings.task_options or settings.model_options or makes_cluster):
-            from gossipfl.operator.first_node.founding import open_alone
+        sinks = _open_sinks(settings, events)
 
-            open_alone(settings, say)
-        sink = SINKS[events]
-        if events == "text" and sys.stderr.isatty():
-            from gossipfl.cli.options.local_state import status_command
-            from gossipfl.runtime.terminal_events import TerminalPrinter
+        def reopen(config: NodeConfig, joining: "JoinWait | None" = None) -> Device:
+            return Device(
+                config,
+                *sinks,
+                open_custody=Custody,
+                listeners=listeners,
+                joining=joining,
+                **brought,
+            )
 
-            sink = TerminalPrinter(status_command(settings.state))
-        sinks = [sink] if sink else []
-        device = Device(settings, *sinks, open_custody=Custody, **brought)
-    if on_open is not None:
-        on_open()
+        def open_device(joining: "JoinWait | None") -> Device:
+            config = after_join() if after_join and joining is None else settings
+            device = reopen(_prepare_node(config, joining) if is_node else config, joining)
+            if on_open is not None and joining is None:
+                on_open()
+            return device
 
-    async def run() -> None:
+        listeners = Listeners(settings)
+        device = open_device(None) if joiner is None else None
+
+    async def run() -> str | None:
+        """Returns the name of a signal that has ended the wait for the admission."""
         nonlocal device
-        listeners = device.listeners
         refusal = None
         async with listeners.open():
-            await device.run()
-            while (answered := device.next_config) is not None:
-                say("starts again with your answer")
-                del device  # with its rows
-                reopen = partial(Device, open_custody=Custody, listeners=listeners, **brought)
-                try:
-                    device = await trio.to_thread.run_sync(reopen, answered, *sinks)
-                except GossipFLError as error:  # raised below, so that it is in no group
-                    refusal = error
-                    break
+            try:
+                if device is None:
+                    assert joiner is not None
+                    found = await _await_admission(joiner, open_device)
+                    if isinstance(found, str):
+                        return found
+                    device = found
+                    del found
                 await device.run()
+                while (answered := device.next_config) is not None:
+                    say("starts again with your answer")
+                    del device  # with its rows
+                    device = await trio.to_thread.run_sync(reopen, answered)
+                    await device.run()
+            except GossipFLError as error:  # raised below, so that it is in no group
+                refusal = error
         if refusal is not None:
             raise refusal
+        return None
 
-    trio.run(run)
+    if (name := trio.run(run)) is not None:
+        signal.raise_signal(signal.Signals[name])  # the exit status says that it has not joined
+
+
+def _try_joining(settings: NodeConfig, join: Path) -> "Joiner | None":
+    """None if the device can start as a member."""
+    import trio
+
+    from gossipfl.node.joining.joiner import Joiner
+    from gossipfl.node.joining.patience import is_service
+
+    joiner = Joiner(settings, join, say, goes_on=is_service())
+    return None if trio.run(joiner.try_first) else joiner
+
+
+async def _await_admission(joiner: "Joiner", open_device: "OpenDevice") -> "Device | str":
+    """The member, or the name of the signal that has stopped the node."""
+    from gossipfl.node.applicant import Applicant
+    from gossipfl.runtime.observer import Event, Observer
+    from gossipfl.runtime.service import running
+    from gossipfl.runtime.signals import cancel_on_signal
+
+    applicant = Applicant(joiner, open_device)
+    signals: list[str] = []
+    member = None
+
+    def note(event: Event) -> None:
+        signals.append(str(event["signal"]))
+        if applicant.device is not None:
+            applicant.device.observer.emit("node.stopping", signal=signals[0])
+
+    async with running() as nursery:
+        await nursery.start(cancel_on_signal, nursery.cancel_scope, Observer(note))
+        member = await applicant.run()
+    if member is not None and not signals:
+        return member
+    if member is not None:
+        member.close()
+    return signals[0]
+
+
+def _prepare_node(settings: NodeConfig, joining: "JoinWait | None") -> NodeConfig:
+    """Its settings with calls as data. A device that is in no cluster and joins none makes one."""
+    from gossipfl.runtime.state.home import Home
+    from gossipfl.runtime.state.moving import FORMER, settle_move
+    from gossipfl.sources.calls.places import with_calls
+
+    home = Home(settings.state)
+    settle_move(home)
+    if settings.expects_calls:
+        settings = with_calls(settings, is_invited=joining is not None)
+    may_found = settings.may_be_alone or (home.path / FORMER).exists()
+    makes_cluster = may_found and not home.admission.exists()
+    if joining is None and (settings.task_options or settings.model_options or makes_cluster):
+        # Other members do without the operator's code, which takes 2 MB.
+        from gossipfl.operator.first_node.founding import open_alone
+
+        open_alone(settings, say)
+    return settings
+
+
+def _open_sinks(settings: NodeConfig, events: str) -> "list[Sink]":
+    from gossipfl.runtime.event_printers import SINKS
+
+    sink = SINKS[events]
+    if events == "text" and sys.stderr.isatty():
+        from gossipfl.cli.options.local_state import status_command
+        from gossipfl.runtime.terminal_events import TerminalPrinter
+
+        sink = TerminalPrinter(status_command(settings.state))
+    return [sink] if sink else []
 
 
 def take_join(settings: NodeConfig, join: Path, *, role: str) -> None:

@@ -9,7 +9,7 @@ from typing import Any, Final
 import click
 from attrs import evolve, frozen
 
-from gossipfl.cli.support.running import take_join, warn_of_replaced
+from gossipfl.cli.support.running import warn_of_replaced
 from gossipfl.common.options import flag_of
 from gossipfl.common.toml import read_toml, write_pair
 from gossipfl.config import COMMAND_LINE, SOURCES, NodeConfig, build_config
@@ -37,14 +37,12 @@ class Start:
     """saved: what remains of the saved settings beside `flags`, which are the given ones.
 
     repeated: the flags that were saved with the same values.
-    has_joined: whether the value of --join has been taken.
     """
 
     settings: NodeConfig
     saved: SavedSettings
     flags: dict[str, Any]
     repeated: frozenset[str] = frozenset()
-    has_joined: bool = False
 
     def without_former_task(self, *, joins: bool) -> "Start":
         """A saved task must not stop a device that has moved into another operator's cluster.
@@ -57,10 +55,10 @@ class Start:
         _say("the saved task is not used, because the cluster's operator chooses it")
         return self._without(keys)
 
-    def after_leaving(self, join: Path | None) -> "Start":
+    def after_leaving(self) -> "Start":
         """Without the saved options of the former cluster's task, if the device has another one.
 
-        join: is taken here already, because only its cluster knows the task.
+        The value of --join has to be taken before, because only its cluster knows the task.
         """
         keys = sorted(self.saved.values.keys() & OF_FORMER_TASK)
         state = self.settings.state
@@ -71,13 +69,11 @@ class Start:
 
         if not has_former_settings(Home(state)):
             return self
-        if join is not None:
-            take_join(self.settings, join, role="peer")
         if _is_back(Home(state)) or not has_other_task(Home(state), self.settings):
-            return evolve(self, has_joined=True)
+            return self
         flags = ", ".join(map(flag_of, keys))
         _say(f"these saved options are not used, because they belong to the former task: {flags}")
-        return evolve(self._without(keys), has_joined=True)
+        return self._without(keys)
 
     def _without(self, keys: Iterable[str]) -> "Start":
         defaults = {key: getattr(NodeConfig(), key) for key in keys}

@@ -69,6 +69,13 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "This device has a cluster of its own. Its keys are in {directory}.",
         "`gossipfl cluster backup` saves them. `gossipfl cluster invite` adds other devices.",
     ),
+    "join.awaited": Sentence("This device is {reason}.", "It works meanwhile."),
+    "join.failed": _problem("This device cannot join: {error}.", solved_by=("join.ended",)),
+    "join.ended": Sentence("The wait has ended. This device is {name} of cluster {cluster}."),
+    "lessons.unused": _problem(
+        "{lessons} lessons for {target} do not teach, because this device has no such task.",
+        "They stay on the disk, and teach once the cluster predicts that.",
+    ),
     "invitation.used": Sentence(
         "Invitation {invitation} admitted {name}, from {address}.",
         "If that device is not yours, run `gossipfl cluster revoke {name}`.",

@@ -31,12 +31,16 @@ from gossipfl.jobs.calls.requests import Question, is_withdrawal, read_question,
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.running import RunningJob
-from gossipfl.sources.calls.places import lessons_path
+from gossipfl.sources.calls.places import UNNAMED, lessons_path
 from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.sources.results.store import Overflow, open_lessons
 
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 NO_MODEL: Final = "this device has no model yet: `gossipfl status` says why"
+NO_TARGET: Final = (
+    "this device does not know its target until it is admitted: give the value apart from the "
+    "readings, or start the node with the target's name"
+)
 # Seconds in which a definition comes from a neighbour, or from enough lessons.
 DEFINITION_S: Final = 10.0
 
@@ -49,7 +53,11 @@ class EarlyEndpoint:
     def __init__(self, job: RunningJob, machine: str) -> None:
         """Raises Refusal unless the cluster is going to predict a target."""
         context = self._context = job.context.of_machine(machine)
-        if context.definitions is None or not (wanted := context.definitions.targets()):
+        wanted = [] if context.definitions is None else context.definitions.targets()
+        self._is_unnamed = not (context.has_cluster or context.config.task_options)
+        if self._is_unnamed:
+            wanted = [UNNAMED]
+        if context.definitions is None or not wanted:
             raise Refusal("", NO_MODEL, UNAVAILABLE)
         self._job = job
         self._present = PresentAnswerer(job, machine)
@@ -85,7 +93,8 @@ class EarlyEndpoint:
             if answers:
                 replies.append(answers[place])
             elif self._context.config.has_only_calls:
-                replies.append(write_no_answer(question, self._targets[0], missing, note))
+                target = "" if self._is_unnamed else self._targets[0]
+                replies.append(write_no_answer(question, target, missing, note))
             else:
                 replies.append(Refusal("", note, UNAVAILABLE).reply(request))
             if asked is not None:
@@ -107,7 +116,8 @@ class EarlyEndpoint:
         definitions = self._definitions
         if definitions.obstacle:
             return None, f"this device has no model yet: {definitions.obstacle}"
-        is_near = definitions.newest is not None or trio.current_time() < self._expected_s
+        is_expected = self._context.has_cluster and trio.current_time() < self._expected_s
+        is_near = definitions.newest is not None or is_expected
         is_plain = not definitions.joined.protection.measures
         learns_here = self._job.local is not None or (self._is_definer and is_plain)
         if learns_here and definitions.newest is None and (self._is_definer or not is_near):
@@ -195,6 +205,8 @@ class EarlyEndpoint:
         self, request: Any, waiting: WaitingIds, learnt: Learnt
     ) -> tuple[list[Result], list[str]]:
         """With the names of the readings that they lack."""
+        if self._is_unnamed and not _has_plain_value(request):
+            raise Refusal("value", NO_TARGET, UNAVAILABLE)
         ignored = []
         if has_readings(request, self._targets):
             question, value = read_lesson(request, self._targets, self._given.zone)
@@ -240,6 +252,10 @@ class EarlyEndpoint:
 
     def close(self) -> None:
         self._lessons.close()
+
+
+def _has_plain_value(request: object) -> bool:
+    return isinstance(request, dict) and not isinstance(request.get("value", {}), dict)
 
 
 def _check_kind(value: Cell, first: Cell) -> None:

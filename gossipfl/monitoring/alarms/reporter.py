@@ -34,6 +34,8 @@ class Reporter:
         self._outlets = outlets
         self._title = title
         alarms, _ = context.saved.kept.get(ALARMS) or ((), ())
+        if title:  # an admission can give the device another name
+            alarms = [(context.name, *state) for _, *state in alarms]
         ended = board.restore(alarms, trio.current_time())
         self.report([evolve(each, cause=cause or each.cause) for each in ended])
 

@@ -55,6 +55,7 @@ class HomeAssistant:
             self._advice += " If the broker does not use TLS, add --mqtt-plain."
         self._interval_s = min(INTERVAL_S, config.folder_interval_s)
         self._greeted = trio.Event()
+        self._renamed = trio.Event()  # by an admission; the session's will and calls are outdated
         self._reach = Reach()
         self._commands = CommandQueue()
         self._limited = ""
@@ -77,7 +78,11 @@ class HomeAssistant:
         log: the node's event log.  lasting: gets the session, which also serves later agents.
         """
         fleet = OwnFleet(agent, log)
-        self._node = node = ShownNode(agent, fleet, self._config, self._commands.answers)
+        node = ShownNode(agent, fleet, self._config, self._commands.answers)
+        if self._is_started and node.id.topics.alive != self._node.id.topics.alive:
+            self._note_link(None)
+            self._renamed.set()
+        self._node: ShownNode = node
         self._observer = agent.context.observer
         self._client.client_id = client_id(agent.context.own_key)
         task_status.started()
@@ -99,8 +104,9 @@ class HomeAssistant:
     async def _connect(self) -> None:
         reported = None
         pause_s = PAUSE_S
-        will = Will(self._node.id.topics.alive, OFFLINE)
         while True:
+            will = Will(self._node.id.topics.alive, OFFLINE)
+            self._renamed = trio.Event()
             try:
                 session = await self._client.open(None, will)
             except PeerError as error:
@@ -110,7 +116,10 @@ class HomeAssistant:
                 reported = None
                 pause_s = PAUSE_S
                 began_s = trio.current_time()
-                reason = f"{self._client.name}: {await self._serve(session)}"
+                lost = await self._serve(session)
+                if lost is None:
+                    continue
+                reason = f"{self._client.name}: {lost}"
                 self._reach.note_end(trio.current_time() - began_s)
             if reason != reported:  # once for each reason, not for each attempt
                 self._observer.emit("mqtt.lost", reason=reason, advice=self._advice)
@@ -124,10 +133,18 @@ class HomeAssistant:
     def _warn(self, warning: str) -> None:
         self._observer.emit("data.warning", warning=warning)
 
-    async def _serve(self, session: BrokerSession) -> PeerError:
+    async def _serve(self, session: BrokerSession) -> PeerError | None:
+        """Returns why the session has ended, or None if the node has other topics now."""
+
+        async def end_if_renamed() -> None:
+            await self._renamed.wait()
+            nursery.cancel_scope.cancel()
+
         self._calls.begin_session(session, self._node)
         self._note_link(session)
-        error = await session.run(self._receive)
+        error = None
+        async with running(end_if_renamed) as nursery:
+            error = await session.run(self._receive)
         self._note_link(None)
         return error
 

@@ -135,8 +135,10 @@ class ShownNode:
     def replace_topics(self, topics: Collection[str]) -> list[str]:
         """Note all topics that the node writes. Returns those of former machines and tasks."""
         own = self.id.topics
-        present = {*topics} - {own.alive, own.state, *self.id.descriptions}
+        present = {*topics}
         former = self._stored - present
+        if self._agent.context.has_cluster:  # otherwise the admission changes all topics
+            present -= {own.alive, own.state, *self.id.descriptions}
         if present != self._stored:
             self._stored = present
             self._agent.context.journal.put(Kept(TOPICS, sorted(present) or None))

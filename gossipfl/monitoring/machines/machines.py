@@ -27,7 +27,7 @@ class Machines(Mapping[str, Machine]):
         self.words: tuple[str, ...] = ()
         kept = context.saved.kept
         self.is_titled = TITLED in kept or (context.saved.model is None and not kept)
-        if self.is_titled and context.title != context.name:
+        if self.is_titled and (context.title != context.name or not context.has_cluster):
             context.journal.put(Kept(TITLED, True))
         self._alarms = _open_alarms(context, jobs)
         self._machines = {

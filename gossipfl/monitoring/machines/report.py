@@ -130,6 +130,8 @@ def _problems(context: JobContext, rounds: int) -> list[State]:
     elif ending := judge_certificate(until_s, context.environment.wall_clock()):
         states.append(ending)
     states += [State(Condition.TROUBLED, e.problem, e.advice) for e in credentials.disputes()]
+    if context.joining is not None and context.joining.problem is not None:
+        states.append(context.joining.problem)
     states += [doubled(name) for name in progress.present_twins() if name]
     details = context.unknown_classes, context.column_problems, progress.silences
     states = [

@@ -11,12 +11,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import trio
+from attrs import evolve
 
 from gossipfl.common.encodings import as_utf8
 from gossipfl.common.files import read_bytes, read_present, write_private
+from gossipfl.common.records import define
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError, Unreachable, Untrusted
-from gossipfl.node.joining.patience import BRIEF, COMMAND, Patience, is_service
+from gossipfl.node.joining.patience import BRIEF, COMMAND, SERVICE, Patience, is_service
 from gossipfl.protocol.invitations.messages import NAME_MAX, write_knock
 from gossipfl.protocol.invitations.text import (
     JOIN_COMMANDS,
@@ -79,6 +81,70 @@ def is_missing_file(value: Path) -> bool:
     return not is_text and not os.path.exists(value)
 
 
+@define(eq=False)
+class Join:
+    """A checked value of --join. Only `take` changes the device's membership.
+
+    option: under which the decision is recorded. Empty if the value is not used.
+    sealed: the join file that the device has without an answer, or b"".
+    invitation: what it still has to ask with.
+    """
+
+    config: NodeConfig
+    say: Callable[[str], None]
+    option: str = ""
+    sealed: bytes = b""
+    invitation: Invitation | None = None
+    patience: Patience = COMMAND
+    _answer: "tuple[Invitation, Reply] | None" = None
+
+    async def ask(self, say: Callable[[str], None], waited_s: float = 0.0) -> None:
+        """Returns when the device has a join file. Raises Unreachable or Untrusted.
+
+        say: gets what it waits for.  waited_s: in an earlier call that was cancelled.
+        """
+        invitation = self.invitation
+        if invitation is None:
+            return
+        key = Home(self.config.state).device_key()  # it is on the disk before it is admitted
+        name = name_for(invitation.role, self.config)
+        if invitation.role == "viewer":
+            name = proposal_of(name_viewer([NodeConfig().state], invitation.cluster_id) or name)
+        try:
+            reply = await _fetch(key, name, self.config, invitation, say, self.patience, waited_s)
+        except (Unreachable, Untrusted) as error:
+            if not self.sealed:
+                raise
+            # The invitation can be an old one in a service, whose alarms must continue.
+            self.say(f"{error}. This device starts with its former certificate")
+        else:
+            self._answer = invitation, reply
+            self.sealed = reply.join_file
+        self.invitation = None
+
+    def take(self) -> None:
+        """Store the join file, after `ask`. Raises ConfigError, StateError or Untrusted."""
+        if not self.option:
+            return
+        home = Home(self.config.state)
+        if self._answer is None:
+            take_admission(home, self.sealed)
+        else:
+            self._take_answer(home, *self._answer)
+            self._answer = None
+        # A move waits for the start, which can fail. Until then, the terms stay the same.
+        present = _cluster_in(home, home.admission)
+        former = _cluster_in(home, home.path / FORMER / ADMISSION)
+        record_decision(home, self.option, f"in {present} after {former}")
+
+    def _take_answer(self, home: Home, invitation: Invitation, reply: "Reply") -> None:
+        note_inviter(home, invitation.cluster_id, reply.address)
+        take_admission(home, reply.join_file)
+        note_used(home, invitation)
+        key = home.device_key()
+        self.say(f"{ADMITTED} as {open_with(key, reply.join_file).certificate_of(key).name}")
+
+
 def join_cluster(
     config: NodeConfig,
     given: Path | Invitation | bytes,
@@ -86,11 +152,28 @@ def join_cluster(
     role: str = PEER,
     patience: Patience = COMMAND,
 ) -> None:
-    """Take the value of --join, unless the device has used it and has left that cluster since.
+    """Take the value of --join, and block until then. See `prepare_join`.
+
+    Raises ConfigError, StateError, Unreachable or Untrusted.
+    """
+    join = prepare_join(config, given, say, role, patience)
+    if join.invitation is not None:
+        trio.run(join.ask, say)
+    join.take()
+
+
+def prepare_join(
+    config: NodeConfig,
+    given: Path | Invitation | bytes,
+    say: Callable[[str], None],
+    role: str = PEER,
+    patience: Patience = COMMAND,
+) -> Join:
+    """The value is not used if the device has used it, and has left that cluster since.
 
     say: gets sentences on the progress.  role: that of the program which is to run.
     patience: applies if the device cannot start without an answer.
-    Raises ConfigError, StateError, Unreachable or Untrusted.
+    Raises ConfigError, StateError or Untrusted.
     """
     home = Home(config.state)
     settle_move(home)
@@ -98,11 +181,11 @@ def join_cluster(
     if (
         isinstance(given, Path)
         and is_missing_file(given)
-        and is_service()
+        and (is_service() or patience == SERVICE)
         and home.admission.exists()
     ):
         say(f"{given} is missing, so this device stays in its cluster")
-        return
+        return Join(config, say)
     value = read_join(given) if isinstance(given, Path) else given
     if isinstance(value, bytes):
         cluster = cluster_id_of(open_with(home.device_key(), value).authority).hex()
@@ -128,16 +211,19 @@ def join_cluster(
         )
         if present:
             say(f"warning: {refusal}")
-            return
+            return Join(config, say)
         if cluster == former or not home.admission.exists():
             raise ConfigError(refusal)
     if isinstance(value, bytes):
-        take_admission(home, value)
-    else:
-        _take_invitation(home, config, value, say, role, patience)
-    # A move waits for the start, which can fail. Until then, the terms stay the same.
-    present = _cluster_in(home, home.admission)
-    record_decision(home, option, f"in {present} after {_cluster_in(home, way_back)}")
+        return Join(config, say, option, value)
+    join = _with_invitation(home, Join(config, say, option, patience=patience), value)
+    # The node's own warning is lost with the log of an earlier boot.
+    if join.invitation is not None and needs_warning(home.path):
+        say(
+            f"warning: {home.path} is in memory. After each reboot, this device has a new key and "
+            f"takes another place of the invitation: {ADVICE}"
+        )
+    return join
 
 
 def _cluster_in(home: Home, join_file: Path) -> str:
@@ -146,14 +232,7 @@ def _cluster_in(home: Home, join_file: Path) -> str:
     return "" if admission is None else cluster_id_of(admission.authority).hex()
 
 
-def _take_invitation(
-    home: Home,
-    config: NodeConfig,
-    invitation: Invitation,
-    say: Callable[[str], None],
-    role: str,
-    patience: Patience,
-) -> None:
+def _with_invitation(home: Home, join: Join, invitation: Invitation) -> Join:
     """A member asks only for its own replacement or after its revocation, and once.
 
     It also asks if its certificate has expired, which can be due to a wrong clock.
@@ -161,16 +240,11 @@ def _take_invitation(
     is_used = _is_used(home, invitation)
     stored = _find_stored(home, invitation.cluster_id)
     if stored is None or (not is_used and invitation.replaces):
-        _ask(home, config, invitation, say, role, patience)
-        return
+        return evolve(join, invitation=invitation)
+    join = evolve(join, sealed=read_bytes(stored, JOIN_FILE_MAX))
     if _has_expired(home, stored) or (not is_used and _is_revoked(home, stored)):
-        try:
-            _ask(home, config, invitation, say, role, BRIEF)
-            return
-        except (Unreachable, Untrusted) as error:
-            # The invitation can be an old one in a service, whose alarms must continue.
-            say(f"{error}. This device starts with its former certificate")
-    take_admission(home, read_bytes(stored, JOIN_FILE_MAX))
+        return evolve(join, invitation=invitation, patience=BRIEF)
+    return join
 
 
 def _is_used(home: Home, invitation: Invitation) -> bool:
@@ -183,31 +257,6 @@ def note_used(home: Home, invitation: Invitation) -> None:
     size = KNOCKS_MAX * len(knock)
     earlier = read_present(home.path / USED, size)
     write_private(home.path / USED, (earlier + knock)[-size:])
-
-
-def _ask(
-    home: Home,
-    config: NodeConfig,
-    invitation: Invitation,
-    say: Callable[[str], None],
-    role: str,
-    patience: Patience,
-) -> None:
-    if needs_warning(home.path):  # the node's own warning is lost with the log of an earlier boot
-        say(
-            f"warning: {home.path} is in memory. After each reboot, this device has a new key and "
-            f"takes another place of the invitation: {ADVICE}"
-        )
-    # The key is on the disk before the invitation is used for it.
-    key = home.device_key()
-    name = name_for(role, config)
-    if role == "viewer":
-        name = proposal_of(name_viewer([NodeConfig().state], invitation.cluster_id) or name)
-    reply = fetch(key, name, config, invitation, say, patience)
-    note_inviter(home, invitation.cluster_id, reply.address)
-    take_admission(home, reply.join_file)
-    note_used(home, invitation)
-    say(f"{ADMITTED} as {open_with(key, reply.join_file).certificate_of(key).name}")
 
 
 def check_role(invitation: Invitation, role: str) -> None:
@@ -243,12 +292,25 @@ def fetch(
     config: NodeConfig,
     invitation: Invitation,
     say: Callable[[str], None],
-    patience: Patience = COMMAND,
 ) -> "Reply":
     """Use the invitation for this key. Raises Unreachable or Untrusted."""
+    return trio.run(_fetch, key, name, config, invitation, say, COMMAND, 0.0)
+
+
+async def _fetch(
+    key: DeviceKey,
+    name: str,
+    config: NodeConfig,
+    invitation: Invitation,
+    say: Callable[[str], None],
+    patience: Patience,
+    waited_s: float,
+) -> "Reply":
     from gossipfl.node.joining.request import Request, fetch_over_network  # needed only once
 
-    reply = trio.run(fetch_over_network, Request(invitation, key, name, patience), config, say)
+    reply = await fetch_over_network(
+        Request(invitation, key, name, patience, waited_s), config, say
+    )
     if cluster_id_of(open_with(key, reply.join_file).authority) != invitation.cluster_id:
         raise Untrusted(f"{reply.address} sent the join file of another cluster")
     return reply

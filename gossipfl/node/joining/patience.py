@@ -29,7 +29,7 @@ class Patience(NamedTuple):
     most_s: float
 
 
-# For a device that can start without an answer. Its alarms wait meanwhile.
+# For a device that can start without an answer.
 BRIEF: Final = Patience(60.0, 60.0, 60.0)
 COMMAND: Final = Patience(60.0, 600.0, 3600.0)
 SERVICE: Final = Patience(VALID_MAX_S, VALID_MAX_S, VALID_MAX_S)

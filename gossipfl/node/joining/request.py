@@ -53,12 +53,13 @@ class HungUp(Unreachable):
 
 @frozen
 class Request:
-    """name: the one that this device proposes for itself."""
+    """name: the one that this device proposes for itself.  waited_s: counts for the patience."""
 
     invitation: Invitation
     key: DeviceKey
     name: str
     patience: Patience = COMMAND
+    waited_s: float = 0.0
 
 
 @frozen
@@ -101,7 +102,7 @@ class Search:
         self._spacing = trio.Lock()
         # Copies of one image can agree in all but their keys.
         self._rng = random.Random(request.key.public)
-        self._began_s = trio.current_time()
+        self._began_s = trio.current_time() - request.waited_s
         self._deadline_s = self._began_s + request.patience.least_s
 
     async def run(
@@ -166,7 +167,7 @@ class Search:
         return first if hang_up == first else f"{hang_up}; {first}"
 
     async def _report(self, say: Callable[[str], None]) -> None:
-        await trio.sleep(NOTICE_S)
+        await trio.sleep_until(self._began_s + NOTICE_S)
         previous = ""
         while True:
             minutes = max(1, round((self._deadline_s - trio.current_time()) / 60))

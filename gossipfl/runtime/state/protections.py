@@ -138,6 +138,11 @@ def check_protections(
         )
 
 
+def expected_measures(config: NodeConfig, home: Home) -> set[str]:
+    """The protections that the owner demands, and those that the device has had last."""
+    return {*config.require, *(_stored(home) & MEASURES.keys())}
+
+
 def note_consent(home: Home, agreement: Agreement) -> None:
     """Store that the owner accepts this cluster, in case the power fails during the move.
 

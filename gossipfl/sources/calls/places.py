@@ -4,6 +4,7 @@ import zlib
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from attrs import evolve
 
@@ -14,6 +15,9 @@ from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import name_key, without_unit
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.written import begin_inventory
+
+# Stands for the target of a device that waits for its admission, and has no --target.
+UNNAMED: Final = ("unnamed target",)
 
 
 def lessons_path(state: Path, machine: str, targets: Sequence[str], horizon: int = 0) -> Path:
@@ -37,13 +41,13 @@ def ids_path(path: Path) -> Path:
     return path.with_name(f"{path.name}.ids")
 
 
-def with_calls(config: NodeConfig) -> NodeConfig:
+def with_calls(config: NodeConfig, *, is_invited: bool = False) -> NodeConfig:
     """Makes calls the data of a node that has none, if it has a target or a cluster."""
     has_source = any(getattr(config, key) is not None for key in SOURCES)
     if has_source or config.task_options.keys() - {"target"}:
         return config
     home = Home(config.state)
-    if not (config.target or home.admission.exists()):
+    if not (config.target or is_invited or home.admission.exists()):
         return config
     folder = config.state / CALLS_FOLDER
     with suppress(OSError):  # it exists, or the start reports it

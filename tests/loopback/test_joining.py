@@ -1,0 +1,89 @@
+"""Real nodes whose inviting device is off."""
+
+import signal
+import subprocess
+import sys
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import gossipfl
+from tests.equipment.mosquitto import free_port
+from tests.loopback.computers import DEADLINE_S, LOCAL, Computer, until
+
+OFFLINE = {"listen": "127.0.0.1:0", "mdns": False}
+COLD = {"outdoor": -4, "wind": 1}
+
+
+@pytest.fixture
+def first(tmp_path, monkeypatch):
+    """A stopped node, and its invitation."""
+    monkeypatch.setenv("HOME", str(tmp_path))
+    listen = f"127.0.0.1:{free_port()}"
+    with gossipfl.Node(tmp_path / "first", target="setpoint", listen=listen, mdns=False) as node:
+        invitation = node.invite()
+    return node, invitation
+
+
+def teach(node, count):
+    readings = [{"outdoor": row % 20 - 5, "wind": row % 7} for row in range(count)]
+    replies = node.learn([22 - each["outdoor"] / 4 for each in readings], readings=readings)
+    assert [reply["rows"] for reply in replies] == [1] * count
+
+
+def test_a_program_goes_on_and_its_lessons_teach_after_the_admission(tmp_path, first):
+    inviter, invitation = first
+    events = []
+    node = gossipfl.Node(tmp_path / "pi", join=invitation, on_event=events.append, **OFFLINE)
+    node.start(wait=False)
+    try:
+        teach(node, 60)
+        assert "inviting device" in node.status()["joining"]
+        assert "node.ready" not in [each["event"] for each in events]
+        with inviter:
+            teach(inviter, 12)
+            until(lambda: (node.status()["readings"] or 0) >= 60)
+            until(lambda: node.ask(COLD)["value"] == pytest.approx(23, abs=0.3))
+    finally:
+        node.stop()
+
+
+def test_start_waits_while_the_node_works_and_stop_ends_that(tmp_path, first):
+    events = []
+    settings = {"join": first[1], "target": "setpoint", "on_event": events.append, **OFFLINE}
+    node = gossipfl.Node(tmp_path / "pi", **settings)
+    with ThreadPoolExecutor() as pool:
+        starting = pool.submit(node.start)
+        try:
+            until(lambda: any(each["event"] == "join.awaited" for each in events))
+            teach(node, 1)
+            assert not starting.done()
+        finally:
+            node.stop()
+        starting.result(DEADLINE_S)
+
+
+@pytest.mark.parametrize(("number", "status"), [(signal.SIGINT, 130), (signal.SIGTERM, -15)])
+def test_a_waiting_command_serves_its_page_and_ends_as_one_that_has_not_joined(
+    tmp_path, first, number, status
+):
+    pi = Computer(tmp_path / "pi")
+    port = free_port()
+    arguments = "node", "--join", first[1], "--target", "setpoint", "--page", str(port), *LOCAL
+    with subprocess.Popen(
+        [sys.executable, "-m", "gossipfl", *arguments],
+        env=pi.variables,
+        stderr=subprocess.PIPE,
+        text=True,
+        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),
+    ) as process:
+        try:
+            assert any("join.awaited" in line for line in process.stderr)
+            assert "waiting for the inviting device" in pi.run("status")
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=DEADLINE_S) as page:
+                assert page.status == 200
+        finally:
+            process.send_signal(number)
+        assert "node.stopped" in process.stderr.read()
+    assert process.returncode == status
