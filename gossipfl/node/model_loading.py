@@ -10,7 +10,7 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Draft, without_model
+from gossipfl.cluster.draft import Definition, Draft, without_model
 from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import NO_SHARED, TrainedModel, UsableModel
@@ -43,10 +43,11 @@ from gossipfl.runtime.state.definition import (
     newest_definition,
 )
 from gossipfl.runtime.state.format_file import FormatFile
-from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.home import UNADMITTED, Home
 from gossipfl.runtime.state.moving import ADMISSION, FORMER
 from gossipfl.runtime.state.reading import Damaged, OtherCluster, read_kept, read_learnt, read_model
 from gossipfl.runtime.state.saved import ANSWERING_BASE, LOCAL_MODEL, Saved
+from gossipfl.runtime.state.unadmitted import stored_draft
 from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.registry import live_task
@@ -95,7 +96,8 @@ def find_model(
 def _model_of_node(
     state: Path, task: str | None, machine: str | None, best: bool, shared: bool
 ) -> tuple[TrainedModel, list[ColumnProblem]]:
-    has_left = not (state / ADMISSION).exists()
+    draft = stored_draft(Home(state)) if (state / UNADMITTED).exists() else None
+    has_left = draft is None and not (state / ADMISSION).exists()
     if has_left and not (state / FORMER / ADMISSION).exists():
         raise StateError(
             f"there is no model in {state}. Name a model file with --model, or the directory of a "
@@ -103,8 +105,7 @@ def _model_of_node(
         )
     device = Home(state)
     home = Home(state / FORMER) if has_left else device
-    admission = open_with(device.device_key(), read_bytes(home.admission, JOIN_FILE_MAX))
-    agreed = open_agreement(admission), newest_definition(home, admission)
+    agreed = _read_agreed(device, home) if draft is None else (draft, None)
     task, manifest = find_task(*agreed, task)
     folder, which = (home.of_job(manifest.id), {"task": task}) if task else (home.path, {})
     which |= {"machine": machine} if machine else {}
@@ -127,6 +128,12 @@ def _model_of_node(
         concerns = answer.get("concerns", ())
     model = with_known_format(model, device, folder if task else device.path, key)
     return model, [*map(read_concern, concerns)]
+
+
+def _read_agreed(device: Home, home: Home) -> tuple[Agreement, Definition | None]:
+    """The agreement of the join file in `home`, and the newest definition."""
+    admission = open_with(device.device_key(), read_bytes(home.admission, JOIN_FILE_MAX))
+    return open_agreement(admission), newest_definition(home, admission)
 
 
 def with_known_format(model: TrainedModel, home: Home, folder: Path, machine: str) -> TrainedModel:

@@ -9,6 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import gossipfl
+from gossipfl.api.model import Model
+from gossipfl.node.model_loading import find_model
 from tests.equipment.mosquitto import free_port
 from tests.loopback.computers import DEADLINE_S, LOCAL, Computer, until
 
@@ -57,11 +59,16 @@ def test_start_waits_while_the_node_works_and_stop_ends_that(tmp_path, first):
         starting = pool.submit(node.start)
         try:
             until(lambda: any(each["event"] == "join.awaited" for each in events))
-            teach(node, 1)
+            teach(node, 40)
+            until(lambda: node.ask(COLD)["value"] == pytest.approx(23, abs=0.3))
+            for own in (node, gossipfl.Node(tmp_path / "pi")):
+                assert own.model().ask(COLD)["value"] == pytest.approx(23, abs=0.3)
             assert not starting.done()
         finally:
             node.stop()
         starting.result(DEADLINE_S)
+    stored = Model(find_model(None, tmp_path / "pi"))
+    assert stored.ask(COLD)["value"] == pytest.approx(23, abs=0.3)
 
 
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGINT, 130), (signal.SIGTERM, -15)])

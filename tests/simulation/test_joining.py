@@ -9,10 +9,10 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import build_config
 from gossipfl.errors import ConfigError, GossipFLError, Unreachable, Untrusted
 from gossipfl.fleet.notes.notes import write_notes
-from gossipfl.jobs.calls.limits import LESSONS_MIN
 from gossipfl.node.applicant import RETRY_S, Applicant
 from gossipfl.node.device import Device
 from gossipfl.node.joining.joiner import Joiner
@@ -136,6 +136,28 @@ async def test_lessons_and_ids_outlast_a_restart_and_teach_after_the_admission(
             assert (pi.status()["name"], pi.status()["joining"]) == ("hall-2", None)
     assert (pi.found("lessons.unused"), site.errors) == ([], [])
     assert not pi.home.unadmitted.exists()
+
+
+async def test_with_a_target_it_answers_before_during_and_after_the_admission(
+    autojump_clock, site, rng
+):
+    pi = site.newcomer(target="setpoint")
+    invitation = site.invite()
+    async with site.open():
+        async with site.joining(pi, invitation):
+            assert (await ask(pi))["lessons_missing"] == LESSONS_MIN
+            await teach(pi, rooms(rng, 40))
+            await trio.sleep(30)
+            answer = (await ask(pi))["value"]
+            assert answer == pytest.approx(23, abs=0.3)
+        async with site.joining(pi, invitation):
+            site.start(site.hall)
+            await trio.sleep(1)
+            await teach(site.hall, rooms(rng, LESSONS_MIN))
+            for _ in range(60):
+                assert (await ask(pi))["value"] == pytest.approx(23, abs=0.3)
+                await trio.sleep(1)
+            assert schema_of(pi)
 
 
 async def test_without_a_target_a_lesson_needs_its_value_apart(autojump_clock, site):

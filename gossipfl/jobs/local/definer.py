@@ -69,7 +69,8 @@ class LocalDefiner:
     def _wait_s(self) -> float:
         definitions = self._context.definitions
         can_get_one = definitions is not None and definitions.newest is None
-        return EXPECTED_S if can_get_one and not self._is_definer else 0.0
+        is_near = can_get_one and self._context.has_cluster and not self._is_definer
+        return EXPECTED_S if is_near else 0.0
 
     @property
     def _is_definer(self) -> bool:

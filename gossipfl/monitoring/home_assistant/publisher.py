@@ -95,7 +95,8 @@ class HomeAssistant:
                 (lasting or nursery).start_soon(self._commands.run, self._obey, when_ready)
             while True:
                 changed = self._link_changed
-                async with running(self._link and partial(self._publish, self._link, node)):
+                link = self._link
+                async with running(None if link is None else partial(self._publish, link, node)):
                     await changed.wait()
 
     async def _obey(self, message: Published) -> str:

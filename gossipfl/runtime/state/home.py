@@ -31,6 +31,8 @@ ABANDONED_S: Final = 60.0
 LABEL_FILES: Final = ("labels", "labels.copy")
 WORDS_FILE: Final = "words"
 FORMAT_FILE: Final = "format"
+# The draft that the device has run before its first admission.
+UNADMITTED: Final = "unadmitted"
 
 
 class Home:
@@ -68,7 +70,7 @@ class Home:
         self.protections = path / "protections"  # those of its cluster, if there were ever any
         self.own_cluster = path / "own-cluster"  # the path of the cluster that the device created
         self.admission = path / "admission.join"  # encrypted for this device's key
-        self.unadmitted = path / "unadmitted"  # what it has run before its first admission
+        self.unadmitted = path / UNADMITTED
         self.revocations = path / "revocations"  # the newest signed lists
         self.archive = path / "archive"  # the certificates of all members
         self.jobs = path / "jobs"  # one folder for each further job
