@@ -62,7 +62,7 @@ class KnownRows:
         """What is known about the rows with these keys."""
         found = np.zeros(len(keys), np.uint64)
         known = np.zeros(len(keys), np.bool_)
-        for part in (self._older, self._newer):
+        for part in filter(len, (self._older, self._newer)):
             places, here = _places(part, keys)
             found[here] = part[places[here]]
             known[here] = True
@@ -71,7 +71,7 @@ class KnownRows:
     def note(self, keys: Keys, held_back: Flags) -> None:
         """Remember rows as read in this run. Known rows keep their state."""
         fresh = np.ones(len(keys), np.bool_)
-        for part in (self._older, self._newer):
+        for part in filter(len, (self._older, self._newer)):
             places, here = _places(part, keys)
             part[places[here]] |= COUNTED
             fresh &= ~here
@@ -82,7 +82,13 @@ class KnownRows:
         if len(self._newer) >= self._half:
             self._older = self._newer
             self._newer = np.empty(0, np.uint64)
-        self._newer = _sorted(np.concatenate([self._newer, entries | COUNTED]))
+        newer = self._newer
+        counted = entries | COUNTED
+        if len(counted) == 1:
+            place = newer.searchsorted(counted[0])
+            self._newer = np.concatenate([newer[:place], counted, newer[place:]])
+        else:
+            self._newer = _sorted(np.concatenate([newer, counted]))
 
 
 def _sorted(entries: Keys) -> Keys:
@@ -91,8 +97,6 @@ def _sorted(entries: Keys) -> Keys:
 
 
 def _places(part: Keys, keys: Keys) -> tuple[NDArray[np.intp], Flags]:
-    """The position of each key in a sorted part, and whether it is there."""
-    if not len(part):
-        return np.zeros(len(keys), np.intp), np.zeros(len(keys), np.bool_)
+    """The position of each key in a sorted part with entries, and whether it is there."""
     places = np.minimum(np.searchsorted(part, keys & _KEY), len(part) - 1)
     return places, (part[places] & _KEY) == (keys & _KEY)

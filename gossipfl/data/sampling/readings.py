@@ -10,10 +10,10 @@ from zoneinfo import ZoneInfo
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.known_rows import KnownRows
-from gossipfl.data.sampling.origin import Arrival
+from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.reservoir import Reservoir
 from gossipfl.data.sampling.split import Correction, Splitter
 from gossipfl.data.sampling.stamps import (
@@ -25,6 +25,7 @@ from gossipfl.data.sampling.stamps import (
     find_changes,
     moments_of_rows,
 )
+from gossipfl.data.sampling.unanswered import Unanswered
 
 # Limit of the validation rows, in multiples of their share. Small files and classes have more than
 # their share.
@@ -34,9 +35,6 @@ HELD_ROOM: Final = 2
 NEWEST: Final = 400
 # Rows without a target are only needed for statistics.
 UNLABELLED_MAX: Final = 10_000
-# Bytes of the rows that wait to be answered. Of more rows, an evenly spread sample waits.
-UNANSWERED_BYTES: Final = 2**20
-UNANSWERED_MIN: Final = 100
 # Stands for the file of rows with a late result. No file has this name.
 RESULTS: Final = "/results"
 
@@ -88,8 +86,7 @@ class Readings:
         self._is_first_start = not len(self.known)
         self._draws_block = is_supervised and self._is_first_start and not has_former_split
         self._next_number = FIRST_NUMBER
-        self._unanswered: Dataset | None = None
-        self._unanswered_count = 0
+        self._unanswered = Unanswered()
         self._relabelled: Exact = np.zeros(0)  # moments for which the files do not count
         self._unlabelled_splitter = Splitter(0.0, seed, KnownRows())
 
@@ -143,10 +140,7 @@ class Readings:
         """The labelled rows that are new to the node's models since the last call, and their
         number. The rows can be a sample.
         """
-        taken = self._unanswered, self._unanswered_count
-        self._unanswered = None
-        self._unanswered_count = 0
-        return taken
+        return self._unanswered.take()
 
     def kept(self) -> list[Dataset]:
         """All labelled rows, in up to three parts. The last can repeat rows. See `train`."""
@@ -229,10 +223,30 @@ class Readings:
         self, arrival: Arrival, *, zone: ZoneInfo | None = None, is_start: bool = False
     ) -> Dataset | None:
         """Like `relabel`, for rows whose times no other row has. It looks at no earlier row."""
+        rows = self._stamp_results(arrival, zone)
+        origin = arrival.origin
+        if origin and len(origin.lines) == 1 and self.can_train and not is_start:
+            self._add_lesson(origin, rows)
+            return rows
         none = np.zeros(len(arrival), np.bool_)
         correction = Correction(~none, none, none, is_whole=True)
-        rows = self._stamp_results(arrival, zone)
         return self._add_labelled(arrival, rows, RESULTS, correction, 0.0 if is_start else None)
+
+    def _add_lesson(self, origin: Origin, row: Dataset) -> None:
+        """`_add_labelled` for one row, in a fifth of the time."""
+        is_held, is_known = self._splitter.split_row(origin, RESULTS)
+        if is_held:
+            self._hold_back(row)
+        else:
+            self._train.add(row)
+        if self._is_supervised and not is_known:
+            self._unanswered.add(row)
+
+    def _hold_back(self, rows: Dataset) -> None:
+        self._held_back.add(rows)
+        latest = rows.newest(NEWEST)
+        known = self._newest
+        self._newest = latest if known is None else joined_rows(known, latest).newest(NEWEST)
 
     def _stamp_results(self, arrival: Arrival, zone: ZoneInfo | None) -> Dataset:
         stamps = self._stamps(arrival, file_number(RESULTS), zone)
@@ -288,10 +302,7 @@ class Readings:
         if kept.size:
             self._train.add(rows.take(kept))
         if held.size:
-            self._held_back.add(rows.take(held))
-            latest = rows.take(held[-NEWEST:])
-            known = self._newest
-            self._newest = latest if known is None else joined_rows(known, latest).newest(NEWEST)
+            self._hold_back(rows.take(held))
         if correction is not None:
             self._train_on_held_back()
         new = np.sort(np.concatenate([kept, held]))
@@ -300,7 +311,7 @@ class Readings:
             is_later = new >= split.first_unknown
             if correction is not None:  # the models know the former versions
                 is_later &= new > np.flatnonzero(correction.was_known).max(initial=-1)
-            self._keep_unanswered(rows, new[is_later])
+            self._unanswered.add(rows, new[is_later])
         return rows.take(new) if new.size else None
 
     def _stamps(self, arrival: Arrival, file: float, zone: ZoneInfo | None) -> Exact:
@@ -370,16 +381,6 @@ class Readings:
         none = np.zeros(len(appended), np.bool_)
         return Correction(~np.isin(moments_of_rows(appended), kept), none, none)
 
-    def _keep_unanswered(self, rows: Dataset, places: Indices) -> None:
-        if not places.size:
-            return
-        self._unanswered_count += len(places)
-        most = max(UNANSWERED_MIN, UNANSWERED_BYTES // rows.features[0].nbytes)
-        waiting = rows.take(_spread(places, most))
-        if self._unanswered is not None:
-            waiting = joined_rows(self._unanswered, waiting)
-        self._unanswered = waiting.take(_spread(np.arange(len(waiting)), most))
-
     def _add_unlabelled(self, arrival: Arrival, name: str) -> Dataset | None:
         split = self._unlabelled_splitter.split(arrival, name)
         self._unlabelled_splitter.known.note(split.keys, split.held_back)
@@ -388,9 +389,3 @@ class Readings:
         rows = arrival.dataset.take(split.new)
         self.unlabelled.add(rows)
         return rows
-
-
-def _spread(places: Indices, most: int) -> Indices:
-    """At most this many, evenly spread, with the last one."""
-    step = math.ceil(len(places) / most)
-    return places[::-step][::-1]

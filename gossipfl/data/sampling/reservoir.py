@@ -64,6 +64,9 @@ class Reservoir:
     def add(self, arrived: Dataset) -> None:
         """Add rows of the same schema."""
         places = self._places(len(arrived))
+        if len(arrived) == 1 and self._order is None and not self._is_deferring:
+            self._add_row(arrived, int(places[0]))
+            return
         overflows = len(self) + len(arrived) > self.limit
         self.seen += len(arrived)
         self._count = min(len(self) + len(arrived), self.limit)
@@ -85,6 +88,23 @@ class Reservoir:
             self._order = order if self._order is None else self._order[order]
         if not self._is_deferring:
             self._sort()
+
+    def _add_row(self, row: Dataset, place: int) -> None:
+        """If it replaces a row, the later ones move up. That keeps the order without sorting."""
+        self.seen += 1
+        if place >= self.limit:
+            return
+        is_full = len(self) == self.limit
+        self._count += not is_full
+        held = self._with_room(row)
+        if is_full:  # see `add`
+            held = self._held = attrs.evolve(held, targets=held.targets.copy())
+        for name, part in _parts_of(held).items():
+            if is_full:
+                cells = part.reshape(-1)  # with more dimensions, NumPy would first copy them
+                width = part[:1].size
+                cells[place * width : len(cells) - width] = cells[(place + 1) * width :]
+            part[len(self) - 1] = getattr(row, name)[0]
 
     def remove(self, is_gone: Flags) -> None:
         """Remove these of `rows`, and the dropped rows that they stand for.

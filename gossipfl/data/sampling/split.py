@@ -102,6 +102,20 @@ class Splitter:
             return Split(*drawn, every, np.empty(0, np.uint64), np.empty(0, np.bool_))
         return self._by_rows(origin, drawn, name, correction)
 
+    def split_row(self, origin: Origin, name: str) -> tuple[bool, bool]:
+        """Whether the only row of a series' part is held back, and was known. It is remembered."""
+        assert origin.keys is not None
+        memory = self.known.find(origin.keys)
+        held_back = memory.held_back if memory.known[0] else self._held_in_series(origin, name)
+        self.known.note(origin.keys, held_back)
+        return bool(held_back[0]), bool(memory.known[0])
+
+    def _held_in_series(self, origin: Origin, name: str) -> Flags:
+        assert origin.start is not None
+        seed = int.from_bytes(self._digest(f"file {name}"), "little")
+        places = origin.start + np.arange(len(origin.lines))
+        return held_stretches(places, origin.windowing, self._share, seed)
+
     def _draw(
         self, arrival: Arrival, rng: np.random.Generator, block_share: float | None
     ) -> tuple[Indices, Indices]:
@@ -154,13 +168,7 @@ class Splitter:
         # Without times, keys consist of file name and line number.
         keys = self._line_keys(origin.lines, name) if origin.keys is None else origin.keys
         memories = self.known.find(keys)
-        if drawn is None:
-            assert origin.start is not None
-            seed = int.from_bytes(self._digest(f"file {name}"), "little")
-            places = origin.start + np.arange(len(keys))
-            own = held_stretches(places, origin.windowing, self._share, seed)
-        else:
-            own = origin.cover(drawn[1])
+        own = self._held_in_series(origin, name) if drawn is None else origin.cover(drawn[1])
         held_back = own
         if correction is not None:  # a corrected row stays on its side
             held_back = held_back & ~origin.cover(np.flatnonzero(correction.was_known))

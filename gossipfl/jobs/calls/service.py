@@ -21,6 +21,8 @@ from gossipfl.tasks.registry import task_of
 
 # Seconds between two writes of the ids that wait.
 SAVE_S: Final = 60.0
+# Shorter pauses between long calls add up, because a timer costs as much as half an answer.
+PAUSE_MIN_S: Final = 0.05
 Reply = Document | list[Document]
 Served = Endpoint | EarlyEndpoint
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
@@ -51,10 +53,11 @@ class Load:
         self._queued += 1
         try:
             async with self._turn:
-                await trio.sleep_until(self._free_s)
+                if self._free_s > trio.current_time() + PAUSE_MIN_S:
+                    await trio.sleep_until(self._free_s)
                 start_s = trio.current_time()
                 yield
-                self._free_s = 2 * trio.current_time() - start_s
+                self._free_s = max(self._free_s, start_s) + 2 * (trio.current_time() - start_s)
         finally:
             self._queued -= 1
 

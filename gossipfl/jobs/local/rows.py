@@ -136,7 +136,8 @@ class LocalReader:
         is_edited = rows.readings.removed != self._removed[name]
         joined = await self._context.run_blocking(partial(rows.follow_results, is_edited=is_edited))
         if joined is not None and (joined.parts or joined.additions):
-            await self.inputs.change_soon(partial(rows.relabel, joined), name)
+            relabel = partial(rows.relabel, joined)
+            await self.inputs.change_soon(relabel, name, is_brief=joined.is_one_lesson)
         if joined is not None and joined.waiting:
             assert rows.folder is not None
             rows.note_unknown(rows.folder.unknown, self._context.observer)

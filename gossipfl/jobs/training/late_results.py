@@ -150,7 +150,8 @@ class LateResults:
     async def _apply(self, joined: "Joined") -> None:
         readings = self._rows.readings
         removed = readings.removed
-        new = await self._inputs.change_soon(partial(self._rows.relabel, joined), self._machine)
+        relabel = partial(self._rows.relabel, joined)
+        new = await self._inputs.change_soon(relabel, self._machine, is_brief=joined.is_one_lesson)
         if readings.removed != removed:
             self._job_progress.announce("rows were corrected")
         if new is not None:

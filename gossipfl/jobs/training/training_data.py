@@ -230,19 +230,21 @@ class TrainingData(Inputs):
         return new
 
     async def change_soon(
-        self, change: Callable[[], Dataset | None], machine: str
+        self, change: Callable[[], Dataset | None], machine: str, *, is_brief: bool = False
     ) -> Dataset | None:
         """Like `change`, but all work on the other rows waits until they are used again.
 
-        So many single lessons are screened once a round.
+        So many single lessons are screened once a round.  is_brief: a thread would take longer.
         """
         async with self._changing:
-            return await self._change(change, machine)
+            return await self._change(change, machine, is_brief=is_brief)
 
-    async def _change(self, change: Callable[[], Dataset | None], machine: str) -> Dataset | None:
+    async def _change(
+        self, change: Callable[[], Dataset | None], machine: str, *, is_brief: bool = False
+    ) -> Dataset | None:
         readings = self._readings[machine]
         removed = readings.removed
-        new: Dataset | None = await self._run_blocking(change)
+        new: Dataset | None = change() if is_brief else await self._run_blocking(change)
         has_removed = readings.removed != removed
         earlier = self._unscreened.get(machine, 0)
         is_appended = earlier is not None and not has_removed

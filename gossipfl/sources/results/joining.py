@@ -66,6 +66,11 @@ class Joined:
     waiting: dict[Key, Lack] = Factory(dict)
     overflows: list[Overflow] = Factory(list)
 
+    @property
+    def is_one_lesson(self) -> bool:
+        """Whether it only adds one example."""
+        return not self.parts and sum(map(len, self.additions)) == 1
+
     def extend(self, other: "Joined") -> None:
         self.parts += other.parts
         self.additions += other.additions

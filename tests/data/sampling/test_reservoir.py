@@ -36,6 +36,16 @@ def test_the_sample_has_complete_rows_in_the_order_of_arrival(limit, batches, se
     assert reservoir.seen == total
 
 
+def test_single_rows_give_the_sample_that_one_sorting_gives():
+    single, sorted_once = (Reservoir(20, np.random.default_rng(0)) for _ in range(2))
+    with sorted_once.deferring():
+        for number in range(200):
+            single.add(numbered(number, 1))
+            sorted_once.add(numbered(number, 1))
+    np.testing.assert_array_equal(single.rows.features, sorted_once.rows.features)
+    np.testing.assert_array_equal(single.rows.targets, sorted_once.rows.targets)
+
+
 def test_all_rows_have_the_same_probability():
     """The distribution is binomial with p = 20 / 100 and 3,000 runs. Five deviations are 0.037."""
     rng = np.random.default_rng(0)

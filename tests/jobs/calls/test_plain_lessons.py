@@ -7,8 +7,10 @@ from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Result
+from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.sources.calls.examples import LessonExamples
+from gossipfl.sources.results.joining import Joiner
 from gossipfl.sources.source import Source
 
 RULES = {
@@ -45,3 +47,22 @@ def test_a_single_lesson_has_the_bits_and_the_key_that_it_has_at_a_start(
         single, _ = examples.join([lesson])
         assert single.dataset.features.tolist() == [together.dataset.features[place].tolist()]
         assert single.origin.keys.tolist() == [together.origin.keys[place]]
+
+
+@pytest.mark.parametrize("rows_max", [1000, 20])
+def test_single_lessons_take_the_places_that_the_general_way_gives_them(rows_max, tmp_path):
+    source = Source(tmp_path, Schema(columns=["air", "wind"], target="power"))
+    single, general = (Readings(0.2, rows_max, b"", is_supervised=True) for _ in range(2))
+    for number in range(150):
+        time_s = 1.8e9 + number
+        row = {"air": float(number), "wind": -float(number)}
+        lesson = Result(time_s, time_s, (number / 2,), id="a", readings=(row,))
+        (arrival,) = Joiner(source).join_lessons([lesson]).additions
+        single.add_lessons(arrival)
+        general.relabel(np.array([time_s]), arrival)
+    assert single.seen == general.seen == 150
+    (own, count), (wanted, _) = single.take_unanswered(), general.take_unanswered()
+    assert count == 150
+    for rows, others in zip([*single.kept(), own], [*general.kept(), wanted], strict=True):
+        for part in "features", "targets", "stamps":
+            np.testing.assert_array_equal(getattr(rows, part), getattr(others, part))
