@@ -23,7 +23,7 @@ _ENOUGH: Final = f"If fewer than {SIZE_MIN} devices remain, admit another one fi
 # What is the case, and what to do.
 _STATES: Final = {
     "none": (
-        "It has no group for secure aggregation yet, so it does not train.",
+        "It has no group for secure aggregation yet, so it does not train the shared model.",
         f"A group needs {SIZE_MIN} devices with labelled rows. The node beside the signing key "
         "waits ten minutes for more while an invitation is open or a device is off, and else one. "
         "To form groups now, the operator runs `gossipfl release groups`. If that has been "

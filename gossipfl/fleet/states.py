@@ -161,7 +161,7 @@ _TROUBLES: Final = {
     ),
     # The name of the class stays on the device, because every member can watch.
     Trouble.UNKNOWN_CLASS: _troubled(
-        "Some of its rows have a class that the cluster does not know. They are left out.",
+        "Some of its rows have a class that the cluster does not know. No other device learns it.",
         "`gossipfl status` there names it, and what to do.",
     ),
     Trouble.COLUMN: _troubled(
@@ -247,7 +247,8 @@ def detailed(
         return state
     classes = " and ".join(f"{label!r} ({rows:,} rows)" for label, rows in unknown.items())
     known = "class" if len(unknown) == 1 else "classes"
-    problem = f"The cluster does not know the {known} {classes}. These rows are left out."
+    problem = f"The cluster does not know the {known} {classes}."
+    problem += " The shared model does not learn these rows."
     advice = _PROTECTED_ADVICE.format(class_command) if class_command else UNKNOWN_ADVICE
     return State(state.condition, problem, f"{advice}.")
 

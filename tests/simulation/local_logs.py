@@ -102,6 +102,10 @@ class Log:
         return [{"readings": row} for row in readings[:count]]
 
 
+def without_mode(row: dict) -> dict:
+    return {name: row[name] for name in ("flow", "pressure")}
+
+
 async def call(machine: Machine, name: str, document: object):
     return await machine.agent.call(name, json.dumps(document).encode())
 

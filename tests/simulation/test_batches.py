@@ -52,7 +52,7 @@ async def test_three_devices_learn_later_rows_and_keep_the_class_of_a_gone_one(
     second, third = (cluster.admit(name, **rows(name, USUAL)) for name in "bc")
     async with cluster.open():
         await until(lambda: batches(teacher) and teacher.status()["rounds"] > 10, within_s=10)
-        assert teacher.agent.jobs[0].answering.own.model, "it answers before the first step"
+        assert teacher.agent.jobs[0].answering.fixed, "it answers before the first step"
         await until(lambda: batches(second).get("learning_rows"), within_s=100)
         await restart(cluster, second)
         await until(lambda: all(has_used(x, 350) for x in (teacher, second, third)), within_s=100)

@@ -85,11 +85,17 @@ def others(readings: list[Dataset], rng: np.random.Generator) -> list[Dataset]:
     ]
 
 
+def run_in_order(main):
+    """Even a seeded order of the cluster's tasks would depend on the number of local ones."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(trio._core._run._r, "shuffle", lambda _: None)
+        return trio.run(main, clock=trio.testing.MockClock(autojump_threshold=0))
+
+
 def frames(sent, main) -> list[object]:
     """The frames that the nodes of a cluster send, from the same random seed."""
     sent.clear()
-    trio._core._run._r.seed(5)  # seeds the order in which tasks run
-    trio.run(main, clock=trio.testing.MockClock(autojump_threshold=0))
+    run_in_order(main)
     return [without_signatures(frame) for frame in sent]
 
 

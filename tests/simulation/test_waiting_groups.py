@@ -40,7 +40,7 @@ async def test_a_group_that_waits_is_a_problem_everywhere_until_it_trains(
         await cluster.start()
         assert "`gossipfl release groups`" in lines_of(member)["problem"]
         assert open_problems(member) == [
-            "It has no group for secure aggregation yet, so it does not train."
+            "It has no group for secure aggregation yet, so it does not train the shared model."
         ]
         await form_groups(cluster, (host, lost, member))
         async with cluster.watch(host) as viewer:

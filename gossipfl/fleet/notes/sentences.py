@@ -189,7 +189,8 @@ SENTENCES: Final[dict[str, Sentence]] = {
         expected="--encoding sets another encoding",
     ),
     "data.unknown_class": _problem(
-        "The cluster does not know the class {label}, which {rows} rows have. They are left out.",
+        "The cluster does not know the class {label}, which {rows} rows have. "
+        "The shared model does not learn them.",
         "{advice}.",
         about=("label",),
     ),
