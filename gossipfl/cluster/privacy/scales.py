@@ -12,7 +12,6 @@ import numpy as np
 
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.common.arrays import Exact
-from gossipfl.errors import TooFewRows
 
 # Of each column. All have the same noise.
 MECHANISMS: Final = 5
@@ -31,14 +30,6 @@ PER_POWER: Final = 0.3
 REACH: Final = 2.0
 # The deviation of a normal distribution, for a mean absolute deviation of 1.
 NORMAL: Final = math.sqrt(math.pi / 2)
-
-
-class TooFewForScales(TooFewRows):
-    """missing: the number of further rows until they can pay."""
-
-    def __init__(self, message: str, missing: int = 0) -> None:
-        super().__init__(message)
-        self.missing = missing
 
 
 def cost_of_scales(rows: int, columns: int, budget: float) -> float:

@@ -13,7 +13,6 @@ from attrs import evolve
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.ledger import ROUNDING, Book
 from gossipfl.cluster.privacy.scales import (
-    TooFewForScales,
     cost_of_scales,
     noised_scales,
     rows_for_scales,
@@ -118,10 +117,9 @@ class ScaleHider:
             cost = max(4 * cost, budget)  # nothing else needs the budget
         elif cost > SHARE_MAX * budget:
             needed = rows_for_scales(len(places), SHARE_MAX * budget)
-            raise TooFewForScales(
+            raise TooFewRows(
                 f"noise hides the ranges of the columns until there are {needed:,} labelled rows. "
-                f"To begin sooner, {_STATE_RANGES}",
-                needed - len(rows),
+                f"To begin sooner, {_STATE_RANGES}"
             )
         else:
             self._pay(cost, budget)
