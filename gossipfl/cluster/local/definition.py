@@ -17,7 +17,7 @@ from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.outliers import faulty_readings
-from gossipfl.data.transforms.pieces import KNOT_MAX, UNIT, Knots, usual_pieces
+from gossipfl.data.transforms.pieces import BEYOND, KNOT_MAX, UNIT, Knots, usual_pieces
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale
 from gossipfl.data.transforms.targets import measure_scale
@@ -190,7 +190,17 @@ def _cover(
         if is_constant or pooled < WIDENING_MAX * deviations[place]:
             means[place] = (means[place] + mean) / 2
             deviations[place] = pooled
-            borders[place] = np.union1d(own, theirs[(theirs < own[0]) | (theirs > own[-1])])
+            borders[place] = _united(own, theirs)
+
+
+def _united(own: Exact, theirs: Exact) -> Exact:
+    """The device's borders, and beyond them the cluster's. Its outer pieces bend once more."""
+    if not theirs.size:
+        return own
+    bends = theirs[[0, -1]] + BEYOND * (theirs[[0, -1]] - theirs[[1, -2]])
+    is_between = bends[0] > own[-1], bends[1] < own[0]
+    theirs = np.concatenate([theirs, bends[[*is_between]]])
+    return np.union1d(own, theirs[(theirs < own[0]) | (theirs > own[-1])])
 
 
 def _knots(borders: list[Exact], means: Exact, deviations: Exact) -> Knots:

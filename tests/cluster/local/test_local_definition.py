@@ -75,6 +75,5 @@ def test_a_translated_model_keeps_its_answers_also_beyond_the_rows_of_the_device
 
     rows = np.column_stack([theirs.features, rng.uniform(12, 14, 500)]).astype(np.float32)
     outputs = TrainedModel(new.manifest, translated, new.scale).outputs(rows)
-    before = shared.outputs(theirs.features)
-    assert np.abs(outputs[:, :2] - before).mean() < 0.02 * before.std()
+    assert outputs[:, :2] == pytest.approx(shared.outputs(theirs.features), abs=0.02)
     assert (outputs.argmax(1) < 2).all()
