@@ -20,7 +20,7 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.prior import prior_decay
 from gossipfl.learning.trainer.training import Trainer
-from gossipfl.learning.training_fields import TUNED_FOR_CLASSES, TUNED_FOR_VALUES, UNITS
+from gossipfl.learning.training_fields import TUNED_FOR_CLASSES, TUNED_FOR_VALUES
 
 if TYPE_CHECKING:
     from gossipfl.cluster.trained import UsableModel
@@ -77,7 +77,6 @@ def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:
         table=basis if isinstance(basis, Pieces) else None,
         groups=groups if manifest.basis == "identity" else 0,
         has_prior=is_private or _has_prior(manifest),
-        units=UNITS if is_private and not manifest.layers else 0,
         has_noised_summaries=manifest.promises_privacy and manifest.shares_summaries,
         first_scale=manifest.first_scale,
         newest=newest,

@@ -64,7 +64,8 @@ def names(machine: Machine, state: str) -> bool:
 
 
 async def learn(machine: Machine) -> None:
-    await until(lambda: machine.agent.context.progress.own, within_s=90)
+    agent = machine.agent
+    await until(lambda: agent.context.progress.own and agent.model.rounds >= 32, within_s=90)
 
 
 async def define(cluster: Drafted, machine: Machine, **changes) -> None:

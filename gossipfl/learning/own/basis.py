@@ -12,6 +12,8 @@ from gossipfl.learning.own.recipe import Recipe
 
 # Beside its pieces, which are bounded, a column itself counts this much, unless it extrapolates.
 COLUMN_FACTOR: Final = 0.3
+# If it does, its pieces count this much, because they are flat beyond the rows.
+PIECES_FACTOR: Final = 0.3
 # The relevance of a column that does not correlate with the targets. It can matter with others.
 RELEVANCE_MIN: Final = 0.1
 
@@ -34,7 +36,9 @@ class Basis:
         inputs = features.shape[1]
         columns = recipe.columns(inputs)
         factors = np.ones(inputs, np.float32)
-        if not extrapolates:
+        if extrapolates:
+            factors[recipe.readings(inputs) :] = PIECES_FACTOR
+        else:
             factors[list(recipe.pieces)] = COLUMN_FACTOR
         means = features.mean(0)
         # The sum of a column's inputs is about its rank, so outliers hardly count.

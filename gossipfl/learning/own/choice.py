@@ -5,7 +5,7 @@ by both. The priors prefer the shared model, because it knows conditions that th
 met, which no row of the device can show. So another candidate has to be clearly better.
 """
 
-from typing import Final
+from typing import Final, Self
 
 import attrs
 import numpy as np
@@ -13,6 +13,7 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
+from gossipfl.learning.own.own_model import is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -45,12 +46,21 @@ class Candidates:
         rows must not make a small advantage certain.
     votes: whether the correction learns the targets by itself. Otherwise it learns what the other
         terms get wrong.
+    doubts_learnt: whether the rows that the shared model has learnt can only count against it.
     """
 
     mixes: tuple[Mix, ...]
     penalties: dict[float, float]
     evidence: float
     votes: bool = False
+    doubts_learnt: bool = False
+
+    def with_odds(self, odds: float) -> Self:
+        """With this factor for the priors of the mixes that have the shared model. 0 drops them."""
+        mixes = [
+            attrs.evolve(mix, prior=odds * mix.prior) if mix.shared else mix for mix in self.mixes
+        ]
+        return attrs.evolve(self, mixes=tuple(mix for mix in mixes if mix.prior))
 
     @property
     def factors(self) -> Exact:
@@ -72,15 +82,23 @@ class Candidates:
             because only they show if it has learnt the others by heart.
         """
         scores = np.log(np.outer([*self.penalties.values()], [mix.prior for mix in self.mixes]))
-        for some in (losses, losses[:, :, is_held]):
-            count = rows * some.shape[2]
-            evidence = count * self.evidence / (count + self.evidence)
-            scores -= evidence / 2 * np.log(some.sum(2) + least)
+        sums = losses.sum(2)
+        is_lone = self.factors[:, 0] == 0
+        if self.doubts_learnt:
+            sums = np.maximum(sums, sums[:, is_lone].min())
+        scores -= self._weight_of(rows * len(is_held)) * np.log(sums + least)
+        if not is_lone.all():
+            of_held = losses[:, :, is_held].sum(2)
+            scores -= self._weight_of(rows * is_held.sum()) * np.log(of_held + least)
         likelihoods = np.exp(scores - scores.max())
         of_mixes = likelihoods.sum(0)
         likelihoods[:, of_mixes < UNLIKELY * of_mixes.max()] = 0
         probabilities: Exact = likelihoods / likelihoods.sum()
         return probabilities
+
+    def _weight_of(self, rows: float) -> float:
+        """That of the logarithm of the losses of this number of independent rows."""
+        return rows * self.evidence / (rows + self.evidence) / 2
 
 
 FOR_VALUES: Final = Candidates(
@@ -106,13 +124,26 @@ FOR_CLASSES: Final = Candidates(
     evidence=12,
     votes=True,
 )
-# Without a shared model.
-FOR_LONE_VALUES: Final = attrs.evolve(
-    FOR_VALUES, mixes=(Mix(0, 1, 1, prior=1.0), Mix(0, 0, 0, line=1, prior=0.5))
+# For tables. Means of two terms are seldom the best, and hardly ever bad.
+FOR_TABLE_VALUES: Final = attrs.evolve(
+    FOR_VALUES,
+    mixes=(
+        Mix(1, 0, 1, prior=1.0),
+        Mix(0.5, 0.5, 1, prior=0.2),
+        Mix(0.5, 0, 0.5, line=0.5, prior=0.2),
+        Mix(0, 1, 1, prior=0.02),
+        Mix(0, 0.5, 0.5, line=0.5, prior=0.03),
+        Mix(0, 0, 0, line=1, prior=0.05),
+    ),
+    doubts_learnt=True,
 )
-FOR_LONE_CLASSES: Final = attrs.evolve(
-    FOR_CLASSES, mixes=(Mix(0, 0.4, 1, prior=1.0), Mix(0, 1, 0, prior=0.3), FOR_CLASSES.mixes[-1])
+FOR_TABLE_CLASSES: Final = attrs.evolve(
+    FOR_CLASSES,
+    mixes=(*FOR_CLASSES.mixes[:2], Mix(0, 0.2, 1, prior=0.2), *FOR_CLASSES.mixes[2:]),
+    doubts_learnt=True,
 )
+# The factor for the priors of a shared model that no other device has taught.
+ALONE_ODDS: Final = 0.003
 # A logistic line takes time by the cube of its inputs, so pixels and raw windows get none.
 LOGISTIC_INPUTS_MAX: Final = 128
 # Linear models have no lone networks. Those of signals and pictures have more features than a
@@ -130,20 +161,23 @@ FOR_RIDGE_CLASSES: Final = Candidates(
 FOR_LINEAR_CLASSES: Final = attrs.evolve(FOR_RIDGE_CLASSES, votes=True)
 
 
-def candidates_for(spec: Sequential, recipe: Recipe, *, has_shared: bool = True) -> Candidates:
-    is_linear = recipe.is_linear(spec)
-    if spec.loss in VALUE_LOSSES:
-        if is_linear:
-            return FOR_LINEAR_VALUES
-        return FOR_VALUES if has_shared else FOR_LONE_VALUES
-    if recipe.settings.is_implicit:
+def candidates_for(
+    spec: Sequential, recipe: Recipe, *, has_shared: bool = True, has_company: bool = True
+) -> Candidates:
+    """has_company: whether other devices have taught the shared model."""
+    has_values = spec.loss in VALUE_LOSSES
+    if recipe.settings.is_implicit and not has_values:
         return FOR_RIDGE_CLASSES
-    if is_linear:
-        return FOR_LINEAR_CLASSES
-    candidates = FOR_CLASSES if has_shared else FOR_LONE_CLASSES
-    if recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX:
-        return attrs.evolve(candidates, mixes=candidates.mixes[:-1])
-    return candidates
+    if is_linear(spec):
+        return FOR_LINEAR_VALUES if has_values else FOR_LINEAR_CLASSES
+    if recipe.has_base(spec):
+        candidates = FOR_TABLE_VALUES if has_values else FOR_TABLE_CLASSES
+        candidates = candidates if has_company else candidates.with_odds(ALONE_ODDS)
+    else:
+        candidates = FOR_VALUES if has_values else FOR_CLASSES
+    if not has_values and recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX:
+        candidates = attrs.evolve(candidates, mixes=candidates.mixes[:-1])
+    return candidates if has_shared else candidates.with_odds(0.0)
 
 
 def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:

@@ -5,7 +5,7 @@
     TWIN     the lone twin
     RECENT   for values: prefers the newest rows, and so follows a slow drift
     CHANGED  prefers the rows since the error has grown
-    SENSOR   the own model, with an offset taken off one column
+    SENSOR   PASSED or else the own model, with an offset taken off one column
     PASSED   for values: fitted without the disturbances, in case the former law returns
 
 All of them answer each new row, and weights.py weighs them. Each keeps the cluster's answers in
@@ -142,7 +142,7 @@ def fit_ensemble(
     if shared.any():
         models[Kind.SHARED] = OwnModel(spec, shared.copy(), term=common)
     if twin is not None and common is not None:
-        kept = keep_unmet(twin, common, history, recipe, elsewhere)
+        kept = keep_unmet(twin, common if own.trusts_shared else None, history, recipe, elsewhere)
         uses_shared = is_taught(twin, kept, history, elsewhere)
         models[Kind.TWIN] = OwnModel(
             spec, kept.parameters(spec), uses_shared=uses_shared, term=kept
@@ -155,10 +155,10 @@ def fit_ensemble(
     if change is not None and 0 < change.rows < len(history):
         changed = attrs.evolve(history, recent=change.rows)
         models[Kind.CHANGED] = fit(changed, Kind.CHANGED)
-        if corrected := _correct_sensor(own, changed, recipe):
-            models[Kind.SENSOR], offset = corrected
         if disturbances := find_disturbances(history, recipe, change.rows):
             models[Kind.PASSED] = fit(history.without(disturbances), Kind.PASSED)
+        if corrected := _correct_sensor(models.get(Kind.PASSED, own), changed, recipe):
+            models[Kind.SENSOR], offset = corrected
         if evidence.weights.tried != change.number:
             evidence.weights.admit(change.number, _try_out(models, changed, change.loss))
     finite = {kind: model for kind, model in models.items() if np.isfinite(model.vector).all()}

@@ -12,6 +12,7 @@ end. Nothing here changes the shared model or leaves the device.
 
 import math
 from collections.abc import Sequence
+from functools import partial
 from typing import Final
 
 import attrs
@@ -25,14 +26,12 @@ from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
 from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
-from gossipfl.learning.own.own_model import OwnModel, Term, can_join
+from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
+from gossipfl.learning.own.unmet.credible import is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
-from gossipfl.learning.own.unmet.rare import (
-    find_rare,
-    raise_small_classes,
-)
+from gossipfl.learning.own.unmet.rare import find_rare, keep_rare, raise_small_classes
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # The logit with which a correction votes for a class of which it is sure.
@@ -71,8 +70,9 @@ def fit_own(
     common = Term.of(spec, shared)
     if history.is_old.any() and spec.loss in VALUE_LOSSES:
         history = history.shifted(_change_of_level(history, common, recipe))
-    fit = _Fit(history, common, recipe, lone)
+    fit = _Fit(history, common, recipe, lone, has_company=elsewhere.has_company)
     own = fit.solve()
+    trusts_shared = fit.trusts_shared
     if _has_all_classes_anew(history) and fit.new_errors.mean() > CONTRADICTED:
         newer = attrs.evolve(history, old_rows=CONTRADICTED_ROWS)
         fresh = _Fit(newer, common.times(0.0), recipe, lone)
@@ -82,8 +82,8 @@ def fit_own(
         if fresh.new_errors.sum() + WRONG_ANSWERS_MIN < fit.new_errors.sum() / 2:
             fit = fresh
             own = of_fresh
-    has_shared = bool(shared.any())
-    taught = keep_unmet(own, common if has_shared else None, history, recipe, elsewhere).merged()
+    teacher = common if trusts_shared else None
+    taught = keep_unmet(own, teacher, history, recipe, elsewhere).merged()
     has_rare = bool(find_rare(spec, history.targets).any())
     is_helped = fit.uses_shared or has_rare or is_taught(own, taught, history, elsewhere)
     return OwnModel(
@@ -91,10 +91,11 @@ def fit_own(
         taught.parameters(spec),
         temperature=fit.temperature,
         operations=fit.operations,
-        uses_shared=has_shared and is_helped,
+        uses_shared=trusts_shared and is_helped,
         lone=fit.lone,
         term=taught,
         validated=fit.validated,
+        trusts_shared=trusts_shared,
     )
 
 
@@ -142,13 +143,20 @@ def _change_of_level(history: History, shared: Term, recipe: Recipe) -> Floats:
 class _Fit:
     """The terms for a sample of the rows.
 
-    temperature: for the cross-validated outputs, after `solve`.  uses_shared: see `OwnModel`.
+    temperature: for the cross-validated outputs, after `solve`.
+    uses_shared, trusts_shared: see `OwnModel`.
     new_errors: the cross-validation's wrong classes in each row since a change. 0 for values.
     validated: see `OwnModel`.
     """
 
     def __init__(
-        self, history: History, shared: Term, recipe: Recipe, lone: Sequence[Term]
+        self,
+        history: History,
+        shared: Term,
+        recipe: Recipe,
+        lone: Sequence[Term],
+        *,
+        has_company: bool = True,
     ) -> None:
         spec = history.spec
         places, weights = history.sample()
@@ -166,30 +174,36 @@ class _Fit:
         self._wanted = _wanted(self.sample)
         self._shared = shared
         self._of_shared = shared.outputs(self.sample.features)
-        self._candidates = candidates_for(spec, recipe, has_shared=bool(self._of_shared.any()))
-        self.lone = lone
-        if recipe.is_linear(spec):
-            self.lone = [shared.times(0.0)] * PARTS
-        elif not lone:
-            self.lone, self.operations = train_lone_networks(history, self.sample, recipe)
+        self.trusts_shared = bool(self._of_shared.any())
+        self._has_base = recipe.has_base(spec)
+        self._candidates = candidates_for(
+            spec, recipe, has_shared=self.trusts_shared, has_company=has_company
+        )
         self._basis = Basis.measure(
             self.sample.features, self._wanted, recipe, extrapolates=self._has_values
         )
         self._values = self._basis.values(self.sample.features)
         if self._has_values:
-            self._weights = robust_weights(
-                self._values, self._wanted, self._of_shared, self._weights, self._is_old
-            )
+            self._weights = self._robust_weights()
         self._lines = [Term.sum([shared.times(0.0)])] * PARTS
         if any(mix.line for mix in self._candidates.mixes):
             self._lines = fit_lines(self.sample, self._parts, self._weights, self._is_old, recipe)
+        self.lone = lone
+        if is_linear(spec):
+            self.lone = [shared.times(0.0)] * PARTS
+        elif not lone:
+            lines = self._lines if self._has_values and self._has_base else ()
+            self.lone, self.operations = train_lone_networks(history, self.sample, recipe, lines)
 
     def solve(self) -> Term:
         """The sum of the terms, with the mean factors of the candidates."""
+        has_table_classes = self._has_base and self.sample.spec.loss == "cross-entropy"
         outputs = self._cross_validate()
+        if self.trusts_shared and has_table_classes:
+            outputs = self._drop_if_incredible(outputs)
         probabilities = self._weigh(outputs)
         reliance = self._candidates.reliance(probabilities)
-        self.uses_shared = reliance > RELIANCE_MIN and bool(self._of_shared.any())
+        self.uses_shared = reliance > RELIANCE_MIN and self.trusts_shared
         mean = np.tensordot(probabilities, outputs, 2).astype(np.float32)
         if self._is_old.any():
             self.validated = mean[~self._is_old]
@@ -205,7 +219,24 @@ class _Fit:
         offsets = np.tensordot(probabilities, corrections.offsets.reshape(shape), 2)
         of_shared, of_lone, of_line, _ = probabilities.sum(0) @ self._candidates.factors
         terms = self._shared.times(of_shared), lone.times(of_lone), line.times(of_line)
-        return Term.sum([*terms, correction.plus(offsets)])
+        own = Term.sum([*terms, correction.plus(offsets)])
+        return self._with_rare(own, lone) if has_table_classes else own
+
+    def _with_rare(self, own: Term, lone: Term) -> Term:
+        """A correction outvotes a rare class. The lone networks decide, until a teacher does."""
+        is_rare = find_rare(self.sample.spec, self.sample.targets)
+        is_known = is_rare & (self.sample.class_counts() > 0)
+        return keep_rare(own, lone, self.sample, is_rare, is_known) if is_known.any() else own
+
+    def _robust_weights(self) -> Exact:
+        """Beside rows that the shared model knows by heart, all others would look like outliers."""
+        weigh = partial(
+            robust_weights, self._values, self._wanted, weights=self._weights, is_old=self._is_old
+        )
+        weights = weigh(self._of_shared)
+        if self._has_base and self.trusts_shared and (weights < self._weights).any():
+            return np.maximum(weights, weigh(np.zeros_like(self._of_shared)))
+        return weights
 
     def _cross_validate(self) -> Exact:
         """f64[penalties, mixes, n, outputs], by terms that have left the row's part out.
@@ -223,6 +254,16 @@ class _Fit:
             added = added.reshape(shape[0], -1, shape[1], shape[3]).swapaxes(1, 2)
             outputs[:, :, is_judged] = mixed[:, is_judged] + added
         return outputs
+
+    def _drop_if_incredible(self, outputs: Exact) -> Exact:
+        """The result of `_cross_validate` for the candidates that remain."""
+        of_lone = outputs[:, self._candidates.factors[:, 0] == 0]
+        is_rare = find_rare(self.sample.spec, self.sample.targets)
+        if is_credible(self._shared, of_lone[0, 0], self.sample, is_rare):
+            return outputs
+        self.trusts_shared = False
+        self._candidates = self._candidates.with_odds(0.0)
+        return of_lone
 
     def _mixed(self, lone: Term, line: Term) -> Exact:
         """f64[mixes, n, outputs]: each mix without its correction."""

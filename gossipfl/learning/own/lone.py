@@ -5,6 +5,8 @@ narrow range far from 0, where gradient steps learn slowly. So these networks tr
 own scale. That change is linear, so their first and last layers can take it over afterwards.
 """
 
+from collections.abc import Sequence
+from functools import partial
 from typing import Final, Self
 
 import attrs
@@ -30,6 +32,8 @@ FIRST_SCALE: Final = 0.5
 PASSES: Final = 4
 # Pieces count less than their columns, which prefers smooth laws.
 PIECES_FACTOR: Final = 0.5
+# Beside a line, they count this share of that.
+RESIDUAL_SHARE: Final = 0.5
 # Deviations at the cluster's scale. Below the first, an input has never changed. The second is the
 # least that is assumed outside of tables, where a pixel that is seldom lit must not become large.
 CONSTANT: Final = 1e-4
@@ -40,17 +44,25 @@ LINEAR_PENALTY: Final = 1e-5
 
 
 def train_lone_networks(
-    history: History, sample: ModelRows, recipe: Recipe
+    history: History, sample: ModelRows, recipe: Recipe, lines: Sequence[Term] = ()
 ) -> tuple[list[Term], int]:
-    """A network for each part of the rows, which leaves that part out; and their multiply-adds."""
-    frame = Frame.measure(sample, recipe)
+    """A network for each part of the rows, which leaves that part out; and their multiply-adds.
+
+    lines: for values, one for each part. Its network learns only its errors, and then contains it.
+        So the result is straight where few rows show no bend, and beyond all rows.
+    """
+    if lines:
+        frame = Frame.beside(lines[0], sample, recipe)
+        histories = [history.encoded(partial(_less, line)) for line in lines]
+    else:
+        frame = Frame.measure(sample, recipe)
+        histories = [history] * PARTS
     spec = frame.spec
     rate = SETTINGS.learning_rate
     settings = attrs.evolve(SETTINGS, weight_decay=min(DECAY_ROWS / len(history), rate))
-    standardised = history.encoded(frame.standardise)
     networks = [
         train_network(
-            standardised,
+            histories[part].encoded(frame.standardise),
             spec.initial(part, FIRST_SCALE),
             settings,
             is_left_out=history.parts == part,
@@ -60,7 +72,14 @@ def train_lone_networks(
         for part in range(PARTS)
     ]
     terms = [frame.leave(Term.of(spec, network.parameters)) for network in networks]
+    if lines:
+        terms = [Term.sum(pair) for pair in zip(terms, lines, strict=True)]
     return terms, sum(network.operations for network in networks)
+
+
+def _less(line: Term, rows: ModelRows) -> ModelRows:
+    errors = rows.targets - line.outputs(rows.features)
+    return attrs.evolve(rows, targets=errors.astype(np.float32))
 
 
 def translate_inputs(term: Term, inputs: Floats, rows: ModelRows, recipe: Recipe) -> Term:
@@ -121,6 +140,23 @@ class Frame:
             levels=levels,
             deviations=deviations,
         )
+
+    @classmethod
+    def beside(cls, line: Term, rows: ModelRows, recipe: Recipe) -> Self:
+        """For the errors of a line.
+
+        A column that hardly moves while the values do is not magnified. Its noise would otherwise
+        spoil the answers as soon as it moves as far as on other devices.
+        """
+        frame = cls.measure(_less(line, rows), recipe)
+        size = float(np.clip(rows.targets.std(0).max(), CONSTANT, 1))
+        readings = recipe.readings(rows.spec.inputs)
+        factors = frame.factors
+        factors[:readings] = np.minimum(
+            factors[:readings], 1 / (DEVIATION_MIN * size * recipe.size)
+        )
+        factors[readings:] *= RESIDUAL_SHARE
+        return frame
 
     def standardise(self, rows: ModelRows) -> ModelRows:
         """Change these rows, which must be a copy, to the device's scale."""

@@ -31,6 +31,11 @@ def can_join(spec: Sequential) -> bool:
     return False
 
 
+def is_linear(spec: Sequential) -> bool:
+    """Whether the model has no hidden units. Its own model then has none either."""
+    return len(spec.layers) == 1
+
+
 def layers_for(spec: Sequential, parameters: int) -> tuple[Layer, ...]:
     """The layers before the last one of a model like `spec`, but with this many parameters.
 
@@ -61,6 +66,7 @@ class OwnModel:
     temperature: see learning/calibration.py.
     operations: the multiply-adds that the fit took.
     uses_shared: False if it mostly consists of terms that owe nothing to the shared model.
+    trusts_shared: whether the shared model may teach other candidates on the same rows.
     lone: its lone networks, if it was fitted with any. Another fit on the same rows can reuse them.
     term: the same function, if it can be joined with others.
     validated: f32[n, outputs] of the cross-validation, for the sampled rows since a change.
@@ -74,6 +80,7 @@ class OwnModel:
     lone: Sequence["Term"] = ()
     term: "Term | None" = None
     validated: Floats | None = None
+    trusts_shared: bool = True
 
     def outputs(self, rows: ModelRows) -> Floats:
         """f32[n, outputs]: logits before the temperature, or values at their learnt scale."""

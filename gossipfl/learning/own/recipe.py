@@ -7,6 +7,7 @@ from gossipfl.common.arrays import Indices, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import Sequential
+from gossipfl.learning.own.own_model import can_join, is_linear
 from gossipfl.learning.settings import TrainingSettings
 
 
@@ -19,8 +20,6 @@ class Recipe:
     groups: number of scales that the inputs owe to the cluster, see `groups_of`. 0 without any.
     has_prior: whether the shared model has the weight decay of `prior_decay`.
     first_scale: see `Sequential.initial`.
-    units: of the hidden layer that the device would have alone, if the shared model has none to
-        spare it noise. Otherwise 0.
     has_noised_summaries: whether the rehearsed rows are drawn from such.
     newest: number of rows at the end to prefer, as the `Trainer` does.
     start: f32[d], the trained model with which the cluster began, if any. A device alone would have
@@ -33,7 +32,6 @@ class Recipe:
     groups: int = 0
     has_prior: bool = False
     first_scale: float = 1.0
-    units: int = 0
     has_noised_summaries: bool = False
     newest: int = 0
     start: Vector | None = attrs.field(default=None, eq=False)
@@ -43,9 +41,9 @@ class Recipe:
         """The deviation of a reading in the whole cluster, and the rise of a piece."""
         return 1.0 if self.table is None else self.table.size
 
-    def is_linear(self, spec: Sequential) -> bool:
-        """Whether the own model on this shared one has to stay without hidden units."""
-        return len(spec.layers) == 1 and not self.units
+    def has_base(self, spec: Sequential) -> bool:
+        """Whether the own model of this one begins with a lone model, as those of tables do."""
+        return self.table is not None and can_join(spec) and not is_linear(spec)
 
     def readings(self, inputs: int) -> int:
         """Number of the first inputs that are no pieces."""

@@ -14,6 +14,9 @@ UNEXPLAINED: Final = 2.5
 QUANTILE: Final = 0.9
 ROBUST_PENALTY: Final = 1.0
 ROBUST_PASSES: Final = 3
+# The fewest rows that can confirm others, and the penalty of their regression.
+CONFIRMING_ROWS: Final = 8
+CONFIRMING_PENALTY: Final = 0.03
 
 
 @frozen(eq=False)
@@ -70,23 +73,48 @@ def robust_weights(
 ) -> Exact:
     """The weights for `regress`, lowered for rows whose inputs do not explain their targets.
 
-    This is iteratively reweighted least squares, for a loss with logarithmic tails.
+    This is iteratively reweighted least squares, for a loss with logarithmic tails. The rows are
+    in the order of time. Those that later rows confirm keep their weight.
     known: f64[n, targets], the answers of another model, which the regression corrects.
     """
     errors = targets - known
     # A model that gives a rare answer has found a reason in the inputs, even if it falls short.
-    is_foreseen = _excess(known - known.mean(0), ~is_old) > 1
+    is_right = _excess(known - known.mean(0), ~is_old) > 1
     robust = weights
     for _ in range(ROBUST_PASSES):
         regression = regress(values, errors, robust, is_old, [ROBUST_PENALTY])
         residuals = errors - regression.outputs(values)[0]
         if is_old.any():
             residuals[is_old] -= np.average(residuals[is_old], 0, robust[is_old])
-        excess = np.where(is_foreseen, 0, _excess(residuals, ~is_old))
+        excess = np.where(is_right, 0, _excess(residuals, ~is_old))
+        if robust is weights:
+            is_right |= _find_confirmed(values, residuals, excess > 1)
+            excess[is_right] = 0
         if excess.max() <= 1:
             break
         robust = weights / np.square(np.maximum(excess, 1))
     return robust
+
+
+def _find_confirmed(values: Floats, residuals: Exact, is_far: Flags) -> Flags:
+    """bool[n]: the far rows of whose residuals f64[n, k] the later rows foresee at least half.
+
+    So a new habit counts, but neither a slip nor a disturbance that has passed.
+    """
+    is_confirmed = np.zeros_like(is_far)
+    count = CONFIRMING_ROWS
+    while count < len(values):
+        later = slice(-count, None)
+        places = np.arange(len(values))[-2 * count : -count]
+        places = places[is_far[places]]
+        if len(places) and is_far[later].any():
+            ones = np.ones(count)
+            fit = regress(values[later], residuals[later], ones, ones == 0, [CONFIRMING_PENALTY])
+            far = residuals[places]
+            left = far - fit.outputs(values[places])[0]
+            is_confirmed[places] = np.abs(left).max(1) < np.abs(far).max(1) / 2
+        count *= 2
+    return is_confirmed
 
 
 def _excess(deviations: Exact, is_counted: Flags) -> Exact:

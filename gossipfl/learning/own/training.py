@@ -22,17 +22,18 @@ from gossipfl.learning.own.networks import training_operations
 from gossipfl.learning.own.noise import noise_of
 from gossipfl.learning.own.own_model import OwnModel, can_join
 from gossipfl.learning.own.recipe import Recipe
-from gossipfl.learning.own.twin import Twin, fit_twin, twin_steps
+from gossipfl.learning.own.twin import Twin, fit_twin, is_base, twin_steps
 from gossipfl.learning.own.unmet.keeping import Elsewhere, Teacher
 from gossipfl.learning.own.unmet.news import has_learnt
 from gossipfl.learning.own.weights import Kind, Weights
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.model_rows import ModelRows
 
-# Before this round, the shared model has too little to build on.
+# Before this round, the shared model has too little to build on. Tables build on their twin.
 FIRST_ROUND: Final = 32
-# An own model is outdated when the rounds have grown by this share, or by this number.
+# An own model is outdated when the rounds have grown by this share, within these limits.
 AGE_SHARE: Final = 0.5
+AGE_MIN: Final = 8
 AGE_MAX: Final = 512
 # The same share for `_rebuild`. It is larger, because a rebuild is outside the budget for fits.
 REBUILD_SHARE: Final = 1.0
@@ -68,7 +69,7 @@ class Terms:
 
     adapts: whether the device answers with its own model. Otherwise only the twin is fitted.
     holds_out: whether the device holds out a share of its rows. With few, that can be none yet.
-    first_round: that of the first fit.
+    first_round: that of the first fit. A device with `Recipe.has_base` does not wait for it.
     """
 
     recipe: Recipe
@@ -87,7 +88,8 @@ class Moment:
     spared_rounds: those that a quiet node has left out since its start. They pay for fits too.
     has_new_rows, change: see `Evidence`.  order: returns that of `History`.
     judges_held: whether `OwnTraining.held_outputs` are needed.
-    has_company: whether the node has learnt from others. A lone node needs no twin.
+    has_company: whether the node has learnt from others. A lone node needs no twin, and
+        for a table it prefers its lone networks and its line to its shared model.
     has_gaps: see `Elsewhere`.
     has_shared: False if no shared model is of use. The vector then has only zeros, and the own
         model is the twin. A model that is too deep or large for `can_join` then has neither.
@@ -139,7 +141,7 @@ class OwnTraining:
         self.rows = rows
         self._drawn = drawn
         self._teachers = teachers
-        self._has_gaps = False
+        self._now = Moment(rounds=0)
         self.model: OwnModel | None = None
         self.ensemble: Ensemble | None = None
         self.twin: Twin | None = None
@@ -227,14 +229,15 @@ class OwnTraining:
         # A release replaces what the cluster has learnt, so no own model may keep that alive.
         is_replaced = self._release not in (None, now.release)
         self._release = now.release
-        self._has_gaps = now.has_gaps
+        self._now = now
         rows, _ = self.rows()
         has_rows = len(rows) >= ROWS_MIN and self._terms.holds_out
-        has_base = bool(np.isfinite(shared).all()) if now.has_shared else can_join(rows.spec)
-        can_build = has_rows and has_base
+        is_usable = bool(np.isfinite(shared).all()) if now.has_shared else can_join(rows.spec)
+        can_build = has_rows and is_usable
         if is_replaced or not can_build:
             self._drop()
-        return can_build and now.rounds >= self._terms.first_round
+        has_waited = now.rounds >= self._terms.first_round
+        return can_build and (has_waited or self._terms.recipe.has_base(rows.spec))
 
     def _drop(self) -> None:
         self.model = self.ensemble = self.twin = self.held_outputs = self.evaluation = None
@@ -247,7 +250,7 @@ class OwnTraining:
             return True
         if now.change and (last.change is None or last.change.number != now.change.number):
             return True
-        if now.has_shared != last.has_shared or self._count() >= RENEWED * self._fitted_rows:
+        if _sources(now) != _sources(last) or self._count() >= RENEWED * self._fitted_rows:
             return True
         if now.usual_rounds < self._paid_at:
             return False
@@ -308,7 +311,7 @@ class OwnTraining:
         if self._fitted_rows and len(history) > RENEWED * self._fitted_rows:
             self.weights = Weights()
             self.twin_weights = Weights()
-        steps = twin_steps(len(history), recipe, now.rounds)
+        steps = 0 if is_base(rows.spec, recipe) else twin_steps(len(history), recipe, now.rounds)
         # The twin does not depend on the shared model.
         keeps_twin = has_same_rows and steps == self._twin_steps and self.twin is not None
         self._twin_steps = steps
@@ -344,6 +347,8 @@ class OwnTraining:
         self, history: History, held: ModelRows, shared: Vector, alone: Floats | None, limit: float
     ) -> None:
         """Answer the held-out rows with fits on the others.  alone: the twin's, if still valid."""
+        if alone is None and self.twin is not None:
+            alone = self._fit_twin(history, limit, Evidence()).outputs(held)
         ensemble = self._fit_ensemble(history, shared, limit, Evidence())
         own = None if ensemble is None else ensemble.models[Kind.OWN]
         if own is None:
@@ -352,8 +357,6 @@ class OwnTraining:
         else:
             together = own.outputs(held)
             self.evaluation = held.judge_outputs(together)
-        if alone is None and self.twin is not None:
-            alone = self._fit_twin(history, limit, Evidence()).outputs(held)
         self.held_outputs = together, alone
         self.is_held_lone = own is not None and not own.uses_shared
 
@@ -373,7 +376,8 @@ class OwnTraining:
         if not self._terms.adapts:
             return None
         recipe = self._terms.recipe
-        key = "own", len(history)
+        now = self._now
+        key = "twin" if is_base(history.spec, recipe) else "own", len(history)
         ensemble = fit_ensemble(
             history,
             shared,
@@ -381,7 +385,7 @@ class OwnTraining:
             evidence,
             operations=limit,
             former=self._former.get(key),
-            elsewhere=Elsewhere(self._drawn(), self._has_gaps, self._teachers()),
+            elsewhere=Elsewhere(self._drawn(), now.has_gaps, self._teachers(), now.has_company),
             twin=None if twin is None else twin.as_candidate(history, recipe),
         )
         self._former[key] = ensemble.lone
@@ -403,7 +407,7 @@ def _evidence(weights: Weights, now: Moment) -> Evidence:
 
 
 def _has_aged(rounds: int, now: Moment, share: float = AGE_SHARE) -> bool:
-    return now.rounds - rounds >= min(share * rounds, AGE_MAX)
+    return now.rounds - rounds >= min(max(share * rounds, AGE_MIN), AGE_MAX)
 
 
 def _has_moved(former: Vector, shared: Vector) -> bool:
@@ -413,7 +417,12 @@ def _has_moved(former: Vector, shared: Vector) -> bool:
 
 def _needs(now: Moment) -> tuple[object, ...]:
     """What a fit depends on, apart from the shared model."""
-    return now.edition, now.change, now.judges_held, now.has_company, now.has_shared
+    return now.edition, now.change, now.judges_held, now.has_shared
+
+
+def _sources(now: Moment) -> tuple[bool, bool]:
+    """What the device can learn from. A change of this is rare, and does not wait."""
+    return now.has_shared, now.has_company
 
 
 def _is_finite(rows: ModelRows, shared: Vector) -> bool:

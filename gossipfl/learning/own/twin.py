@@ -1,8 +1,9 @@
 """The lone twin: what a device would answer if it had never had a neighbour.
 
-It is the same method in a cluster of one. The twin measures its own scales and knots, trains its
-own shared model with the cluster's settings, and fits an own model on that. So a gain over the twin
-is the work of other devices, and not of a better method.
+For a table, it is the own model without a shared one, and the own model builds on its networks.
+Otherwise it is the same method in a cluster of one: it measures its own scales and knots, trains
+its own shared model with the cluster's settings, and fits an own model on that. Either way, a gain
+over the twin is the work of other devices, and not of a better method.
 """
 
 import math
@@ -15,7 +16,7 @@ from gossipfl.common.arrays import Floats, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces, measure_knots, usual_pieces
 from gossipfl.data.transforms.statistics import Scale, apply
-from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
+from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.own.ensemble import Ensemble, Evidence, LoneNetworks, fit_ensemble
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import translate_inputs
@@ -67,10 +68,7 @@ class Encoding:
                 levels, deviations = _moments(sample.targets)
             if recipe.pieces:
                 pieces = Pieces(measure_knots(features, usual_pieces(readings)))
-                hidden = perceptron((recipe.units,)) if recipe.units else ()
-                spec = Sequential(
-                    *hidden, *spec.layers, shape=pieces.shape((readings,)), loss=spec.loss
-                )
+                spec = Sequential(*spec.layers, shape=pieces.shape((readings,)), loss=spec.loss)
         return cls(
             spec=spec,
             readings=spec.inputs if pieces is None else readings,
@@ -120,10 +118,14 @@ class Twin:
 
     @classmethod
     def of(cls, ensemble: Ensemble, model: OwnModel) -> Self:
-        """The twin of a device that answers without a shared model: the same candidates and mix."""
+        """For candidates without a shared model that read the rows as they are, and their mix."""
         encoding = Encoding.identity(model.spec)
         return cls(
-            encoding=encoding, ensemble=ensemble, model=model, operations=0, is_cut_short=False
+            encoding=encoding,
+            ensemble=ensemble,
+            model=model,
+            operations=ensemble.operations,
+            is_cut_short=False,
         )
 
     def outputs(self, rows: ModelRows) -> Floats:
@@ -145,11 +147,17 @@ class Twin:
         if term is None:
             return None
         encoding = self.encoding
-        places, _ = history.sample()
-        sample = history.take(places)
-        term = translate_inputs(term, encoding.features(sample.features), sample, recipe)
+        if encoding.scale is not None or encoding.pieces is not None:
+            places, _ = history.sample()
+            sample = history.take(places)
+            term = translate_inputs(term, encoding.features(sample.features), sample, recipe)
         deviations = encoding.deviations.astype(np.float64)
         return term.times(np.diag(deviations)).plus(encoding.levels.astype(np.float64))
+
+
+def is_base(spec: Sequential, recipe: Recipe) -> bool:
+    """Whether the twin has no shared model. Its lone networks are then those of the own model."""
+    return recipe.has_base(spec) and recipe.start is None
 
 
 def twin_steps(rows: int, recipe: Recipe, rounds: int) -> int:
@@ -169,12 +177,16 @@ def fit_twin(
     former: LoneNetworks | None = None,
 ) -> Twin:
     """See `fit_ensemble`.  operations, steps: about the most for the twin's shared model."""
+    evidence = evidence or Evidence()
+    if is_base(history.spec, recipe):
+        nothing = np.zeros(history.spec.parameters, np.float32)
+        ensemble = fit_ensemble(history, nothing, recipe, evidence, former=former)
+        return Twin.of(ensemble, ensemble.mix(evidence.weights))
     places, _ = history.sample()
     encoding = Encoding.measure(history.take(places), recipe)
     if encoding.pieces is not None:
         columns = tuple(encoding.pieces.columns.tolist())
         recipe = attrs.evolve(recipe, pieces=columns, table=recipe.table and encoding.pieces)
-    evidence = evidence or Evidence()
     if (change := evidence.change) is not None:
         loss = change.loss / float(np.square(encoding.deviations).mean())
         evidence = attrs.evolve(evidence, change=attrs.evolve(change, loss=loss))

@@ -96,3 +96,11 @@ def test_limited_values_judge_answers_as_logged_unless_they_are_codes():
     assert screened.limited.sum() == 2
     assert np.array_equal(screened.answerable.targets, np.delete(rows.targets, 200, 0))
     assert screened.logged.targets.max() == 600
+
+
+@pytest.mark.parametrize(("days", "limited"), [(1, 1), (7, 0)])
+def test_lessons_that_agree_at_one_hour_are_a_new_habit(days, limited):
+    rows = heat(np.random.default_rng(0), 500)
+    rows.features[:, 2] = np.arange(500) % 5
+    rows.targets[503 - 5 * days :: 5] += 100
+    assert screen(rows, HEAT, Reference()).limited.sum() == limited

@@ -114,7 +114,7 @@ def test_lone_networks_learn_old_rows_at_the_new_level(monkeypatch):
     rows.targets[:] += answers
     rows.targets[60:] += 5
     own_model(rows, shared, recent=20)
-    _, sample, _ = train.call_args.args
+    _, sample, *_ = train.call_args.args
     assert sample.targets - answers == pytest.approx(7, abs=1e-3)
 
 

@@ -97,7 +97,7 @@ def test_a_slope_of_the_device_goes_on_beyond_its_pieces():
     rows = ModelRows(spec, np.stack([column, column], 1), column[:, None])
     own = fit_own(History(rows), np.zeros(3, "f4"), attrs.evolve(RECIPE, pieces=(0,)))
     beyond = ModelRows(spec, np.float32([[3, 1]]), np.float32([[3]]))
-    assert own.outputs(beyond).item() == pytest.approx(2, abs=0.05)  # the column has half the slope
+    assert own.outputs(beyond).item() == pytest.approx(2.83, abs=0.05)  # the piece has little slope
 
 
 def test_the_probability_of_a_candidate_is_its_prior_times_a_power_of_its_losses():
@@ -201,9 +201,9 @@ def first_inputs(factor=1.0) -> Term:
 def test_a_rare_class_keeps_its_lead_over_the_nearest_class_at_the_own_models_sureness():
     features = np.float32([[2, 0, 0, -9, 0, 0]] * 9 + [[0, 2, 0, 1, 0, 0]])
     sample = ModelRows(LINEAR, features, features[:, 1:2] / 2)
-    of_own, of_shared = keep_rare(first_inputs(3), first_inputs(), sample, np.arange(4) == 3)
-    assert of_own @ [1, 2, 3, 4] == pytest.approx([1, 2, 3, 2])
-    assert of_shared @ [1, 2, 3, 4] == pytest.approx([0, 0, 0, 3 * (4 - 2)], rel=1e-4)
+    kept = keep_rare(first_inputs(3), first_inputs(), sample, np.arange(4) == 3, np.ones(4, bool))
+    (outputs,) = kept.outputs(np.float32([[1, 2, 3, 4, 0, 0]]))
+    assert outputs == pytest.approx([3, 6, 9, 6 + 3 * (4 - 2)], rel=1e-4)
 
 
 @pytest.mark.parametrize(("rows", "handicap"), [(5, 0), (6, 1), (40, 35), (200, 190)])

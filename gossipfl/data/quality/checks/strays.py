@@ -50,7 +50,7 @@ class Strays(Check):
             for kind in _kinds(column):
                 if not is_stray[kind].any():
                     continue
-                if _have_like_inputs(rows.features, kind) or _fill_a_range(rows.features, kind):
+                if _follow_inputs(rows.features, kind):
                     is_stray[kind] = False
         right = errors[~is_stray & band.knows(rows.features)]
         count = count_rows(int(is_stray.sum()))
@@ -102,6 +102,14 @@ def _kinds(errors: Exact) -> Iterator[Indices]:
         places = places[np.argsort(sizes[places])]
         gaps = np.flatnonzero(sizes[places[1:]] > GAP * sizes[places[:-1]])
         yield from np.split(places, gaps + 1)
+
+
+def _follow_inputs(features: Floats, places: Indices) -> bool:
+    """Whether inputs tell these rows from others. A new habit does so only since it began."""
+    if _have_like_inputs(features, places) or _fill_a_range(features, places):
+        return True
+    first = places.min()
+    return _fill_a_range(features[first:], places - first)
 
 
 def _have_like_inputs(features: Floats, places: Indices) -> bool:

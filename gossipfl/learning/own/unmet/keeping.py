@@ -8,13 +8,15 @@ import numpy as np
 
 from gossipfl.common.arrays import Flags, Floats
 from gossipfl.common.records import frozen
+from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
 from gossipfl.learning.own.history import History
-from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.classes import keep_classes
-from gossipfl.learning.own.unmet.probes import draw_probes, quantiles_of
+from gossipfl.learning.own.unmet.credible import find_known
+from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, quantiles_of
 from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -46,11 +48,13 @@ class Elsewhere:
     drawn: the rows that it rehearses.
     has_gaps: whether the shared model can know something that no exact summary describes.
     former: the shared models from before a protection made the cluster begin anew.
+    has_company: whether another device has taught the shared model.
     """
 
     drawn: ModelRows | None = None
     has_gaps: bool = False
     former: Sequence[Teacher] = ()
+    has_company: bool = True
 
 
 NOWHERE: Final = Elsewhere()
@@ -59,7 +63,10 @@ NOWHERE: Final = Elsewhere()
 def keep_unmet(
     own: Term, shared: Term | None, history: History, recipe: Recipe, elsewhere: Elsewhere
 ) -> Term:
-    """The own model with the teachers' answers where the device has no rows."""
+    """The own model with the teachers' answers where the device has no rows.
+
+    shared: None if it must not teach.
+    """
     is_rare = find_rare(history.spec, history.targets)
     is_asked = elsewhere.drawn or elsewhere.has_gaps or is_rare.any()
     if not (elsewhere.former or (shared is not None and is_asked)):
@@ -75,13 +82,14 @@ def keep_unmet(
         drawn = None
     elif table is not None and elsewhere.has_gaps:
         probes = draw_probes(sample.features, table, quantiles_of(table))
-    pupil = _Pupil(sample, is_rare, can_bend=not recipe.is_linear(sample.spec))
-    # Without a shared model, a former one has to be about as good as the own one.
-    rival = own if shared is None else shared
+    can_bend = not is_linear(sample.spec)
+    pupil = _Pupil(
+        sample, is_rare, can_bend, recipe.table if recipe.has_base(sample.spec) else None
+    )
     if shared is not None:
         own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
     for teacher in elsewhere.former:
-        if table is not None and _is_as_good(teacher.term, rival, sample):
+        if table is not None and _is_as_good(teacher.term, shared, own, sample):
             probes = draw_probes(sample.features, table, teacher.quantiles)
             own = pupil.learn(own, teacher.term, probes, teacher.is_known)
     return own.plus(-find_handicaps(own, sample, is_rare)) if is_rare.any() else own
@@ -104,11 +112,15 @@ def is_taught(before: Term, after: Term, history: History, elsewhere: Elsewhere)
 
 @frozen(eq=False)
 class _Pupil:
-    """A device.  is_rare: see `find_rare`.  can_bend: whether its model may have hidden units."""
+    """A device.  is_rare: see `find_rare`.  can_bend: whether its model may have hidden units.
+
+    table: if it `has_base`. Its rows and the drawn ones then have to confirm a teacher.
+    """
 
     sample: ModelRows
     is_rare: Flags
     can_bend: bool
+    table: Pieces | None
 
     def learn(
         self,
@@ -122,12 +134,14 @@ class _Pupil:
         sample = self.sample
         asked = _some(drawn) if drawn else sample.take(slice(0))
         if sample.spec.loss in VALUE_LOSSES:
-            return keep_values(own, teacher, sample, asked, probes, can_bend=self.can_bend)
+            between = None if self.table is None else draw_between(sample.features, self.table)
+            return keep_values(
+                own, teacher, sample, asked, probes, can_bend=self.can_bend, between=between
+            )
+        if self.table is not None and sample.spec.loss == "cross-entropy":
+            is_known = is_known & find_known(teacher, sample, drawn, self.is_rare)
         if self.is_rare.any():
-            of_own, of_teacher = keep_rare(own, teacher, sample, self.is_rare)
-            of_own[~is_known] = np.eye(len(is_known))[~is_known]
-            of_teacher[~is_known] = 0
-            own = Term.sum([own.times(of_own), teacher.times(of_teacher)])
+            own = keep_rare(own, teacher, sample, self.is_rare, is_known)
         if sample.spec.loss == "binary":
             return own
         if len(teacher.biases):
@@ -136,13 +150,21 @@ class _Pupil:
             targets[:, 0] = teacher.outputs(probes).argmax(1)
             asked = joined(asked, ModelRows(asked.spec, probes, targets, asked.weighted))
             own = keep_classes(own, teacher, sample, asked) if asked else own
-        return lean_on_shared(own, teacher, drawn, self.is_rare) if drawn else own
+        if not drawn:
+            return own
+        kept = None if self.table is None else sample
+        return lean_on_shared(own, teacher, drawn, self.is_rare & is_known, kept)
 
 
-def _is_as_good(former: Term, shared: Term, sample: ModelRows) -> bool:
-    """Whether the own rows support a former model. A changed law ends that."""
-    outputs = np.stack([term.outputs(sample.features) for term in (former, shared)])
-    if sample.spec.loss in VALUE_LOSSES:
+def _is_as_good(former: Term, shared: Term | None, own: Term, sample: ModelRows) -> bool:
+    """Whether the own rows support a former model. A changed law ends that.
+
+    Without a shared model, it has to beat a constant value, or come near the own classes.
+    """
+    has_values = sample.spec.loss in VALUE_LOSSES
+    rival = shared or (own.times(0.0) if has_values else own)
+    outputs = np.stack([term.outputs(sample.features) for term in (former, rival)])
+    if has_values:
         of_former, of_shared = (outputs - sample.targets).var(1).sum(1)
         return bool(of_former <= of_shared)
     of_former, of_shared = wrong_classes(sample, outputs).mean(1)

@@ -40,6 +40,12 @@ def draw_probes(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
     return np.concatenate([_draw_ranges(own, table, quantiles), unmet[:KEPT]])
 
 
+def draw_between(own: Floats, table: Pieces) -> Floats:
+    """f32[n - 1, inputs]: the middles of the successive rows f32[n, inputs]."""
+    readings = own[:, : len(table.knots)]
+    return table.transform((readings[1:] + readings[:-1]) / 2)
+
+
 def are_apart(drawn: Floats, own: Floats) -> Flags:
     """bool[n]: the drawn rows that are much further from the own rows than these lie apart."""
     compared = own[:: math.ceil(len(own) / COMPARED_ROWS)].astype(np.float64)

@@ -5,6 +5,7 @@ shared model over the nearest usual classes. It is lowered only if it raises man
 """
 
 import math
+from itertools import compress
 from typing import Final
 
 import numpy as np
@@ -56,7 +57,17 @@ def raise_small_classes(classes: Indices, weights: Exact) -> Exact:
     return raised
 
 
-def keep_rare(own: Term, shared: Term, sample: ModelRows, is_rare: Flags) -> tuple[Exact, Exact]:
+def keep_rare(own: Term, teacher: Term, sample: ModelRows, is_rare: Flags, is_known: Flags) -> Term:
+    """The own model, with the teacher's outputs for the rare classes that it knows."""
+    of_own, of_teacher = _share_outputs(own, teacher, sample, is_rare)
+    of_own[~is_known] = np.eye(len(is_known))[~is_known]
+    of_teacher[~is_known] = 0
+    return Term.sum([own.times(of_own), teacher.times(of_teacher)])
+
+
+def _share_outputs(
+    own: Term, shared: Term, sample: ModelRows, is_rare: Flags
+) -> tuple[Exact, Exact]:
     """Two matrices f64[outputs, outputs] for the outputs of both terms, whose sum is the answer."""
     of_own = np.diag(~is_rare).astype(np.float64)
     of_shared = np.diag(is_rare).astype(np.float64)
@@ -70,23 +81,37 @@ def keep_rare(own: Term, shared: Term, sample: ModelRows, is_rare: Flags) -> tup
     return of_own + rivals, lead * (of_shared - rivals)
 
 
-def lean_on_shared(answer: Term, shared: Term, drawn: ModelRows, is_rare: Flags) -> Term:
+def lean_on_shared(
+    answer: Term, shared: Term, drawn: ModelRows, is_rare: Flags, sample: ModelRows | None = None
+) -> Term:
     """The answer, with as much more of the shared model as it needs to know each rare class.
 
     A sum of linear terms can only approximate the lead over the nearest rival.
     drawn: rehearsed rows, which show where these classes lie.
+    sample: own rows, of which the other classes must not lose more than LOST_SHARE.
     """
     classes = drawn.targets[:, 0].astype(np.int64)
     of_answer = answer.outputs(drawn.features)
     of_shared = shared.outputs(drawn.features)
     is_known = is_rare[classes] & (of_shared.argmax(1) == classes)
     allowed = LOST_SHARE * np.bincount(classes, minlength=len(is_rare))
-    for share in SHARED_SHARES:
+    shares = SHARED_SHARES if sample is None else _harmless_shares(answer, shared, sample, is_rare)
+    for share in shares:
         answers = ((1 - share) * of_answer + share * of_shared).argmax(1)
         lost = np.bincount(classes[is_known & (answers != classes)], minlength=len(is_rare))
         if (lost <= allowed).all():
             break
     return Term.sum([answer.times(1 - share), shared.times(share)])
+
+
+def _harmless_shares(answer: Term, shared: Term, sample: ModelRows, is_rare: Flags) -> list[float]:
+    """False alarms do not count here, since `find_handicaps` limits them."""
+    shares = np.array(SHARED_SHARES)[:, None, None]
+    features = sample.features
+    outputs = (1 - shares) * answer.outputs(features) + shares * shared.outputs(features)
+    answers = np.where(is_rare, -np.inf, outputs).argmax(2)
+    wrong = (answers != sample.targets[:, 0]).mean(1)
+    return [*compress(SHARED_SHARES, wrong <= wrong[0] + LOST_SHARE)]
 
 
 def find_handicaps(answer: Term, sample: ModelRows, is_rare: Flags) -> Exact:

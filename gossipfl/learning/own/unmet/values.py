@@ -20,6 +20,8 @@ TELLING_SHARE: Final = 0.1
 # The share grows by up to this much if the shared model follows the own rows. Its imprecision in
 # calm conditions would otherwise look like a smaller machine.
 TRUSTED_SHARE: Final = 0.3
+# In deviations of the own values. Further from their level, an own answer is only a guess.
+REACH: Final = 4.0
 PENALTY: Final = 1e-4
 # A hinge begins two deviations beyond this number of extreme readings, so it discloses no row.
 BORDER_ROWS: Final = 10
@@ -27,7 +29,14 @@ HINGES_MAX: Final = 8
 
 
 def keep_values(
-    own: Term, shared: Term, sample: ModelRows, drawn: ModelRows, probes: Floats, *, can_bend: bool
+    own: Term,
+    shared: Term,
+    sample: ModelRows,
+    drawn: ModelRows,
+    probes: Floats,
+    *,
+    can_bend: bool,
+    between: Floats | None = None,
 ) -> Term:
     """The own model, moved at each row as far as two estimates both ask.
 
@@ -35,13 +44,16 @@ def keep_values(
     or for probes f32[m, inputs] the shared model at the device's level alone. No summary confirms
     a probe, so it also has the tolerance by which that model misses the own answers.
     can_bend: whether the result may have hidden units.
+    between: f32[n, inputs] among the own rows, which the shared model cannot know by heart. Both
+        models are then compared there, and drawn rows have the tolerance too.
     """
     features = np.concatenate([drawn.features, probes])
     if not len(features):
         return own
-    answers = own.outputs(sample.features)
-    noise = np.square(answers - sample.targets).mean(0)
-    at_own = shared.outputs(sample.features)
+    noise = np.square(own.outputs(sample.features) - sample.targets).mean(0)
+    compared = sample.features if between is None else between
+    answers = own.outputs(compared)
+    at_own = shared.outputs(compared)
     changes = shared.outputs(features) - at_own.mean(0)
     level = answers.mean(0)
     expected = level + changes * _find_size(changes, at_own, answers, noise)
@@ -50,8 +62,11 @@ def keep_values(
     present = own.outputs(features)
     # A model that misses how the own values change will also miss how that goes on.
     missed = np.minimum(misses.var(0) / (answers.var(0) + noise + np.finfo(np.float32).tiny), 1)
-    tolerance = misses.std(0) + missed * np.abs(present - level)
-    tolerance[: len(drawn)] = 0
+    distances = np.abs(present - level)
+    distances[: len(drawn)] = np.minimum(distances[: len(drawn)], REACH * sample.targets.std(0))
+    tolerance = misses.std(0) + missed * distances
+    if between is None:
+        tolerance[: len(drawn)] = 0
     lowest = np.minimum(expected, second) - tolerance
     highest = np.maximum(expected, second) + tolerance
     gaps = np.clip(present, lowest, highest) - present

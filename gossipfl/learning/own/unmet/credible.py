@@ -1,0 +1,61 @@
+"""Finds what a teacher knows about classes. An untrained or noisy one must teach nothing."""
+
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Flags
+from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.trainer.model_rows import ModelRows
+
+# A teacher needs this share of the lead over chance that the device has alone.
+SKILL_SHARE: Final = 0.6
+# It knows a class if the median drawn row looks more like that than this share of the own rows.
+APART_SHARE: Final = 0.75
+# Weights that differ by less than this share of the largest one differ only by rounding.
+ROUNDING: Final = 1e-5
+
+
+def is_credible(teacher: Term, alone: Exact, sample: ModelRows, is_rare: Flags) -> bool:
+    """Whether a teacher tells the usual classes of a device apart, as far as they can be.
+
+    alone: f64[n, classes], the outputs of a cross-validation without the teacher.
+    """
+    has_class = _find_present(teacher)
+    classes = sample.targets[:, 0].astype(np.int64)
+    counts = np.bincount(classes, minlength=len(is_rare))
+    is_judged = has_class & ~is_rare & (counts > 0)
+    if not is_judged.any():
+        return bool(has_class.any())
+
+    def skill(outputs: Exact) -> float:
+        answers = np.where(is_judged, outputs, -np.inf).argmax(1)
+        hits = np.bincount(classes, answers == classes, len(is_rare))
+        return float((hits[is_judged] / counts[is_judged]).mean() - 1 / is_judged.sum())
+
+    return skill(teacher.outputs(sample.features)) >= SKILL_SHARE * skill(alone)
+
+
+def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rare: Flags) -> Flags:
+    """bool[classes]: those that a teacher has, but no rare one that it confuses with own rows."""
+    is_known = _find_present(teacher)
+    if not drawn:
+        return is_known
+
+    def leads(rows: ModelRows) -> Exact:
+        outputs = teacher.outputs(rows.features)
+        return np.asarray(outputs - outputs[:, ~is_rare].max(1, keepdims=True))
+
+    at_own = leads(sample)
+    at_drawn = leads(drawn)
+    for code in np.flatnonzero(is_rare & is_known & (drawn.class_counts() > 0)):
+        usual = np.median(at_drawn[drawn.targets[:, 0] == code, code])
+        is_known[code] = np.mean(at_own[:, code] < usual) >= APART_SHARE
+    return is_known
+
+
+def _find_present(teacher: Term) -> Flags:
+    """bool[classes]: False for one that a translation has added. It follows the mean logit."""
+    weights = np.hstack([teacher.heads, teacher.slopes])
+    distances = np.abs(weights - weights.mean(0)).max(1)
+    return np.asarray(distances > ROUNDING * np.abs(weights).max())

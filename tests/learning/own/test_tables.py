@@ -1,0 +1,134 @@
+"""A table's own model is as good as its device alone, whatever the shared model has learnt."""
+
+import attrs
+import numpy as np
+import pytest
+
+from gossipfl.data.transforms.pieces import Pieces, even_knots
+from gossipfl.learning.models.layers import Dense
+from gossipfl.learning.models.sequential import Sequential, perceptron
+from gossipfl.learning.own import fitting
+from gossipfl.learning.own.history import PARTS, History
+from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.regression import robust_weights
+from gossipfl.learning.own.training import Moment, OwnTraining, Terms
+from gossipfl.learning.own.twin import fit_twin
+from gossipfl.learning.own.unmet.keeping import Elsewhere
+from gossipfl.learning.trainer.model_rows import ModelRows
+from tests.learning.own import devices
+from tests.learning.own.devices import INPUTS, RECIPE, joined, judged, learnt
+
+PIECES = Pieces((even_knots(8),) * INPUTS)
+TABLE = attrs.evolve(RECIPE, table=PIECES, pieces=tuple(PIECES.columns.tolist()))
+SLOPES = np.arange(1, 7) / 10
+
+
+def table(rows: ModelRows) -> ModelRows:
+    layers = *perceptron((32,)), Dense(rows.spec.outputs)
+    spec = Sequential(*layers, shape=(PIECES.inputs(INPUTS),), loss=rows.spec.loss)
+    return ModelRows(spec, PIECES.transform(rows.features), rows.targets)
+
+
+def values(*arguments, **options) -> ModelRows:
+    return table(devices.values(*arguments, **options))
+
+
+def classes(*arguments) -> ModelRows:
+    return table(devices.classes(*arguments))
+
+
+def straight(x):
+    return x @ SLOPES
+
+
+def own_model(rows, shared, held=None, **elsewhere):
+    return fitting.fit_own(History(rows, held), shared, TABLE, elsewhere=Elsewhere(**elsewhere))
+
+
+def test_a_lone_device_with_40_rows_takes_the_line():
+    errors = []
+    for seed in range(4):
+        rows = values(36, seed, straight)
+        own = own_model(rows, learnt(rows), values(4, 10 + seed, straight), has_company=False)
+        errors.append(judged(own, values(500, 20, straight)).error)
+    assert np.mean(errors) < 0.125
+
+
+@pytest.mark.parametrize("law", [lambda x: -straight(x), lambda x: 0], ids=["opposite", "random"])
+def test_drawn_rows_of_another_law_do_not_bend_the_own_one(law):
+    rows = values(40, 0, straight)
+    shared = learnt(joined(rows, values(800, 1, law, 1.0)))
+    own = own_model(rows, shared, drawn=values(300, 2, law))
+    assert judged(own, values(500, 3, straight)).error < 0.125
+
+
+def test_a_column_that_has_only_jittered_ruins_no_answer_when_it_moves():
+    rows = devices.values(300, 1)
+    rows.features[:, 5] /= 1000
+    assert judged(own_model(table(rows), learnt(values(3000, 0))), values(500, 2)).error < 1
+
+
+def test_a_device_still_takes_the_range_that_only_others_have_met():
+    every = values(3000, 0)
+    met = every.take(np.flatnonzero(every.features[:, 0] < -0.3)[:200])
+    unmet = every.take(np.flatnonzero(every.features[:, 0] > 0.7))
+    own = own_model(met, learnt(every), drawn=unmet.take(slice(200)))
+    assert judged(own, unmet).error < 0.25 < 1 < judged(fit_twin(History(met), TABLE), unmet).error
+
+
+@pytest.mark.parametrize("size", [1, 10], ids=["untrained", "noise"])
+def test_a_shared_model_that_knows_nothing_teaches_no_class(size):
+    rows = classes(300, 0, (0, 1))
+    test = classes(500, 1, (0, 1))
+    alone = fit_twin(History(rows), TABLE).model
+    for seed in range(8):
+        shared = size * rows.spec.initial(seed)
+        elsewhere = Elsewhere(classes(200, 2, (2, 3)), has_gaps=True)
+        own = fitting.fit_own(History(rows), shared, TABLE, lone=alone.lone, elsewhere=elsewhere)
+        assert judged(own, test).accuracy > judged(alone, test).accuracy - 0.02
+
+
+@pytest.mark.parametrize("count", [5, 150], ids=["rare", "usual"])
+def test_a_class_that_the_shared_model_lacks_stays_beside_those_of_others(count):
+    spec = classes(1, 0).spec
+    term = Term.of(spec, learnt(classes(1500, 0, (1, 2, 3))))
+    mixing = np.eye(4)
+    mixing[0] = 0, 1 / 3, 1 / 3, 1 / 3
+    term = term.times(mixing).plus(np.array([-4, 0, 0, 0]))
+    parts = term.weights, term.biases, term.heads, term.offsets
+    shared = np.concatenate([part.ravel() for part in parts], dtype="f4")
+    rows = joined(classes(300, 1, (1, 2)), classes(count, 2, (0,)))
+    own = own_model(rows, shared, drawn=classes(200, 3, (3,)))
+    assert judged(own, classes(300, 4, (3,))).accuracy > 0.5
+    assert judged(own, classes(300, 5, (0,))).accuracy > 0.2
+
+
+def test_the_first_own_model_does_not_wait_and_trains_its_networks_once(monkeypatch):
+    trained = []
+    train = fitting.train_lone_networks
+
+    def counting(*arguments):
+        trained.append(train(*arguments))
+        return trained[-1]
+
+    monkeypatch.setattr(fitting, "train_lone_networks", counting)
+    rows = values(300, 0)
+    own = OwnTraining(lambda: (rows, None), Terms(recipe=TABLE))
+    for rounds, has_company in enumerate((False, True)):
+        own.update(rows.spec.initial(0), Moment(rounds=rounds, has_company=has_company))
+        assert judged(own.model, values(500, 1)).error < 0.3
+        assert (own.twin is not None) == has_company
+    assert [len(networks) for networks, _ in trained] == [PARTS]
+
+
+@pytest.mark.parametrize(("stretch", "weight"), [(slice(-100, None), 1), (slice(100, 200), 0)])
+def test_lessons_that_agree_are_no_outliers_unless_later_ones_contradict_them(stretch, weight):
+    rows = devices.values(600, 0, lambda x: 0)
+    rows.features[:, 0] = np.arange(600) % 5 == 3
+    changed = np.arange(600)[stretch][3::5]
+    rows.targets[changed] += 3
+    nothing = np.zeros((600, 1))
+    weights = robust_weights(
+        rows.features, rows.targets, nothing, np.ones(600), np.zeros(600, bool)
+    )
+    assert weights[changed[:-2]] == pytest.approx(weight, abs=0.1)
