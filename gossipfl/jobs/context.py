@@ -13,6 +13,7 @@ from attrs import Factory, evolve, field
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.cluster.protection import Protection
+from gossipfl.common.arrays import Exact
 from gossipfl.common.machine_names import kept_prefix
 from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CATEGORIES_MAX
@@ -62,12 +63,13 @@ class Columns(Protocol):
 class OwnTable(NamedTuple):
     """Rows of one machine, with all their texts, under the cluster's names.
 
-    labels: the pairs of its `--labels`.
+    labels: the pairs of its `--labels`.  has_values: whether the target's numbers are no classes.
     """
 
     table: "Table"
     labels: tuple[tuple[str, str], ...]
     are_lessons: bool
+    has_values: bool = False
 
 
 class OwnData(Protocol):
@@ -78,6 +80,12 @@ class OwnData(Protocol):
 
     def read_tables(self) -> Sequence[OwnTable]:
         """The newest rows and lessons, as far as they can be read."""
+
+    def results_path(self, machine: str, targets: Sequence[str]) -> Path:
+        """The store from which `open_job` reads the results for times."""
+
+    def read_times(self, machine: str, since_s: float, until_s: float) -> Sequence[Exact]:
+        """The ascending Unix times of each file that can have rows of this stretch."""
 
     def open_job(self, manifest: Manifest, of_task: bytes | None) -> Job:
         """Read all of them once more. Raises GossipFLError.

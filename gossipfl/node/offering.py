@@ -50,6 +50,7 @@ from gossipfl.data.sources import load_files
 from gossipfl.data.table import Column, Table, joined
 from gossipfl.errors import DataError, UnclearResults
 from gossipfl.node.lesson_columns import LessonColumns, with_lessons
+from gossipfl.node.timed_results import TimedResults
 from gossipfl.protocol.groups.ranges import Series, state_bytes
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.state.format_file import FormatFile
@@ -138,6 +139,14 @@ class Offering:
         """It blocks."""
         return any(each.lessons.count_changes() for each in self._machines.values())
 
+    def has_results(self) -> bool:
+        """Whether there are results for times. It blocks."""
+        return any(each.timed.count_changes() for each in self._machines.values())
+
+    def gives_values(self) -> bool:
+        """See `TimedResults.gives_values`. It is as old as the rows that were read last."""
+        return any(each.timed.gives_values for each in self._machines.values())
+
     def read_lessons(self, machine: str) -> tuple[Table, Outline] | None:
         """Those beside the rows, as of the last `outline`. It blocks."""
         own = self._machines[machine]
@@ -215,6 +224,7 @@ class _Machine:
         taught: Callable[[], Collection[Sequence[str]]],
     ) -> None:
         self.lessons = LessonColumns(config, name, taught)
+        self.timed = TimedResults(config, name, taught, schemas)
         self._taught_targets = taught
         self.taught = Outline()  # of the lessons, unless these are all rows
         self._lesson_changes = 0
@@ -252,7 +262,7 @@ class _Machine:
             is_old |= anew and recorder is None  # a recorder reports its changes
             is_old |= targets != self._targets
             self._targets = targets
-            changes = await run_blocking(self.lessons.count_changes)
+            changes = await run_blocking(self._count_changes)
             known = self._lesson_changes
             if not known <= changes <= (1 if anew else GROWTH) * known:
                 self._lesson_changes = changes
@@ -269,6 +279,9 @@ class _Machine:
         """See `Offering.read_all`."""
         self._renamed = self._recorder.renamed if self._recorder else self._renamed
         return None if self._config.has_only_calls else self.take_table(), self.lessons.read()
+
+    def _count_changes(self) -> int:
+        return self.lessons.count_changes() + self.timed.count_changes()
 
     def take_table(self) -> Table | None:
         """The rows that the last outline has kept, or else those of the files. It blocks."""
@@ -321,6 +334,7 @@ class _Machine:
             for name in self.unmatched
             if not self._find_column(name, written) and not name_at(name, table.header)
         ]
+        table = self.timed.label(table)
         return order(_with_disclosed(with_own_settings(table, given), self._targets))
 
     def _read_lessons(self) -> Timeline | None:
@@ -389,7 +403,9 @@ class _Machine:
             for each in sensors
             if known.find(name := self._name(each.name)) is None
         }
-        present = Names(self._name(each.name) for each in sensors)
+        targets = (name for task in self._taught_targets() for name in task)
+        labelled = [*targets] if self.timed.has_labelled else []
+        present = Names([*(self._name(each.name) for each in sensors), *labelled])
         return evolve(
             found,
             columns=(

@@ -73,7 +73,7 @@ from gossipfl.runtime.state.unadmitted import (
     stored_draft,
 )
 from gossipfl.runtime.state.volatile import warn_if_volatile
-from gossipfl.sources.calls.places import UNNAMED, has_store, lessons_path
+from gossipfl.sources.calls.places import UNNAMED, has_early_stores
 from gossipfl.sources.registry import NO_RECORDERS, open_recorders
 from gossipfl.tasks.conflicts import check
 from gossipfl.transports.tcp import refuse_used_port
@@ -247,7 +247,7 @@ class OpenedDevice:
     def _open_job_state(self, observer: Observer) -> None:
         """Open the jobs of the newest definition, and their databases. It blocks."""
         self._note_promise(observer)
-        self._name_lessons()
+        self._assign_early()
         self.job = self._jobs.open(observer, self._open_first)
         unadmitted = stored_draft(self.home)
         if not self.has_cluster:
@@ -263,15 +263,12 @@ class OpenedDevice:
         if not self.is_pending:
             self._complete(observer)
 
-    def _name_lessons(self) -> None:
-        """Give the cluster's target to the lessons that have come without one."""
-        paths = (lessons_path(self.home.path, each, UNNAMED) for each in self.config.machines)
-        targets = next(iter(self.definitions.targets()), ()) if any(map(has_store, paths)) else ()
-        if len(targets) == 1:
-            from gossipfl.node.joining.early_lessons import name_lessons  # few devices need it
+    def _assign_early(self) -> None:
+        """Give the tasks what was taught before they were known."""
+        if has_early_stores(self.home.path, self.config.machines):
+            from gossipfl.node.joining.early_lessons import assign_early  # few devices need it
 
-            with suppress(StateError, OSError):  # the next start tries again
-                name_lessons(self.config, targets[0])
+            assign_early(self.config, self.definitions)
 
     def _warn_of_unused(self, unadmitted: Draft, observer: Observer) -> None:
         from gossipfl.node.joining.early_lessons import warn_of_unused
@@ -351,7 +348,7 @@ class OpenedDevice:
         if self._has_readings:
             if self.has_cluster:
                 check_protections(self.config, self.home, agreement, self.definitions.terms)
-            self._name_lessons()
+            self._assign_early()
             schema = next((each.schema for each in self.definitions.manifests()), None)
             self.recorders = open_recorders(self.config, self._name, self.observer, schema)
             self._opener = partial(open_job, recorders=self.recorders)

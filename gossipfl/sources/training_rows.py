@@ -2,7 +2,6 @@
 
 import shlex
 import time
-import zlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
@@ -37,7 +36,7 @@ from gossipfl.runtime.state.format_file import FormatFile
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.split import SplitFile
-from gossipfl.sources.calls.places import has_store, lessons_path
+from gossipfl.sources.calls.places import early_results_path, has_store, lessons_path, results_path
 from gossipfl.sources.folder import Folder, overlapping
 from gossipfl.sources.machine_files import find_machine_column
 from gossipfl.sources.source import Source
@@ -247,6 +246,7 @@ def read_machines(
     has_former_split: bool = False,
     folder: Path | None = None,
     is_local: bool = False,
+    is_early: bool = False,
 ) -> dict[str, TrainingRows]:
     """`read_rows` for each machine. They share the limits, and one that fails stops no other."""
     if ONLY in sources:
@@ -261,6 +261,7 @@ def read_machines(
             has_former_split=has_former_split,
             folder=folder,
             is_local=is_local,
+            is_early=is_early,
         )
         return {ONLY: only}
     rows_max = max(1, config.rows_max // len(sources))
@@ -269,7 +270,15 @@ def read_machines(
         own = evolve(config.machines[name], rows_max=rows_max)
         reporter = observer.adding(machine=name)
         found[name] = read_rows(
-            source, own, seed, reporter, privacy, folder=folder, machine=name, is_local=is_local
+            source,
+            own,
+            seed,
+            reporter,
+            privacy,
+            folder=folder,
+            machine=name,
+            is_local=is_local,
+            is_early=is_early,
         )
     if not may_fail and not any(each.readings.seen for each in found.values()):
         for error in (error for each in found.values() for error in each.failures):
@@ -294,6 +303,7 @@ def read_rows(
     folder: Path | None = None,
     machine: str = ONLY,
     is_local: bool = False,
+    is_early: bool = False,
 ) -> TrainingRows:
     """Read all present rows. Raises DataError or StateError.
 
@@ -302,6 +312,7 @@ def read_rows(
     has_former_split: see `Readings`.
     folder: where the split and the format are stored. Default: the state directory.
     is_local: see `TrainingRows`. Its split is another one, and it stores no format.
+    is_early: whether the cluster has no definition yet. See `early_results_path`.
     """
     home = Home(config.state)
     schema = source.schema
@@ -372,7 +383,9 @@ def read_rows(
         if arrival is not None:
             found.note_doubts(arrival.dataset, observer)
     if source.takes_results:
-        path = home.path / own_name(_results_name(schema), machine)
+        path = results_path(home.path, machine, schema)
+        if is_early:
+            path = early_results_path(home.path, machine, schema.target)
         found = evolve(found, results_path=path, lessons_path=lessons)
         if found.has_results or has_store(path) or has_store(lessons) or not source.has_log:
             with closing(found.open_results()) as results:  # the job may never run
@@ -389,12 +402,6 @@ def read_rows(
     _report_first_rows(readings, source, observer)
     found.note_unknown(source.unknown, observer)
     return found
-
-
-def _results_name(schema: Schema) -> str:
-    """Results outlast definitions and clusters, as long as these predict the same."""
-    meaning = repr((schema.target, bool(schema.classes), schema.windowing.horizon))
-    return f"results-{zlib.crc32(meaning.encode()):08x}"
 
 
 def _report_first_rows(readings: Readings, source: Source, observer: Observer) -> None:

@@ -11,7 +11,7 @@ import shutil
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 import numpy as np
 import trio
@@ -458,6 +458,11 @@ class _OwnRows:
 
     def read_tables(self) -> tuple[()]:
         return ()
+
+    def results_path(self, *_: object) -> NoReturn:
+        raise AssertionError("an array has no times")
+
+    read_times = results_path
 
     def open_job(self, manifest: Manifest, _of_task: bytes | None) -> Job:
         return Cluster.job_with_rows(self.device, manifest)

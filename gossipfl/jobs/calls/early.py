@@ -1,6 +1,7 @@
 """Serves the calls for one machine while its device has no model: it stores lessons and ids."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -10,6 +11,7 @@ from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.answerer import Answerer
+from gossipfl.jobs.calls.early_results import EarlyResults
 from gossipfl.jobs.calls.lessons import (
     all_readings,
     find_ignored,
@@ -27,7 +29,7 @@ from gossipfl.jobs.calls.lessons import (
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.reading import UNFIT
-from gossipfl.jobs.calls.requests import Question, is_withdrawal, read_question, read_truth
+from gossipfl.jobs.calls.requests import Question, Truth, is_withdrawal, read_question, read_truth
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.running import RunningJob
@@ -57,7 +59,7 @@ class EarlyEndpoint:
         self._is_unnamed = not (context.has_cluster or context.config.task_options)
         if self._is_unnamed:
             wanted = [UNNAMED]
-        if context.definitions is None or not wanted:
+        if context.definitions is None or context.own_data is None or not wanted:
             raise Refusal("", NO_MODEL, UNAVAILABLE)
         self._job = job
         self._present = PresentAnswerer(job, machine)
@@ -66,6 +68,7 @@ class EarlyEndpoint:
         self._targets = [dict(self._given.columns).get(name) or name for name in wanted[0]]
         self._lessons = open_lessons(lessons_path(context.config.state, context.machine, wanted[0]))
         self._ids = StoredIds(context, self._lessons)
+        self._timed = EarlyResults(context, wanted[0])
         self._is_definer = self._definitions.definer == context.own_key
         self._expected_s = trio.current_time() + DEFINITION_S
         self._labels: list[Cell] | None = None  # see `ResultStore.read_first_labels`
@@ -120,7 +123,8 @@ class EarlyEndpoint:
         is_near = definitions.newest is not None or is_expected
         is_plain = not definitions.joined.protection.measures
         learns_here = self._job.local is not None or (self._is_definer and is_plain)
-        if learns_here and definitions.newest is None and (self._is_definer or not is_near):
+        counts_lessons = learns_here and not self._timed.labels
+        if counts_lessons and definitions.newest is None and (self._is_definer or not is_near):
             missing = LESSONS_MIN - self._lessons.tally.kept
             if missing > 0:
                 count = "1 more lesson" if missing == 1 else f"{missing} more lessons"
@@ -140,20 +144,32 @@ class EarlyEndpoint:
     async def _learn(self, requests: Sequence[Any], waiting: WaitingIds) -> list[Document]:
         learnt = await self._ids.recall(requests)
         waiting.begin_call()
+        truths = [*map(self._read_stretch, requests)]
+        times = await self._timed.read_times([*filter(None, truths)])
         lessons: list[Result] = []
+        timed: list[Result] = []
         replies = []
-        for request in requests:
+        for request, truth in zip(requests, truths, strict=True):
             try:
                 if is_withdrawal(request):
                     replies.append(await self._withdraw(request, waiting))
                     continue
+                if self._is_unnamed and not _has_plain_value(request):
+                    raise Refusal("value", NO_TARGET, UNAVAILABLE)
+                if truth is not None:
+                    result, rows = self._timed.match(truth, self._read_values(truth.value), times)
+                    self._check_kind([*lessons[:1], *timed[:1], result])
+                    timed.append(result)
+                    replies.append(write_receipt(request, rows))
+                    continue
                 lot, ignored = self._read(request, waiting, learnt)
-                first = self._labels or (lessons or lot)[0].values
-                _check_kind(lot[0].values[0], first[0])
+                self._check_kind([*lessons[:1], *timed[:1], lot[0]])
                 lessons += lot
                 replies.append(write_receipt(request, len(lot), ignored))
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
+        if timed:
+            await self._store_timed(timed)
         overflow = await self._store(lessons) if lessons else None
         for lesson in lessons:
             waiting.settle(lesson)
@@ -163,21 +179,51 @@ class EarlyEndpoint:
             self._context.observer.emit("data.warning", warning=overflow.note)
         return replies
 
+    def _read_stretch(self, request: Any) -> Truth | None:
+        """None unless it is a valid result for a time or a stretch."""
+        if not (is_withdrawal(request) or has_readings(request, self._targets)):
+            with suppress(Refusal):
+                truth = read_truth(request, self._given.zone)
+                return truth if truth.id is None else None
+        return None
+
+    def _read_values(self, value: object) -> tuple[Cell, ...]:
+        return tuple(map(read_cell, name_values(value, self._targets).values()))
+
+    def _check_kind(self, results: Sequence[Result]) -> None:
+        """One text among numbers would make each of them a class. The last result is new."""
+        first, *_ = self._labels or self._timed.labels or results[0].values
+        is_class = isinstance(first, str)
+        if isinstance(results[-1].values[0], str) != is_class:
+            kind = "a class" if is_class else "a number"
+            raise Refusal("value", f"must be {kind}, as in the first lesson", UNFIT)
+
+    async def _store_timed(self, results: Sequence[Result]) -> None:
+        await self._context.run_blocking(self._timed.append, results)
+        self._definitions.note_lessons(self._timed.store.tally.kept)
+        await self._job.follow_results()
+
     async def _withdraw(self, request: Any, waiting: WaitingIds) -> Document:
         truth = read_truth(request, self._given.zone)
         learnt = await self._ids.recall([request])
+        timed: list[Result] = []
         if truth.id is None:
-            lot = await self._ids.find_nameless(truth.since_s, truth.until_s)
+            stretch = truth.since_s, truth.until_s
+            lot = await self._ids.find_nameless(*stretch)
+            timed = await self._context.run_blocking(self._timed.store.find_within, *stretch)
         else:
             lot = waiting.find_learnt(str(truth.id), learnt)
         if truth.value is not None:
-            values = tuple(map(read_cell, name_values(truth.value, self._targets).values()))
+            values = self._read_values(truth.value)
             lot = [lesson for lesson in lot if lesson.values == values]
+            timed = [result for result in timed if result.values == values]
+        if timed:
+            await self._store_timed([result.withdrawal for result in timed])
         if lot:
             await self._store([lesson.withdrawal for lesson in lot])
             waiting.reopen(lot, learnt)
             await self.save()
-        return write_withdrawal(request, len(lot))
+        return write_withdrawal(request, len(lot) + len(timed))
 
     async def _store(self, lessons: Sequence[Result]) -> Overflow | None:
         if self._describe_wait()[0]:
@@ -205,8 +251,6 @@ class EarlyEndpoint:
         self, request: Any, waiting: WaitingIds, learnt: Learnt
     ) -> tuple[list[Result], list[str]]:
         """With the names of the readings that they lack."""
-        if self._is_unnamed and not _has_plain_value(request):
-            raise Refusal("value", NO_TARGET, UNAVAILABLE)
         ignored = []
         if has_readings(request, self._targets):
             question, value = read_lesson(request, self._targets, self._given.zone)
@@ -214,8 +258,6 @@ class EarlyEndpoint:
             ignored = find_ignored(question, lot[0].readings[-1], self._targets, self._given)
         else:
             truth = read_truth(request, self._given.zone)
-            if truth.id is None:
-                raise Refusal("", f"{NO_MODEL}. Until then, give readings or an id", UNAVAILABLE)
             value = truth.value
             lot = waiting.find(str(truth.id), learnt)
         named = name_values(value, self._targets)
@@ -244,6 +286,7 @@ class EarlyEndpoint:
             self._context.observer.emit("data.warning", warning=warning)
 
     def _read_store(self) -> tuple[list[Cell], list[str]]:
+        self._timed.read_labels()
         self._lessons.count()
         return self._lessons.read_first_labels(), self._lessons.take_warnings()
 
@@ -252,15 +295,8 @@ class EarlyEndpoint:
 
     def close(self) -> None:
         self._lessons.close()
+        self._timed.store.close()
 
 
 def _has_plain_value(request: object) -> bool:
     return isinstance(request, dict) and not isinstance(request.get("value", {}), dict)
-
-
-def _check_kind(value: Cell, first: Cell) -> None:
-    """One text among numbers would make each of them a class."""
-    is_class = isinstance(first, str)
-    if isinstance(value, str) != is_class:
-        kind = "a class" if is_class else "a number"
-        raise Refusal("value", f"must be {kind}, as in the first lesson", UNFIT)

@@ -19,10 +19,10 @@ from gossipfl.data.results.matching import Cell, Key, Result
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError
 from gossipfl.fleet.vitals import Trouble
-from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.answerer import Answerer, check_task
 from gossipfl.jobs.calls.lessons import (
     all_readings,
+    check_ended,
     find_ignored,
     find_time,
     give_values,
@@ -31,6 +31,7 @@ from gossipfl.jobs.calls.lessons import (
     note_overflows,
     read_cell,
     read_lesson,
+    refuse_unmatched,
     write_no_answer,
     write_receipt,
     write_withdrawal,
@@ -54,8 +55,6 @@ from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.sources.result_values import check_value
 from gossipfl.sources.source import Source
 
-# Seconds by which a caller's clock can be ahead.
-AHEAD_S: Final = 60.0
 # A first answer waits for this many rounds, if they take at most these seconds.
 FIRST_ROUNDS: Final = 30
 FIRST_ROUNDS_S: Final = 4.0
@@ -246,7 +245,7 @@ class Endpoint:
             request = requests[place]
             if not (rows := sum(joined.rows[result.key] for result in lot)):
                 reason = joined.unfit.get(lot[0].key, joined.reason)
-                replies[place] = _unmatched(lot[0], reason).reply(request)
+                replies[place] = refuse_unmatched(lot[0], reason).reply(request)
                 continue
             waiting.settle(lot[0])
             replies[place] = write_receipt(request, rows, ignored[place])
@@ -332,9 +331,7 @@ class Endpoint:
         ):
             raise Refusal("time" if "time" in request else "since", doubt, UNFIT)
         values = self._read_values(truth.value)
-        is_stretch = truth.since_s < truth.until_s
-        if is_stretch and truth.until_s > max(now_s, self._source.newest_s or 0) + AHEAD_S:
-            raise Refusal("until", "is in the future: check the date and the time zone", UNFIT)
+        check_ended(truth, max(now_s, self._source.newest_s or 0))
         return [Result(truth.since_s, truth.until_s, values, now_s)]
 
     def _as_lessons(self, lot: list[Result], value: object, field: str) -> list[Result]:
@@ -388,15 +385,3 @@ class Endpoint:
 
 def _given_names(asked: Result) -> list[str]:
     return [key for key, cell in asked.readings[-1].items() if key != MOMENT and cell is not None]
-
-
-def _unmatched(result: Result, reason: str) -> Refusal:
-    if result.id:
-        return Refusal("id", f"its readings cannot teach: {reason}", UNFIT)
-    field = "since"
-    when = stretch(result.since_s, result.until_s, result.given_s)
-    if result.since_s == result.until_s:
-        field = "time"
-        when = f"at {moment(result.since_s, result.given_s)}"
-    advice = reason or "check the date and the time zone, or repeat it when the row is written"
-    return Refusal(field, f"the node has no usable readings {when}: {advice}", HTTPStatus.NOT_FOUND)

@@ -6,17 +6,21 @@ from contextlib import suppress
 from datetime import tzinfo
 from functools import lru_cache
 from http import HTTPStatus
-from typing import Any
+from typing import Any, Final
 
 from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.results.matching import Cell, Result
+from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.reading import NUMBER_MAX, PLANS_MAX, UNFIT
-from gossipfl.jobs.calls.requests import Question, read_question, read_time
+from gossipfl.jobs.calls.requests import Question, Truth, read_question, read_time
 from gossipfl.sources.results.store import Overflow
+
+# Seconds by which a caller's clock can be ahead.
+AHEAD_S: Final = 60.0
 
 
 def has_readings(request: object, targets: Sequence[str]) -> bool:
@@ -165,3 +169,21 @@ def write_no_answer(question: Question, target: str, missing: int | None, note: 
     reply: Document = {} if question.id is None else {"id": question.id}
     reply |= {"target": target, "value": None, "class": None, "missing": [], "outside": []}
     return reply | {"lessons_missing": missing, "note": note}
+
+
+def check_ended(truth: Truth, now_s: float) -> None:
+    is_stretch = truth.since_s < truth.until_s
+    if is_stretch and truth.until_s > now_s + AHEAD_S:
+        raise Refusal("until", "is in the future: check the date and the time zone", UNFIT)
+
+
+def refuse_unmatched(result: Result, reason: str) -> Refusal:
+    if result.id:
+        return Refusal("id", f"its readings cannot teach: {reason}", UNFIT)
+    field = "since"
+    when = stretch(result.since_s, result.until_s, result.given_s)
+    if result.since_s == result.until_s:
+        field = "time"
+        when = f"at {moment(result.since_s, result.given_s)}"
+    advice = reason or "check the date and the time zone, or repeat it when the row is written"
+    return Refusal(field, f"the node has no usable readings {when}: {advice}", HTTPStatus.NOT_FOUND)

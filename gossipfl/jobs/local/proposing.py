@@ -95,6 +95,8 @@ def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposa
     choices = _for_table(choices, table)
     if own.are_lessons:
         choices = _for_lessons(choices, table, targets)
+    elif own.has_values:
+        choices = evolve(choices, predict=choices.predict or "value")
     proposer = _TableProposer(targets, Windowing(), choices, FileFormat(labels=own.labels))
     return proposer.propose(table, lambda schema: task_of(schema).builder)
 

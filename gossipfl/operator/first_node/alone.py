@@ -141,7 +141,8 @@ class Definer:
             return not definitions.requests
         if tasks == former and newest is not None and newest.header.grows is False:
             return True
-        if not (has_definer and has_example(self._config)):
+        has_results = newest is None and await run_in_thread(offering.has_results)
+        if has_results or not (has_definer and has_example(self._config)):
             await self._define_from_outline(device, offering, tasks, growth.classes())
         elif newest is None or tasks != former:
             await self._define_from_file(device, tasks, growth.classes())
@@ -205,6 +206,8 @@ class Definer:
         if tasks == former and (trio.current_time() < self._next_s or _awaits_owner(device, tasks)):
             return
         outline = await offering.with_lessons(run)
+        if newest is None and offering.gives_values():
+            tasks = [*map(_predicting_values, tasks)]
         old = operator.manifest
         offers = by_machine({operator.members[0].name: outline})
         if not old.protection.is_plain("texts"):
@@ -315,6 +318,12 @@ class Definer:
         if reason != self._told:
             self._told = reason
             device.observer.emit("definition.impossible", reason=reason)
+
+
+def _predicting_values(task: Task) -> Task:
+    """Unless the owner has chosen."""
+    has_target = "target" in task.options
+    return evolve(task, options={"predict": "value", **task.options}) if has_target else task
 
 
 def _with_classes(outline: Outline, tasks: Sequence[Task], classes: Sequence[str]) -> Outline:

@@ -1,7 +1,7 @@
 """Where lessons are stored, and the settings of a node that has no other rows."""
 
 import zlib
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -13,6 +13,7 @@ from gossipfl.common.systems import system
 from gossipfl.config import CALLS_FOLDER, SOURCES, NodeConfig
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import name_key, without_unit
+from gossipfl.data.schema import Schema
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.written import begin_inventory
 
@@ -22,9 +23,23 @@ UNNAMED: Final = ("unnamed target",)
 
 def lessons_path(state: Path, machine: str, targets: Sequence[str], horizon: int = 0) -> Path:
     """Lessons precede the first definition, and outlast all that predict the same."""
+    return state / own_name(f"lessons-{_key(targets, horizon)}", machine)
+
+
+def _key(targets: Sequence[str], horizon: int) -> str:
     names = [name_key(without_unit(name) if unit_of_name(name) else name) for name in targets]
-    meaning = repr((names, horizon))
-    return state / own_name(f"lessons-{zlib.crc32(meaning.encode()):08x}", machine)
+    return f"{zlib.crc32(repr((names, horizon)).encode()):08x}"
+
+
+def results_path(state: Path, machine: str, schema: Schema) -> Path:
+    """Results for times outlast definitions and clusters, as long as these predict the same."""
+    meaning = repr((schema.target, bool(schema.classes), schema.windowing.horizon))
+    return state / own_name(f"results-{zlib.crc32(meaning.encode()):08x}", machine)
+
+
+def early_results_path(state: Path, machine: str, targets: Sequence[str]) -> Path:
+    """Where they wait until a definition says how the target is written, and what it is."""
+    return state / own_name(f"early-results-{_key(targets, 0)}", machine)
 
 
 def database_path(path: Path) -> Path:
@@ -34,6 +49,12 @@ def database_path(path: Path) -> Path:
 
 def has_store(path: Path) -> bool:
     return database_path(path).exists() or path.exists() or ids_path(path).exists()
+
+
+def has_early_stores(state: Path, machines: Iterable[str]) -> bool:
+    """Whether lessons wait for a target, or results for a definition."""
+    unnamed = (lessons_path(state, machine, UNNAMED) for machine in machines)
+    return any(map(has_store, unnamed)) or any(state.glob("early-results-*"))
 
 
 def ids_path(path: Path) -> Path:

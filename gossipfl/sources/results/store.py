@@ -272,6 +272,11 @@ def open_timed(path: Path, lessons: ResultStore) -> ResultStore:
     return ResultStore("results", connection)
 
 
+def open_timed_only(path: Path, *, writes: bool = True) -> ResultStore:
+    """Like `open_timed`, but it leaves the files of earlier releases to a job with a model."""
+    return ResultStore("results", Connection(database_path(path), [], repairs=writes))
+
+
 def read_lessons(path: Path, count: int) -> tuple[list[Result], int]:
     """The newest ones, the newest last, and the number of all. It blocks, and raises StateError."""
     with closing(open_lessons(path, writes=False)) as store:
