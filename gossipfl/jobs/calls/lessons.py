@@ -118,6 +118,8 @@ def find_time(question: Question, zone: tzinfo | None) -> tuple[float | None, st
 
 
 def _reading(value: object) -> Cell:
+    if type(value) is float:
+        return value if -NUMBER_MAX <= value <= NUMBER_MAX else None
     if isinstance(value, str):
         return value if len(value) <= TEXT_MAX and value.isprintable() else None
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
