@@ -126,6 +126,8 @@ class Endpoint:
         if not self._has_learnt:
             return False
         now_s = trio.current_time()
+        if now_s >= self._ready_s:
+            return True
         is_new = self._answering.rounds < FIRST_ROUNDS and not self._answering.is_former
         is_quick = FIRST_ROUNDS * self._model.progress.interval_s <= FIRST_ROUNDS_S
         waits = is_new and is_quick and not (self._source.has_log or self._model.has_fetched)

@@ -1,5 +1,6 @@
 """HTTP/1.1 on one connection, with limits for bytes and time."""
 
+import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import lru_cache
@@ -77,6 +78,7 @@ class Connection:
         self._refuse = refuse
         self._handler = handler
         self._http = _new_parser()
+        self._patience = trio.CancelScope()  # one for each request would slow calls by a tenth
         self._unparsed = b""
         # A program repeats the head of its calls. To parse that takes longer than a prediction.
         self._accepted: dict[bytes, Request] = {}
@@ -86,19 +88,19 @@ class Connection:
     async def run(self) -> None:
         """Until the browser closes the connection, breaks the protocol or is too slow."""
         try:
-            while await self._answer_one():
-                pass
-        except* (*_GONE, trio.TooSlowError):  # `except*`, because of the nursery of streams
+            with self._patience:
+                while await self._answer_one():
+                    pass
+        except* _GONE:  # `except*`, because of the nursery of streams
             pass
 
     async def _answer_one(self) -> bool:
         """Returns whether the connection can carry another request."""
         self.waits_since_s = trio.current_time()
         self.answered = None
-        request = None
         try:
-            with trio.move_on_after(REQUEST_S) as patience:
-                request = await self._receive(patience)
+            self._patience.deadline = self.waits_since_s + REQUEST_S
+            request = await self._receive()
         except h11.RemoteProtocolError as error:
             if self._http.our_state in (h11.IDLE, h11.SEND_RESPONSE):
                 status = HTTPStatus(error.error_status_hint)
@@ -109,6 +111,7 @@ class Connection:
             return False
         if request is None:
             return False
+        self._patience.deadline = math.inf
         self.answered = request
         answer = await self._handler(request)
         if isinstance(answer, Response) and self._http.their_state is h11.DONE:
@@ -122,14 +125,14 @@ class Connection:
             await self._stream_answer(answer, has_body=request.method != "HEAD")
         return bool(self._http.our_state is self._http.their_state is h11.DONE)
 
-    async def _receive(self, patience: trio.CancelScope) -> Request | None:
+    async def _receive(self) -> Request | None:
         received = self._unparsed or await self._read()
         head, end, rest = received.partition(_HEAD_END)
         if end and head in self._accepted:
-            return await self._receive_body(self._accepted[head], rest, patience)
+            return await self._receive_body(self._accepted[head], rest)
         self._http = _new_parser()
         self._http.receive_data(received)
-        request = await self._parse_request(patience)
+        request = await self._parse_request()
         self._unparsed = self._http.trailing_data[0]
         if end and request and self._http.their_state is h11.DONE and _can_repeat(head, request):
             if len(self._accepted) >= HEADS_MAX:
@@ -137,22 +140,20 @@ class Connection:
             self._accepted[head] = evolve(request, body=b"")
         return request
 
-    async def _receive_body(
-        self, known: Request, received: bytes, patience: trio.CancelScope
-    ) -> Request | None:
+    async def _receive_body(self, known: Request, received: bytes) -> Request | None:
         """After a head that h11 and `refuse` have accepted on this connection, byte for byte."""
         self.waits_since_s = None
         length = int(known.headers["content-length"])
         body = bytearray(received)
         while len(body) < length:
-            patience.deadline = trio.current_time() + REQUEST_S
+            self._patience.deadline = trio.current_time() + REQUEST_S
             if not (part := await self._read()):
                 return None
             body += part
         self._unparsed = bytes(body[length:])
         return Request(known.method, known.path, known.query, known.headers, bytes(body[:length]))
 
-    async def _parse_request(self, patience: trio.CancelScope) -> Request | None:
+    async def _parse_request(self) -> Request | None:
         head = await self._next_event()
         if not isinstance(head, h11.Request):
             return None  # the browser has closed the connection
@@ -164,7 +165,7 @@ class Connection:
         _check_size(int(request.headers.get("content-length", 0)), most)
         self.waits_since_s = None
         while isinstance(event := await self._next_event(), h11.Data):
-            patience.deadline = trio.current_time() + REQUEST_S
+            self._patience.deadline = trio.current_time() + REQUEST_S
             body += event.data
             _check_size(len(body), most)
         return Request(request.method, request.path, request.query, request.headers, bytes(body))
@@ -185,6 +186,7 @@ class Connection:
         await self._send(head, *body, h11.EndOfMessage())
 
     async def _respond_last(self, answer: Response) -> None:
+        self._patience.deadline = math.inf
         await self._respond(evolve(answer, headers=(*answer.headers, ("Connection", "close"))))
         await self._stream.send_eof()
         # Closing a connection with unread bytes would reset it before the browser has the answer.
@@ -212,10 +214,10 @@ class Connection:
             await self._write(data)
 
     async def _write(self, data: bytes) -> None:
-        with trio.move_on_after(SEND_S) as patience:  # `fail_after` is slower
-            await self._stream.send_all(data)
-        if patience.cancelled_caught:
-            raise trio.TooSlowError
+        former_s = self._patience.deadline
+        self._patience.deadline = min(former_s, trio.current_time() + SEND_S)
+        await self._stream.send_all(data)
+        self._patience.deadline = former_s
 
 
 def _new_parser() -> h11.Connection:
