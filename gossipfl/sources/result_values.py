@@ -57,10 +57,18 @@ def check_value(cell: float | str, source: Naming, place: int = 0, unit: str = "
         _check_code(number, source, place, unit)
         return number
     word = cell if isinstance(cell, str) else label_text(cell)
-    if word not in classes and not _means_class(word, source):
+    if is_new_class(word, source):
         known = first_names(classes, 8)
         raise DataError(f"{word!r:.40} is none of the classes {known}. {NEW_CLASS}")
     return word
+
+
+def is_new_class(cell: Cell, source: Naming) -> bool:
+    """Whether a model of classes lacks this one."""
+    if cell is None:
+        return False
+    word = cell if isinstance(cell, str) else label_text(cell)
+    return word not in source.schema.classes and not _means_class(word, source)
 
 
 def _check_code(number: float, source: Naming, place: int, unit: str) -> None:

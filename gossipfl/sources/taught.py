@@ -13,10 +13,14 @@ if TYPE_CHECKING:
 
 
 class Lack(NamedTuple):
-    """Why a stored lesson waits for another definition.  label: its class, if that is new."""
+    """Why a stored lesson waits for another definition.
+
+    label: its class, if that is new.  rows: a result for a stretch has several.
+    """
 
     reason: str
     label: str = ""
+    rows: int = 1
 
 
 @define(eq=False)
@@ -28,7 +32,7 @@ class Taught:
 
     called_s: float | None = None
     novel: int = 0
-    _labels: "dict[Key, str]" = Factory(dict)  # of the lessons that wait for their class
+    _lacks: "dict[Key, Lack]" = Factory(dict)  # of the lessons that wait for their class
     _counts: Counter[str] = Factory(Counter)
 
     @property
@@ -39,11 +43,11 @@ class Taught:
     def note_waiting(self, changed: "Iterable[Key]", waiting: "Mapping[Key, Lack]") -> None:
         """Of the lessons that were stored or removed, these wait."""
         for key in changed:
-            if (label := self._labels.pop(key, None)) is not None:
-                self._counts[label] -= 1
-                if not self._counts[label]:
-                    del self._counts[label]
+            if (lack := self._lacks.pop(key, None)) is not None:
+                self._counts[lack.label] -= lack.rows
+                if not self._counts[lack.label]:
+                    del self._counts[lack.label]
         for key, lack in waiting.items():
             if lack.label:
-                self._labels[key] = lack.label
-                self._counts[lack.label] += 1
+                self._lacks[key] = lack
+                self._counts[lack.label] += lack.rows

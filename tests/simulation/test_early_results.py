@@ -13,6 +13,7 @@ from tests.simulation.drafted import NOW_S, Drafted
 from tests.simulation.test_lessons import ask, call, kept, schema_of
 
 PULSES = {"rest": 65, "walk": 95}
+RUN = 150
 ROW_S = 10
 
 
@@ -36,7 +37,7 @@ class Band:
         """Record 30 rows, and name them. Returns the request."""
         since_s = time.time()
         for _ in range(30):
-            pulse, motion = self._rng.normal((PULSES[activity], 3), 2)
+            pulse, motion = self._rng.normal((PULSES.get(activity, RUN), 3), 2)
             self._inbox.put({"pulse": pulse, "motion": motion}, {})
             await trio.sleep(ROW_S)
         stretch = {"since": since_s + 2 * ROW_S, "until": time.time() - 2 * ROW_S}
@@ -97,6 +98,24 @@ async def test_those_of_a_member_teach_alone_and_after_the_definition(autojump_c
         await until(lambda: schema_of(band.machine), within_s=60)
         await trio.sleep(10)
         assert 50 <= len(kept(band.machine)) <= 54
+
+
+@pytest.mark.parametrize("is_early", [True, False], ids=["before the definition", "after it"])
+async def test_they_add_a_class(autojump_clock, cluster, rng, is_early):
+    first = first_band(cluster, rng)
+    band = Band(cluster.admit, "b", rng)
+    async with cluster.open():
+        for activity in ["rest", "run"] if is_early else ["rest", "rest"]:
+            await band.wear(activity)
+        for activity in PULSES:
+            await first.wear(activity)
+        await until(lambda: schema_of(band.machine), within_s=60)
+        if not is_early:
+            await band.wear("run")
+        await until(lambda: "run" in schema_of(band.machine).classes, within_s=600, every_s=10)
+        await trio.sleep(100)
+        assert (await ask(band.machine, {"pulse": RUN, "motion": 3}))["class"] == "run"
+        assert not band.machine.status()["unknown_classes"]
 
 
 async def test_a_log_with_an_empty_target_gets_them(autojump_clock, cluster, rng, tmp_path):

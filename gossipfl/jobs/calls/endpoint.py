@@ -332,7 +332,9 @@ class Endpoint:
             doubt := self._source.clock.zone_question(self._source.format)
         ):
             raise Refusal("time" if "time" in request else "since", doubt, UNFIT)
-        values = self._read_values(truth.value)
+        definitions = self._context.definitions
+        grows = definitions is not None and definitions.grows
+        values = self._read_values(truth.value, may_be_new=grows and truth.since_s < truth.until_s)
         check_ended(truth, max(now_s, self._source.newest_s or 0))
         return [Result(truth.since_s, truth.until_s, values, now_s)]
 

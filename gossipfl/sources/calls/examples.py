@@ -146,9 +146,9 @@ class LessonExamples:
         try:
             targets, is_known, _ = self._builder.targets(table, form.of_values)
         except NoKnownClass:
-            return None, waiting | {x.key: _unknown_value(x, schema) for x in lessons}
+            return None, waiting | {x.key: unknown_value(x, schema) for x in lessons}
         for lesson in compress(lessons, ~is_known):
-            waiting[lesson.key] = _unknown_value(lesson, schema)
+            waiting[lesson.key] = unknown_value(lesson, schema)
         is_usable = np.array([lesson.key not in waiting for lesson in lessons])
         dataset = as_dataset(table, schema, inputs, targets, ())
         times = np.array([lesson.since_s for lesson in lessons])
@@ -181,7 +181,7 @@ def _rows_of(lessons: Sequence[Result], schema: Schema) -> list[Row]:
     return [row for lesson in lessons for row in lesson.readings[-needed:]]
 
 
-def _unknown_value(lesson: Result, schema: Schema) -> Lack:
+def unknown_value(lesson: Result, schema: Schema) -> Lack:
     cell = lesson.values[0]
     if cell is None or not schema.classes:
         return Lack("its value is no number")

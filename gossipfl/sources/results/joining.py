@@ -35,7 +35,8 @@ from gossipfl.data.sources import load
 from gossipfl.data.store.ends import Ends
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
-from gossipfl.sources.calls.examples import LessonExamples, LessonGroups
+from gossipfl.sources.calls.examples import LessonExamples, LessonGroups, unknown_value
+from gossipfl.sources.result_values import is_new_class
 from gossipfl.sources.results.store import Overflow
 from gossipfl.sources.source import Source
 from gossipfl.sources.taught import Lack
@@ -172,7 +173,9 @@ class Joiner:
         near = times[is_touched] if self._schema.windowing == WHOLE_ROWS else times
         reach_s = step_of(times)
         present = find_present(near[0] - reach_s, near[-1] + reach_s)
-        table = self._labelled(timeline.table, present, find_owners(times, present), given)
+        owners = find_owners(times, present)
+        table = self._labelled(timeline.table, present, owners, given)
+        self._note_new_classes(changed, present, owners, joined)
         arrival = None
         with suppress(TooFewRows):  # the only results were withdrawn
             examples = self._builder.examples(evolve(timeline, table=table), given)
@@ -189,6 +192,19 @@ class Joiner:
             used_before = np.append(0, np.cumsum(is_used))
             for result, first, end in zip(changed, *find_rows(times, changed), strict=True):
                 joined.rows[result.key] += int(used_before[end] - used_before[first])
+
+    def _note_new_classes(
+        self, changed: Sequence[Result], present: Sequence[Result], owners: Indices, joined: Joined
+    ) -> None:
+        """The rows of such results wait for another definition."""
+        # Lines of files have no `given_s`. Their reader counts them.
+        keys = {result.key for result in changed if result.given_s and self._schema.classes}
+        counts = np.bincount(owners[owners >= 0], minlength=len(present))
+        for result, rows in zip(present, counts.tolist(), strict=True):
+            if rows and result.key in keys and is_new_class(result.values[0], self._source):
+                joined.rows[result.key] += rows
+                lack = unknown_value(result, self._schema)
+                joined.waiting[result.key] = lack._replace(rows=joined.rows[result.key])
 
     def _examples_with(self, examples: Examples, is_fresh: Flags) -> Arrival | None:
         windowing = self._schema.windowing

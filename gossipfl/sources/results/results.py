@@ -189,7 +189,8 @@ class Results:
             if not is_first and (corrected := self.timed.find(changed)):
                 self.timed.append([result.withdrawal for result in corrected.values()])
 
-    def _note(self, results: Iterable[Result], joined: Joined) -> None:
+    def _note(self, results: Sequence[Result], joined: Joined) -> None:
+        self._source.taught.note_waiting((result.key for result in results), joined.waiting)
         for result in results:
             self.rows[result.key] = joined.rows[result.key]
 
