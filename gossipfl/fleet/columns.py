@@ -119,6 +119,6 @@ def describe_stuck(finding: Finding) -> ColumnProblem:
 
 
 def describe_wait(*, withholds: bool) -> str:
-    """What an open question stops.  withholds: whether that includes predictions."""
-    effect = "neither trains nor predicts" if withholds else "does not train"
-    return f"Until you answer, it {effect}."
+    """What an open question stops.  withholds: whether that includes its answers."""
+    effect = "neither trains nor uses" if withholds else "does not train"
+    return f"Until you answer, it {effect} the shared model."
