@@ -2,7 +2,8 @@
 
 Each candidate has a prior, and is judged by a cross-validation. The result is their mean, weighted
 by both. The priors prefer the shared model, because it knows conditions that the device has not
-met, which no row of the device can show. So another candidate has to be clearly better.
+met, which no row of the device can show. So another candidate has to be clearly better. For a
+table, only rows that the shared model has not learnt can add to that preference.
 """
 
 from typing import Final, Self
@@ -172,12 +173,13 @@ def candidates_for(
         return FOR_LINEAR_VALUES if has_values else FOR_LINEAR_CLASSES
     if recipe.has_base(spec):
         candidates = FOR_TABLE_VALUES if has_values else FOR_TABLE_CLASSES
-        candidates = candidates if has_company else candidates.with_odds(ALONE_ODDS)
+        if not (has_shared and has_company):
+            candidates = candidates.with_odds(ALONE_ODDS if has_shared else 0.0)
     else:
         candidates = FOR_VALUES if has_values else FOR_CLASSES
     if not has_values and recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX:
-        candidates = attrs.evolve(candidates, mixes=candidates.mixes[:-1])
-    return candidates if has_shared else candidates.with_odds(0.0)
+        return attrs.evolve(candidates, mixes=candidates.mixes[:-1])
+    return candidates
 
 
 def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:

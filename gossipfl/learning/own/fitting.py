@@ -2,9 +2,9 @@
 
     own = a * shared model + b * lone networks + c * line + correction
 
-The correction is a ridge regression at the device's own scale (basis.py). Usually b and c are
-small. A cross-validation on stretches of the rows moves the weight to the lone networks or the line
-if the shared model clearly does not suit the device (choice.py).
+The correction is a ridge regression at the device's own scale (basis.py). A cross-validation on
+stretches of the rows chooses the factors (choice.py). Without a shared model, a is 0, and for a
+table the result is then the lone twin.
 
 The result follows from the shared model and the rows, so a simulation can build it once, at its
 end. Nothing here changes the shared model or leaves the device.
@@ -46,6 +46,8 @@ LEVEL_PENALTY: Final = 0.3  # of the regression that measures a change of the le
 CONTRADICTED: Final = 0.2
 # In the second fit, all older rows together count as this number of new ones.
 CONTRADICTED_ROWS: Final = 5
+# Multiply-adds that take as long as the lines, the robust weights and the teaching of a table.
+TABLE_OPERATIONS: Final = 150_000_000
 
 
 def fit_own(
@@ -164,7 +166,6 @@ class _Fit:
         self.temperature = 1.0
         self.uses_shared = True
         self.validated: Floats | None = None
-        self.operations = 0
         self._parts: Indices = history.parts[places]
         self._is_old = history.is_old[places]
         self.new_errors: Indices = np.zeros((~self._is_old).sum(), np.int64)
@@ -176,6 +177,7 @@ class _Fit:
         self._of_shared = shared.outputs(self.sample.features)
         self.trusts_shared = bool(self._of_shared.any())
         self._has_base = recipe.has_base(spec)
+        self.operations = TABLE_OPERATIONS if self._has_base else 0
         self._candidates = candidates_for(
             spec, recipe, has_shared=self.trusts_shared, has_company=has_company
         )
@@ -184,7 +186,7 @@ class _Fit:
         )
         self._values = self._basis.values(self.sample.features)
         if self._has_values:
-            self._weights = self._robust_weights()
+            self._weights = self._robust_weights(has_habits=recipe.table is not None)
         self._lines = [Term.sum([shared.times(0.0)])] * PARTS
         if any(mix.line for mix in self._candidates.mixes):
             self._lines = fit_lines(self.sample, self._parts, self._weights, self._is_old, recipe)
@@ -193,7 +195,8 @@ class _Fit:
             self.lone = [shared.times(0.0)] * PARTS
         elif not lone:
             lines = self._lines if self._has_values and self._has_base else ()
-            self.lone, self.operations = train_lone_networks(history, self.sample, recipe, lines)
+            self.lone, operations = train_lone_networks(history, self.sample, recipe, lines)
+            self.operations += operations
 
     def solve(self) -> Term:
         """The sum of the terms, with the mean factors of the candidates."""
@@ -228,10 +231,15 @@ class _Fit:
         is_known = is_rare & (self.sample.class_counts() > 0)
         return keep_rare(own, lone, self.sample, is_rare, is_known) if is_known.any() else own
 
-    def _robust_weights(self) -> Exact:
+    def _robust_weights(self, *, has_habits: bool) -> Exact:
         """Beside rows that the shared model knows by heart, all others would look like outliers."""
         weigh = partial(
-            robust_weights, self._values, self._wanted, weights=self._weights, is_old=self._is_old
+            robust_weights,
+            self._values,
+            self._wanted,
+            weights=self._weights,
+            is_old=self._is_old,
+            has_habits=has_habits,
         )
         weights = weigh(self._of_shared)
         if self._has_base and self.trusts_shared and (weights < self._weights).any():

@@ -69,13 +69,19 @@ def regress(
 
 
 def robust_weights(
-    values: Floats, targets: Exact, known: Exact, weights: Exact, is_old: Flags
+    values: Floats,
+    targets: Exact,
+    known: Exact,
+    weights: Exact,
+    is_old: Flags,
+    *,
+    has_habits: bool = False,
 ) -> Exact:
     """The weights for `regress`, lowered for rows whose inputs do not explain their targets.
 
-    This is iteratively reweighted least squares, for a loss with logarithmic tails. The rows are
-    in the order of time. Those that later rows confirm keep their weight.
+    This is iteratively reweighted least squares, for a loss with logarithmic tails.
     known: f64[n, targets], the answers of another model, which the regression corrects.
+    has_habits: whether rows keep their weight if later ones confirm them.
     """
     errors = targets - known
     # A model that gives a rare answer has found a reason in the inputs, even if it falls short.
@@ -87,7 +93,7 @@ def robust_weights(
         if is_old.any():
             residuals[is_old] -= np.average(residuals[is_old], 0, robust[is_old])
         excess = np.where(is_right, 0, _excess(residuals, ~is_old))
-        if robust is weights:
+        if has_habits and robust is weights:
             is_right |= _find_confirmed(values, residuals, excess > 1)
             excess[is_right] = 0
         if excess.max() <= 1:

@@ -103,6 +103,20 @@ def test_a_class_that_the_shared_model_lacks_stays_beside_those_of_others(count)
     assert judged(own, classes(300, 5, (0,))).accuracy > 0.2
 
 
+@pytest.mark.parametrize("has_company", [False, True])
+def test_without_a_shared_model_the_twin_answers(has_company):
+    rows = values(300, 0), values(30, 1)
+    own = OwnTraining(lambda: rows, Terms(recipe=TABLE))
+    nothing = np.zeros(rows[0].spec.parameters, "f4")
+    for rounds in (0, 5000):
+        own.update(nothing, Moment(rounds=rounds, has_shared=False, has_company=has_company))
+        assert own.fits == 1
+    assert judged(own.model, values(500, 2)).error < 0.3
+    assert own.is_lone
+    assert own.twin.model is own.model
+    np.testing.assert_array_equal(*own.held_outputs)
+
+
 def test_the_first_own_model_does_not_wait_and_trains_its_networks_once(monkeypatch):
     trained = []
     train = fitting.train_lone_networks
@@ -129,6 +143,6 @@ def test_lessons_that_agree_are_no_outliers_unless_later_ones_contradict_them(st
     rows.targets[changed] += 3
     nothing = np.zeros((600, 1))
     weights = robust_weights(
-        rows.features, rows.targets, nothing, np.ones(600), np.zeros(600, bool)
+        rows.features, rows.targets, nothing, np.ones(600), np.zeros(600, bool), has_habits=True
     )
     assert weights[changed[:-2]] == pytest.approx(weight, abs=0.1)

@@ -161,16 +161,3 @@ def test_the_own_model_follows_the_shared_one_before_the_next_fit_is_paid(monkey
     own.update(shared, Moment(rounds=2 * FIRST_ROUND))
     assert judged(own.model, test).error < young / 2
     assert (own.fits, own.twin) == (1, twin)
-
-
-@pytest.mark.parametrize("has_company", [False, True])
-def test_without_a_shared_model_the_twin_answers_from_the_first_round(has_company):
-    own = device(values(300, 0), values(30, 1), first_round=0)
-    now = Moment(rounds=0, has_shared=False, has_company=has_company)
-    own.update(0 * SHARED, now)
-    assert judged(own.model, values(500, 2)).error < 0.3
-    assert own.is_lone
-    assert own.twin.model is own.model
-    np.testing.assert_array_equal(*own.held_outputs)
-    own.update(0 * SHARED, attrs.evolve(now, rounds=5000))
-    assert own.fits == 1

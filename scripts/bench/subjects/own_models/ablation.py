@@ -25,6 +25,7 @@ from gossipfl.learning.own import basis, choice, fitting
 from gossipfl.learning.own.choice import Candidates
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import train_lone_networks
+from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet import keeping
 from gossipfl.learning.trainer import prior
@@ -45,9 +46,10 @@ UNLIKE_ROWS: Final = small(600, 60)
 
 
 def _candidates(change: Callable[[Candidates], Candidates]) -> Any:
-    return patch.object(
-        fitting, "candidates_for", lambda *model: change(choice.candidates_for(*model))
-    )
+    def changed(*model: Any, **cluster: bool) -> Candidates:
+        return change(choice.candidates_for(*model, **cluster))
+
+    return patch.object(fitting, "candidates_for", changed)
 
 
 def _without_lone(candidates: Candidates) -> Candidates:
@@ -79,10 +81,10 @@ def _lone_networks_once() -> Iterator[None]:
     """They take most of the time, and no part changes them."""
     known: dict[bytes, Any] = {}
 
-    def train(history: History, sample: ModelRows, recipe: Recipe) -> Any:
+    def train(history: History, sample: ModelRows, recipe: Recipe, lines: Sequence[Term]) -> Any:
         key = sample.features[:4].tobytes()
         if key not in known:
-            known[key] = train_lone_networks(history, sample, recipe)
+            known[key] = train_lone_networks(history, sample, recipe, lines)
         return known[key]
 
     with patch.object(fitting, "train_lone_networks", train):
