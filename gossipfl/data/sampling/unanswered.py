@@ -42,9 +42,12 @@ class Unanswered:
 
     def _join(self) -> Dataset:
         first = self._parts[0]
-        names = "features", "targets", "stamps"
-        joined = {name: np.concatenate([getattr(x, name) for x in self._parts]) for name in names}
-        rows = attrs.evolve(first, **joined)
+        rows = attrs.evolve(
+            first,
+            features=np.concatenate([part.features for part in self._parts]),
+            targets=np.concatenate([part.targets for part in self._parts]),
+            stamps=np.concatenate([part.stamps for part in self._parts if part.stamps is not None]),
+        )
         return rows.take(_spread(np.arange(len(rows)), _most(first)))
 
 
