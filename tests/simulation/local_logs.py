@@ -12,7 +12,7 @@ from tests.simulation.drafted import NOW_S, Drafted, Machine
 
 MODES = {"eco": -1.0, "normal": 0.0, "boost": 1.0}
 STATES = "ok", "worn", "dry"
-TESTED_ROWS = 300
+TESTED_ROWS = 1000
 
 
 @define

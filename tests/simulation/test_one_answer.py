@@ -13,6 +13,7 @@ from gossipfl.standalone.export import export_model
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted
 from tests.simulation.local_logs import Log, call, without_mode
+from tests.simulation.test_lessons import ask, only_calls, rooms, teach
 
 VALUES = Log(0, 10, rows=300, bend=1, has_modes=True, has_classes=False, has_codes=False, seed=1)
 STATES = Log(0, 10, rows=300, bend=1, has_modes=False, has_classes=True, has_codes=False, seed=1)
@@ -184,3 +185,16 @@ async def test_a_viewer_sees_a_local_class_as_unknown(autojump_clock, cluster, t
         (seen,) = [each for each in viewer.view().devices if each.name == "device"]
         assert [each.label for each in seen.predictions] == [None]
         assert "flooded" not in repr(viewer.view())
+
+
+async def test_lessons_teach_although_most_of_their_readings_are_lost(autojump_clock, cluster, rng):
+    hall = cluster.found_by("hall", target="setpoint", **only_calls(cluster, "hall"))
+    async with cluster.open():
+        await teach(hall, rooms(rng, 60, sun=3))
+        await trio.sleep(40)
+        for lesson in (later := rooms(rng, 300)):
+            lesson["value"] += 3
+            lesson["readings"] |= {"pressure": None, "sun": None}
+        await teach(hall, later)
+        await trio.sleep(100)
+        assert (await ask(hall, {"outdoor": -4}))["value"] == pytest.approx(26, abs=0.7)

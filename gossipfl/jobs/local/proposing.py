@@ -91,7 +91,7 @@ def choices_of(schema: Schema) -> Choices:
 
 
 def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposal:
-    table = own.table
+    table = _without_sparse(own.table, targets) if own.are_lessons else own.table
     choices = _for_table(choices, table)
     if own.are_lessons:
         choices = _for_lessons(choices, table, targets)
@@ -99,6 +99,15 @@ def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposa
         choices = evolve(choices, predict=choices.predict or "value")
     proposer = _TableProposer(targets, Windowing(), choices, FileFormat(labels=own.labels))
     return proposer.propose(table, lambda schema: task_of(schema).builder)
+
+
+def _without_sparse(lessons: Table, targets: Sequence[str]) -> Table:
+    """A file whose rows mostly lack most inputs is refused. Lessons go on with fewer sensors."""
+    gaps = [column.missing for column in lessons.columns if not find_name(column.name, targets)]
+    is_sparse = 2 * np.sum(gaps, axis=0) > len(gaps)
+    if 2 * np.sum(is_sparse) < len(lessons):
+        return lessons
+    return lessons.take(np.flatnonzero(~is_sparse))
 
 
 def _for_table(choices: Choices, table: Table) -> Choices:
