@@ -90,7 +90,7 @@ async def test_another_spelling_is_a_question_whose_answer_lets_the_device_teach
         assert cluster.operator.definition.number == 1
         assert np.array_equal(shared_model(a.agent).scale.mean, scale.mean)
         has_inputs = "outside" not in str(flags)
-        assert has_inputs or not b.agent.jobs[0].answering.model().has_shared
+        assert has_inputs or b.agent.jobs[0].answering.local.stands_alone
         assert has_inputs or await b.agent.predictions.for_others() is None
 
         await answer(cluster, b, flags)
