@@ -143,6 +143,7 @@ class Node:
         self._device: Device | None = None
         self._pid = 0  # of the process that runs the device
         self._rounds = 0  # when it ended
+        self._alone_s = 0.0  # when it was first seen to have a model without an admission
         self._token: trio.lowlevel.TrioToken | None = None
         self._thread: NodeThread | None = None
 
@@ -272,7 +273,8 @@ class Node:
     def wait(self, rounds: int | None = None, timeout_s: float | None = None) -> None:
         """Wait until the node has made this many rounds, or until it ends.
 
-        Rounds of earlier starts count. Only for nodes in a thread.
+        Rounds of earlier starts count. Before the admission, each interval with a model does.
+        Only for nodes in a thread.
         Raises TimeoutError, and StateError if the node ends before.
         """
         end_s = None if timeout_s is None else time.monotonic() + timeout_s
@@ -288,7 +290,12 @@ class Node:
     def _made(self) -> int:
         """Number of rounds, with those of earlier starts."""
         agent = self._agent
-        return self._rounds if agent is None else agent.mixer.replica.rounds
+        if agent is None:
+            return self._rounds
+        if agent.context.has_cluster or agent.predictions.lone_manifest is None:
+            return agent.mixer.replica.rounds
+        self._alone_s = self._alone_s or time.monotonic()
+        return 1 + int((time.monotonic() - self._alone_s) / self._config.usual_interval_s)
 
     def put(self, readings: Mapping[str, Any], *, units: Mapping[str, str] | None = None) -> None:
         """Hand readings to a node with `data="python://"`, as in `put({"air": 3.1})`.

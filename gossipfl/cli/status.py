@@ -296,6 +296,8 @@ def _details(status: NodeStatus) -> Lines:
 
 def _export(job: JobStatus) -> Lines:
     """What `gossipfl export` writes, if that is more than the shared model."""
+    if job.own_model_bytes and job.learns_alone:
+        return [("export", f"would write that model, {job.own_model_bytes:,} bytes")]
     if job.own_model_bytes:
         text = f"would write the model as fine-tuned on this device, {job.own_model_bytes:,} bytes"
         return [("export", f"{text}; with --shared, the cluster's")]
@@ -309,7 +311,10 @@ def _learning(status: NodeStatus, watched: MachinesStatus) -> Lines:
     if status.job.state in ("coordinating", "starting"):
         return []
     if status.job.state == "recording":
-        return [("next", text)] if status.definition and (text := status.definition.next) else []
+        lines = [("next", text)] if status.definition and (text := status.definition.next) else []
+        if status.job.learns_alone:
+            lines.append(("quality", describe_quality(status.job, status.errors)))
+        return lines
     if status.job.is_held:
         return [("training", "pauses while its problem lasts")]
     if status.job.state == "waiting" or (status.job.group and status.job.readings == 0):
@@ -452,6 +457,8 @@ def _state(status: NodeStatus) -> str:
         return "starting: it reads its recording and loads its model. Limits are watched already"
     if status.job.state == "recording":
         doing = "waiting for a model" if "seed" in status.roles else "recording"
+        if status.job.learns_alone:
+            return f"learning alone, up {describe_duration(status.uptime_s)}"
         return f"{doing} for {describe_duration(status.uptime_s)}"
     led = {"central": ", coordinated by a seed", "alone": ", alone"}.get(status.mode, "")
     course = status.course

@@ -59,6 +59,7 @@ class JobStatus:
     unknown_classes: dict[str, int] = Factory(dict)
     trouble: str | None = None
     gain: Gain | None = None
+    learns_alone: bool = False  # a local model answers, and the job has no shared one
     own_model_bytes: int | None = None  # of its weights, if exports have that model
     has_tables: bool = False  # whether exports have more than weights and scales
     description: str = ""  # `model` in plain words

@@ -18,11 +18,11 @@ from gossipfl.tasks.registry import task_of
 
 # A device cannot know whether a definition exists until it has reached a member.
 AWAITS: Final = (
-    "It records, and gets the columns from its neighbours. If the cluster has none yet, the "
-    "operator confirms them with `gossipfl cluster define`."
+    "It records, and gets the shared model from its neighbours. If the cluster has none yet, the "
+    "operator defines it with `gossipfl cluster define`."
 )
 AWAITS_FIRST: Final = (
-    "It gets the columns from the cluster's first device, whose `gossipfl status` says when."
+    "It gets the shared model from the cluster's first device, whose `gossipfl status` says when."
 )
 CONSENT: Final = (
     "Only this device's owner can accept less protection: {how}, or let the operator restore it"

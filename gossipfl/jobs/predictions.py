@@ -142,6 +142,12 @@ class Predictions:
         return {KEPT: former.encode()} if has_same_classes else {}
 
     @property
+    def lone_manifest(self) -> Manifest | None:
+        """That of the model that answers while the job has none of its cluster."""
+        fixed = None if self._context.job.has_model else self._answering.fixed
+        return fixed.base.manifest if fixed is not None and fixed.is_local else None
+
+    @property
     def shown_targets(self) -> Targets | None:
         """Those of the cluster's definition, to which a local class is unknown."""
         return self._context.job.task.targets

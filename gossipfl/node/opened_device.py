@@ -84,7 +84,7 @@ if TYPE_CHECKING:
     from gossipfl.sources.live.recorder import Recorder
 
 FIRST = "To make one, give --data with --target COLUMN or --anomalies."
-AWAITS_ADMISSION = "It gets the columns from its cluster, once it is admitted."
+AWAITS_ADMISSION = "It gets the shared model from its cluster, once it is admitted."
 FOLDERS = "If the folders in --data are the classes, the target is --target folder1."
 INVITED = (
     "To join one, add --join INVITATION, which `gossipfl cluster invite{role}` prints on its first "

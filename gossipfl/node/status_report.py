@@ -3,6 +3,7 @@
 import math
 import time
 from collections.abc import Sequence
+from typing import Final
 
 import trio
 from attrs import evolve
@@ -35,6 +36,8 @@ from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.report import report_machines
 from gossipfl.protocol.wire.releases import MODEL, SETTINGS
 from gossipfl.tasks.registry import task_name
+
+LONE_MODEL: Final = "its own, from the rows of this device alone"
 
 
 def report_status(
@@ -191,10 +194,11 @@ def _job(job: RunningJob) -> JobStatus:
     of_rows = progress if local is None else local.progress
     manifest = job.answering.rows_manifest
     exports_own = not context.agreement.promises_privacy
+    is_alone = job.predictions.lone_manifest is not None
     return JobStatus(
         manifest=context.agreement.id.hex(),
         model=context.agreement.summary(),
-        description=_describe_model(context),
+        description=LONE_MODEL if is_alone else _describe_model(context),
         learns=_describe_aim(manifest.schema) if manifest else "",
         state=progress.state,
         rounds=model.rounds,
@@ -217,7 +221,8 @@ def _job(job: RunningJob) -> JobStatus:
         is_held=not model.training.inputs.teaches and context.concerns.holds,
         unknown_classes=dict(context.unknown_classes),
         trouble=progress.trouble,
-        gain=progress.gain,
+        gain=None if is_alone else progress.gain,
+        learns_alone=is_alone,
         own_model_bytes=progress.own.vector.nbytes if progress.own and exports_own else None,
         has_tables=context.job.task.is_continuous,
     )

@@ -60,6 +60,7 @@ def test_start_waits_while_the_node_works_and_stop_ends_that(tmp_path, first):
         try:
             until(lambda: any(each["event"] == "join.awaited" for each in events))
             teach(node, 40)
+            node.wait(1, DEADLINE_S)
             until(lambda: node.ask(COLD)["value"] == pytest.approx(23, abs=0.3))
             for own in (node, gossipfl.Node(tmp_path / "pi")):
                 assert own.model().ask(COLD)["value"] == pytest.approx(23, abs=0.3)

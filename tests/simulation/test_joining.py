@@ -9,6 +9,7 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.common.addresses import parse_data
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import build_config
 from gossipfl.errors import ConfigError, GossipFLError, Unreachable, Untrusted
@@ -171,9 +172,8 @@ async def test_an_alarm_and_the_entities_go_on_under_the_admitted_name(
     autojump_clock, site, broker, monkeypatch
 ):
     monkeypatch.setattr(time, "time", lambda: NOW_S + autojump_clock.current_time())
-    pi = site.newcomer(data="python://", row_s=5.0, alarm=["air > 8"], mqtt="localhost")
-    data, inbox = with_inbox(pi.config.data)
-    pi.config = evolve(pi.config, data=data)
+    data, inbox = with_inbox(parse_data("python://"))
+    pi = site.newcomer(data=data, row_s=5.0, alarm=["air > 8"], mqtt="localhost")
 
     async def measure(air, seconds):
         for _ in range(seconds):
@@ -196,6 +196,44 @@ async def test_an_alarm_and_the_entities_go_on_under_the_admitted_name(
         assert not provisional & broker.stored().keys()
     assert (len(pi.found("alarm.began")), len(pi.found("alarm.ended"))) == (1, 1)
     assert (broker.sessions, pi.found("mqtt.lost"), pi.found("clock.ahead")) == (2, [], [])
+
+
+@pytest.mark.parametrize(
+    ("rule", "low", "high"),
+    [("level > 5", 2, 8), ("full", "empty", "full")],
+    ids=["value", "class"],
+)
+async def test_an_alarm_on_predictions_needs_no_cluster(
+    autojump_clock, site, rng, monkeypatch, broker, rule, low, high
+):
+    monkeypatch.setattr(time, "time", lambda: NOW_S + autojump_clock.current_time())
+    data, inbox = with_inbox(parse_data("python://"))
+    pi = site.newcomer(data=data, target="level", row_s=30.0, alarm=[rule], mqtt="localhost")
+    pressures = rng.uniform(0, 10, 60).tolist()
+    invitation = site.invite()
+
+    async def measure(pressure, minutes):
+        for _ in range(2 * minutes):
+            inbox.put({"pressure": pressure + rng.normal(0, 0.1)}, {})
+            await trio.sleep(30)
+
+    async with site.open():
+        async with site.joining(pi, invitation):
+            values = [high if pressure > 5 else low for pressure in pressures]
+            lessons = zip(values, pressures, strict=True)
+            await teach(pi, [{"value": y, "readings": {"pressure": x}} for y, x in lessons])
+            await measure(1, 4)
+            assert not pi.found("alarm.began")
+            await measure(9, 4)
+            assert pi.status()["machines"][0]["rules"][rule] == ["prediction"]
+            assert pi.found("alarm.began")
+            assert broker.sent_to("/state")[-1]["predictions"][0]["target"] == "level"
+            assert pi.status()["learns_alone"]
+        async with site.joining(pi, invitation):
+            await measure(9, 2)
+            assert not pi.found("alarm.ended")
+            await measure(1, 8)
+    assert (len(pi.found("alarm.began")), len(pi.found("alarm.ended"))) == (1, 1)
 
 
 async def test_a_command_works_until_its_patience_ends(autojump_clock, site, rng):

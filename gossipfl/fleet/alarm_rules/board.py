@@ -79,6 +79,10 @@ class Change:
     stated_s: float | None = None
 
 
+# The place of a part from `Board.use_local`. A rule has at most two others.
+LOCAL: Final = 2
+
+
 class Board:
     """The state of each rule at each device.
 
@@ -97,6 +101,15 @@ class Board:
         self.texts = tuple(rule.text for rule in rules)
         self._places = {part: place for rule in rules for place, part in enumerate(rule.parts)}
         self.parts = tuple(self._places)
+        return self._drop_unruled()
+
+    def use_local(self, parts: Sequence[Rule]) -> list[Change]:
+        """Replace the further parts for a model of the device alone. They are not among `parts`.
+
+        Returns the end of alarms that have none any more.
+        """
+        self._places = {part: place for part, place in self._places.items() if place != LOCAL}
+        self._places |= dict.fromkeys(parts, LOCAL)
         return self._drop_unruled()
 
     def look(
@@ -197,7 +210,7 @@ class Board:
 
     def fading(self, device: str) -> set[str]:
         """The texts of the alarms that are on, although their condition has ceased to hold."""
-        states = ((rule.text, self.state(device, rule)) for rule in self.parts)
+        states = ((rule.text, self.state(device, rule)) for rule in self._places)
         found = [(text, state.applies) for text, state in states if state and state.is_on]
         return {text for text, _ in found} - {text for text, applies in found if applies}
 
@@ -226,7 +239,7 @@ class Board:
 
     def _shown(self, device: str, text: str) -> State | None:
         """The state of a part that is on."""
-        found = (self._states.get((device, text, place)) for place in (1, 0))
+        found = (self._states.get((device, text, place)) for place in (1, 0, LOCAL))
         return next((each for each in found if each and each.is_on and each.is_primed), None)
 
     def of(self, device: str) -> tuple[Alarm, ...]:

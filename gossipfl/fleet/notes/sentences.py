@@ -101,7 +101,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "It keeps recording.",
         solved_by=("definition.made",),
     ),
-    "definition.awaited": Sentence("This device has no model yet.", "{advice}"),
+    "definition.awaited": Sentence("There is no shared model yet.", "{advice}"),
     "definition.adopted": Sentence(
         "This device received definition {number} of the cluster's columns and model.",
         about=("number",),
@@ -456,7 +456,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "The alarm “{rule}” is on while {column} is {watched}. That is {present} now.",
         about=("rule",),
     ),
-    "alarm.waiting": Sentence("The alarm “{rule}” waits for the cluster's model.", about=("rule",)),
+    "alarm.waiting": Sentence("The alarm “{rule}” waits for a model.", about=("rule",)),
     "alarm.untaught": Sentence(
         "The alarm “{rule}” is no class and no column, so it waits for a fault with this word.",
         about=("rule",),

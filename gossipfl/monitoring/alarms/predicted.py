@@ -2,12 +2,16 @@
 
 import math
 from collections.abc import Sequence
+from contextlib import suppress
 
 from attrs import evolve
 
+from gossipfl.data.schema import Schema
+from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.board import Board, Change
-from gossipfl.fleet.alarm_rules.language import Rule
+from gossipfl.fleet.alarm_rules.language import Rule, parse_rule
 from gossipfl.fleet.alarm_rules.rows import Judged
+from gossipfl.fleet.alarm_rules.subjects import subjects_of
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.tasks.live.predictions import NewestRow
@@ -15,12 +19,18 @@ from gossipfl.tasks.teaching.labels import Fault
 
 
 class Predicted:
-    """Each rule belongs to the first job that predicts its subject."""
+    """Each rule belongs to the first job that predicts its subject.
+
+    lone: the parts for a local model, while the cluster has none.
+    """
 
     def __init__(self, name: str, board: Board, jobs: Sequence[Predictions]) -> None:
         """name: of the machine."""
         self._name, self._board = name, board
         self._rules: dict[Predictions, list[Rule]] = {}
+        self._first = next(iter(jobs), None)
+        self._lone_schema: Schema | None = None
+        self.lone: list[Rule] = []
         self._unusual = {}
         for part in board.parts:
             if part.is_unusual:
@@ -31,6 +41,26 @@ class Predicted:
             found = (job for job in jobs if _place(job, rule) is not None)
             if (job := next(found, None)) is not None:
                 self._rules.setdefault(job, []).append(rule)
+        self._follow_lone()
+
+    def _follow_lone(self) -> list[Change]:
+        """Find the rules about the target of a local model, which can come and change any time."""
+        job = self._first
+        manifest = None if job is None else job.lone_manifest
+        if job is None or manifest is None or manifest.schema == self._lone_schema:
+            return []
+        self._lone_schema = manifest.schema
+        subjects = subjects_of(manifest)
+        self.lone = []
+        for text in self._board.texts:
+            with suppress(ConfigError):  # it is about something else
+                rule = parse_rule(text, subjects)
+                if rule.is_predicted and not rule.within_s:
+                    self.lone.append(rule)
+        self._rules.pop(job, None)
+        if self.lone:
+            self._rules[job] = self.lone
+        return self._board.use_local([rule for rule in self.lone if rule not in self._board.parts])
 
     @property
     def early(self) -> list[str]:
@@ -49,8 +79,12 @@ class Predicted:
         """Seconds in which only new rows are likely to change a verdict."""
         return min((job.calm_s for job in self._rules), default=math.inf)
 
-    async def read(self) -> None:
-        """Let the models predict the new rows. An untrained one would raise false alarms."""
+    async def read(self) -> list[Change]:
+        """Let the models predict the new rows. An untrained one would raise false alarms.
+
+        Returns the end of alarms whose class a local model has lost.
+        """
+        ended = self._follow_lone()
         for job, rules in self._rules.items():
             if job.rounds >= USEFUL_ROUNDS and not job.backlog.is_open:
                 states = [self._board.state(self._name, rule) for rule in rules]
@@ -60,6 +94,7 @@ class Predicted:
                 job.renew()
             if job.backlog.is_open:
                 await job.newest()
+        return ended
 
     def look(self, fault: Fault | None, now_s: float, wall_s: float) -> list[Change]:
         """Judge what `read` has found.  now_s, wall_s: see `Board.see`."""
@@ -89,6 +124,7 @@ class Predicted:
         changes = list[Change]()
         if not batches or targets is None:
             return changes
+        rules = [rule for rule in rules if _place(job, rule) is not None]  # of a newer local model
         while batches:
             times, codes = batches.popleft()
             for rule in rules:

@@ -88,6 +88,7 @@ class Alarms:
         for rule in self._board.parts:
             if rule.doubt:
                 context.observer.emit("data.warning", warning=f"alarm {rule.text!r}: {rule.doubt}")
+        self._predicted = Predicted(context.name, self._board, predictions)  # it can add parts
         self._reporter = Reporter(context, self._board, outlets, title=context.title)
         self._watching = Watching(context, self._board.texts, unsuited)
         self._readings = _open_readings(context, self._board, early, self._watching)
@@ -100,7 +101,6 @@ class Alarms:
         self._beyond.look(self.desk.windows)
         self._note_beyond()
         self._changed = trio.Event()
-        self._predicted = Predicted(context.name, self._board, predictions)
         self._foresight = Foresight(context, self._board, predictions)
         self._interval_s = min(INTERVAL_S, context.config.folder_interval_s)
         self._brief: dict[str, tuple[float, Alarm]] = {}
@@ -129,6 +129,8 @@ class Alarms:
             kinds: list[str] = [*rule.watched]
             if has_sensors and "reading" in kinds and not sensors.get(rule.text):
                 kinds.remove("reading")
+            if any(part.text == rule.text for part in self._predicted.lone):
+                kinds = [*(kind for kind in kinds if kind == "reading"), "prediction"]
             if rule.text in untrained and "prediction" in kinds and len(kinds) > 1:
                 kinds.remove("prediction")
             watched[rule.text] = kinds
@@ -185,6 +187,7 @@ class Alarms:
         known = {*map(key_of, self.words)}
         limits = self._context.progress.limits
         words = (rule for rule in self._board.parts if rule.is_word and not limits.get(rule.text))
+        known |= {key_of(rule.label) for rule in self._predicted.lone}
         return tuple(rule.text for rule in words if key_of(rule.label) not in known)
 
     def note_fault(self, fault: Fault | None) -> None:
@@ -280,12 +283,11 @@ class Alarms:
     async def _look(self) -> bool:
         """Returns whether anything has changed."""
         context = self._context
-        await self._predicted.read()
+        changes = await self._predicted.read()
         now_s = trio.current_time()
         wall_s = context.environment.wall_clock()
-        changes = []
         if isinstance(self._readings, Readings):
-            changes = await self._readings.look(now_s, wall_s)
+            changes += await self._readings.look(now_s, wall_s)
         self._is_fault_new = trio.Event()
         changes += self._predicted.look(self._fault, now_s, wall_s)
         changes += self._board.look(context.name, None, now_s)  # notices that no rows come

@@ -158,7 +158,8 @@ class ShownNode:
             for job in self._agent.jobs[1:]:
                 further = evolve(topics, task=job.context.task)
                 more |= further_entities(further, job.context.job.task)
-            is_undefined = machine.context.is_drafted and not machine.context.manifests
+            has_model = machine.context.manifests or machine.predictions[0].task.targets
+            is_undefined = machine.context.is_drafted and not has_model
             task = _Undefined() if is_undefined else machine.predictions[0].task
             rules = machine.alarms.rules if machine.alarms else ()
             removed = former.get(topics.discovery)
@@ -178,8 +179,9 @@ class ShownNode:
         is_silent = any(each.source is Silent.ROWS for each in view.silences)
         for job in self._agent.jobs:
             topics = evolve(self._topics(machine), task=job.context.task)
-            task = job.context.job.task
             newest = await job.machines[machine.name].newest()
+            has_model = job.context.job.has_model
+            task = job.context.job.task if has_model else job.machines[machine.name].task
             predictions, row_s = (
                 ((), None) if newest is None else (newest.predictions, newest.row_s)
             )

@@ -4,6 +4,7 @@ import os
 import shlex
 from pathlib import Path
 
+from gossipfl.runtime.state.home import UNADMITTED, is_locked
 from gossipfl.runtime.state.settings_file import find_settings_file
 
 
@@ -25,6 +26,8 @@ def describe_waiting(state: Path, program: str = "node") -> str:
     """A clause for a device with a key and no admission, or "". Joining takes no lock."""
     if not os.path.exists(state / "device.key") or os.path.exists(state / "admission.join"):
         return ""
+    if os.path.exists(state / UNADMITTED) and not is_locked(state):
+        return "this device is not admitted yet: start it again with --join"
     return (
         "this device is not admitted yet. If it was started with --join, it may be waiting for "
         f"the inviting device. Its log says why: see `journalctl --user-unit gossipfl-{program}` "
