@@ -90,8 +90,8 @@ NO_READINGS: Final = _troubled(
 )
 RECORDING: Final = State(
     Condition.WAITING,
-    advice="It has no shared model yet. The cluster's first device defines one by itself, or "
-    "else the operator with `gossipfl cluster define`.",
+    advice="It records, and has no shared model yet. The cluster's first device defines one by "
+    "itself, or else the operator with `gossipfl cluster define`.",
 )
 UNFIT: Final = _troubled(
     "It cannot use the cluster's model and columns, so it does not learn.",

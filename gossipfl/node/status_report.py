@@ -221,7 +221,7 @@ def _job(job: RunningJob) -> JobStatus:
         is_held=not model.training.inputs.teaches and context.concerns.holds,
         unknown_classes=dict(context.unknown_classes),
         trouble=progress.trouble,
-        gain=None if is_alone else progress.gain,
+        gain=progress.gain,
         learns_alone=is_alone,
         own_model_bytes=progress.own.vector.nbytes if progress.own and exports_own else None,
         has_tables=context.job.task.is_continuous,

@@ -259,6 +259,9 @@ class RowExaminer:
     @property
     def has_rival(self) -> bool:
         """Whether `report` has a gain to show."""
+        definitions = self._context.definitions
+        if definitions is not None and definitions.draft and definitions.newest is None:
+            return False  # there is no shared model
         has_compared = self._figures is not None and bool(self._figures.gain.rows)
         return has_compared or self._own.twin is not None
 

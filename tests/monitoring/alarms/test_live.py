@@ -423,6 +423,7 @@ async def test_the_page_has_the_sensors_and_no_password(node, autojump_clock, tm
             unknown_classes={},
             class_command="",
             definitions=None,
+            joining=None,
             job=SimpleNamespace(recorder=node.recorder, task=SimpleNamespace(targets=None)),
         )
         machine = SimpleNamespace(
