@@ -25,7 +25,7 @@ def start(run, monkeypatch):
     started = []
     Path("rows.csv").touch()
 
-    def run_device(settings, join, events, on_open=None):
+    def run_device(settings, join, events, on_open=None, after_join=None):
         Home(settings.state)
         started.append(settings)
         if on_open:

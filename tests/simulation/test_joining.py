@@ -267,6 +267,21 @@ async def test_a_late_refusal_ends_a_command_and_is_a_problem_of_a_service(
             assert not problems(pi)
 
 
+async def test_a_refusal_ends_only_a_service_that_has_never_run(autojump_clock, site):
+    pi = site.newcomer(target="setpoint")
+    invitation = site.invite()
+    site.book.withdraw(1)
+    async with site.open():
+        site.start(site.hall)
+        await trio.sleep(1)
+        async with site.joining(pi, invitation):
+            assert [*map(type, site.errors)] == [Untrusted]
+        async with site.joining(pi, site.folder / "missing"):
+            pass
+        async with site.joining(pi, invitation):
+            await until(lambda: "withdrawn" in problems(pi), within_s=10)
+
+
 async def test_a_service_waits_for_its_file(autojump_clock, site):
     pi = site.newcomer(target="setpoint")
     file = site.folder / "invitation"

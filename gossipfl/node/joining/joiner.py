@@ -54,7 +54,8 @@ class Joiner:
             try:
                 await join.ask(self.say)
             except (Unreachable, Untrusted):
-                if self.goes_on:  # the next attempt shows the refusal as a problem
+                # A device that has worked goes on. Its next attempt shows the refusal as a problem.
+                if self.goes_on and (home.unadmitted.exists() or home.admission.exists()):
                     return False
                 raise
         if attempt.cancelled_caught:
