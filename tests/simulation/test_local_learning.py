@@ -9,7 +9,7 @@ from tests.simulation.local_logs import CLUSTERS, Log, call, first_answer_s
 
 LEARNING_S = 240
 # Links and statistics take seconds, and so does the random pause before a first round.
-LATER_S = 10
+LATER_S = 8
 ERROR_RATIO_MAX = 1.25
 # Of wrong classes. With fewer, a few rows would decide the ratio.
 WRONG_SHARE_MIN = 0.08

@@ -37,6 +37,8 @@ SLOWING_EVALUATION_S: Final = 5.0
 ALONE_S = 1.5
 UNLINKED_S = 5.0
 SETTLE_MAX_S: Final = 30.0
+# The first answer of a new node needs its first round, however long the interval is.
+FIRST_PAUSE_MAX_S: Final = 5.0
 # The pause of --stop-after.
 STALE: Final = Pause(
     "the model no longer improves", "it improves again or there are new validation rows"
@@ -80,6 +82,7 @@ class Rounds:
         if not self._why_fixed:
             self._pace = LearningPace(context, peers, model, self._fallback)
         self._asked: Neighbour | None = None
+        self._pause_max_s = math.inf if self._rounds_done() else FIRST_PAUSE_MAX_S
         self._is_stale = False
         self._rates = RateControl(self._learner, context.agreement.initial)
         self._evaluated_s = -EVALUATION_INTERVAL_S
@@ -207,7 +210,9 @@ class Rounds:
         return self._random_pause_s(interval_s)
 
     def _random_pause_s(self, mean_s: float) -> float:
-        return float(self._rng.exponential(mean_s))
+        pause_s = min(float(self._rng.exponential(mean_s)), self._pause_max_s)
+        self._pause_max_s = math.inf
+        return pause_s
 
     def _is_silent(self, neighbour: Neighbour) -> bool:
         """Whether the neighbour would soon be probed. An exchange replaces the probe."""
