@@ -29,7 +29,7 @@ from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
-from gossipfl.learning.own.unmet.credible import is_credible
+from gossipfl.learning.own.unmet.credible import explains, is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.unmet.rare import find_rare, keep_rare, raise_small_classes
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -200,9 +200,9 @@ class _Fit:
 
     def solve(self) -> Term:
         """The sum of the terms, with the mean factors of the candidates."""
-        has_table_classes = self._has_base and self.sample.spec.loss == "cross-entropy"
+        loss = self.sample.spec.loss
         outputs = self._cross_validate()
-        if self.trusts_shared and has_table_classes:
+        if self.trusts_shared and self._has_base and loss != "binary":
             outputs = self._drop_if_incredible(outputs)
         probabilities = self._weigh(outputs)
         reliance = self._candidates.reliance(probabilities)
@@ -223,7 +223,7 @@ class _Fit:
         of_shared, of_lone, of_line, _ = probabilities.sum(0) @ self._candidates.factors
         terms = self._shared.times(of_shared), lone.times(of_lone), line.times(of_line)
         own = Term.sum([*terms, correction.plus(offsets)])
-        return self._with_rare(own, lone) if has_table_classes else own
+        return self._with_rare(own, lone) if self._has_base and loss == "cross-entropy" else own
 
     def _with_rare(self, own: Term, lone: Term) -> Term:
         """A correction outvotes a rare class. The lone networks decide, until a teacher does."""
@@ -266,10 +266,14 @@ class _Fit:
     def _drop_if_incredible(self, outputs: Exact) -> Exact:
         """The result of `_cross_validate` for the candidates that remain."""
         of_lone = outputs[:, self._candidates.factors[:, 0] == 0]
-        is_rare = find_rare(self.sample.spec, self.sample.targets)
-        if is_credible(self._shared, of_lone[0, 0], self.sample, is_rare):
+        if self._has_values:
+            # It can still teach, because rows in calm conditions cannot judge it.
+            is_kept = explains(self._of_shared, of_lone.mean((0, 1)), self.sample)
+        else:
+            is_kept = is_credible(self._shared, of_lone[0, 0], self.sample)
+            self.trusts_shared = is_kept
+        if is_kept:
             return outputs
-        self.trusts_shared = False
         self._candidates = self._candidates.with_odds(0.0)
         return of_lone
 

@@ -88,6 +88,19 @@ def test_a_shared_model_that_knows_nothing_teaches_no_class(size):
         assert judged(own, test).accuracy > judged(alone, test).accuracy - 0.02
 
 
+@pytest.mark.parametrize("size", [0.1, 1, 10])
+def test_a_shared_model_that_knows_nothing_teaches_no_value(size):
+    rows = values(30, 0, straight, 0.5)
+    far = devices.values(200, 1, lambda x: np.abs(x[:, 0]))
+    far.features[:, 5] += 12
+    drawn = table(far)
+    alone = fit_twin(History(rows), TABLE).model
+    for seed in range(4):
+        own = own_model(rows, size * rows.spec.initial(seed), drawn=drawn)
+        assert own.outputs(drawn) == pytest.approx(alone.outputs(drawn), abs=0.01)
+        assert not own.uses_shared
+
+
 @pytest.mark.parametrize("count", [5, 150], ids=["rare", "usual"])
 def test_a_class_that_the_shared_model_lacks_stays_beside_those_of_others(count):
     spec = classes(1, 0).spec

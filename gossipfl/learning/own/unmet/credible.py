@@ -1,4 +1,4 @@
-"""Finds what a teacher knows about classes. An untrained or noisy one must teach nothing."""
+"""Finds what a teacher knows. An untrained or noisy one must teach nothing."""
 
 from typing import Final
 
@@ -6,22 +6,26 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags
 from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.unmet.rare import find_rare
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # A teacher needs this share of the lead over chance that the device has alone.
 SKILL_SHARE: Final = 0.6
+# For values, it needs this share of the variance that the device explains, or of the drawn one.
+EXPLAINED_SHARE: Final = 0.5
 # It knows a class if the median drawn row looks more like that than this share of the own rows.
 APART_SHARE: Final = 0.75
 # Weights that differ by less than this share of the largest one differ only by rounding.
 ROUNDING: Final = 1e-5
 
 
-def is_credible(teacher: Term, alone: Exact, sample: ModelRows, is_rare: Flags) -> bool:
+def is_credible(teacher: Term, alone: Exact, sample: ModelRows) -> bool:
     """Whether a teacher tells the usual classes of a device apart, as far as they can be.
 
     alone: f64[n, classes], the outputs of a cross-validation without the teacher.
     """
     has_class = _find_present(teacher)
+    is_rare = find_rare(sample.spec, sample.targets)
     classes = sample.targets[:, 0].astype(np.int64)
     counts = np.bincount(classes, minlength=len(is_rare))
     is_judged = has_class & ~is_rare & (counts > 0)
@@ -34,6 +38,27 @@ def is_credible(teacher: Term, alone: Exact, sample: ModelRows, is_rare: Flags) 
         return float((hits[is_judged] / counts[is_judged]).mean() - 1 / is_judged.sum())
 
     return skill(teacher.outputs(sample.features)) >= SKILL_SHARE * skill(alone)
+
+
+def explains(of_teacher: Exact, alone: Exact, sample: ModelRows) -> bool:
+    """Whether a teacher explains some of the values that a device can explain alone.
+
+    of_teacher, alone: f64[n, values], the second as in `is_credible`. Levels do not count.
+    """
+    variance = sample.targets.var(0, dtype=np.float64).sum()
+    by_teacher = variance - (of_teacher - sample.targets).var(0).sum()
+    by_device = variance - np.square(alone - sample.targets).mean(0).sum()
+    return bool(by_teacher >= EXPLAINED_SHARE * by_device)
+
+
+def knows_values(teacher: Term, sample: ModelRows, drawn: ModelRows) -> bool:
+    """Whether a teacher explains how drawn values differ from each other, or from the own ones."""
+    errors = teacher.outputs(drawn.features) - drawn.targets
+    level = (teacher.outputs(sample.features) - sample.targets).mean(0)
+    changes = drawn.targets - sample.targets.mean(0)
+    left = 1 - EXPLAINED_SHARE
+    knows_curve = errors.var(0).sum() <= left * changes.var(0).sum()
+    return bool(knows_curve or np.square(errors - level).sum() <= left * np.square(changes).sum())
 
 
 def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rare: Flags) -> Flags:

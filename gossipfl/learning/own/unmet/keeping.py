@@ -15,7 +15,7 @@ from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.classes import keep_classes
-from gossipfl.learning.own.unmet.credible import find_known
+from gossipfl.learning.own.unmet.credible import find_known, knows_values
 from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, quantiles_of
 from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
@@ -135,6 +135,8 @@ class _Pupil:
         asked = _some(drawn) if drawn else sample.take(slice(0))
         if sample.spec.loss in VALUE_LOSSES:
             between = None if self.table is None else draw_between(sample.features, self.table)
+            if self.table is not None and asked and not knows_values(teacher, sample, asked):
+                return own
             return keep_values(
                 own, teacher, sample, asked, probes, can_bend=self.can_bend, between=between
             )

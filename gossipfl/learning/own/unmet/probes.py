@@ -43,7 +43,7 @@ def draw_probes(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
 def draw_between(own: Floats, table: Pieces) -> Floats:
     """f32[n - 1, inputs]: the middles of the successive rows f32[n, inputs]."""
     readings = own[:, : len(table.knots)]
-    return table.transform((readings[1:] + readings[:-1]) / 2)
+    return table.transform((readings[1:] + readings[:-1]) / np.float32(2))
 
 
 def are_apart(drawn: Floats, own: Floats) -> Flags:
