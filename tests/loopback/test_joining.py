@@ -72,6 +72,21 @@ def test_start_waits_while_the_node_works_and_stop_ends_that(tmp_path, first):
     assert stored.ask(COLD)["value"] == pytest.approx(23, abs=0.3)
 
 
+def test_a_command_becomes_a_member_and_only_then_saves_its_flags(tmp_path, first):
+    inviter, invitation = first
+    pi = Computer(tmp_path / "pi")
+    state = pi.home / ".gossipfl/node"
+    with pi.serving("node", "--join", invitation, "--target", "setpoint", "--save") as wait:
+        wait("join.awaited")
+        node = gossipfl.Node(state)
+        teach(node, 20)
+        assert not (state / "saved.toml").exists()
+        with inviter:
+            wait("node.ready")
+        assert (state / "saved.toml").exists()
+        until(lambda: node.ask(COLD)["value"] == pytest.approx(23, abs=0.3))
+
+
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGINT, 130), (signal.SIGTERM, -15)])
 def test_a_waiting_command_serves_its_page_and_ends_as_one_that_has_not_joined(
     tmp_path, first, number, status

@@ -33,16 +33,16 @@ class Band:
         self.machine = make(name, data=data, row_s=ROW_S, interval_s=10.0, **settings)
         self._rng = rng
 
-    async def wear(self, activity, value=None):
-        """Record 30 rows, and name them. Returns the request."""
+    async def wear(self, activity, value=None, rows=30):
+        """Record rows, and name them. Returns the request."""
         since_s = time.time()
-        for _ in range(30):
+        for _ in range(rows):
             pulse, motion = self._rng.normal((PULSES.get(activity, RUN), 3), 2)
             self._inbox.put({"pulse": pulse, "motion": motion}, {})
             await trio.sleep(ROW_S)
         stretch = {"since": since_s + 2 * ROW_S, "until": time.time() - 2 * ROW_S}
         reply = await call(self.machine, "learn", {"value": value or activity, **stretch})
-        assert 25 <= reply.get("rows", 0) <= 27, reply
+        assert rows - 5 <= reply.get("rows", 0) <= rows - 3, reply
         return stretch
 
     async def answers(self, key="class"):
@@ -73,6 +73,18 @@ async def test_a_first_device_defines_its_model_from_them(autojump_clock, cluste
         for activity in PULSES:
             await band.wear(activity)
         assert band.machine.found("definition.impossible")[told:] == []
+
+
+async def test_a_protected_first_device_answers_before_it_has_the_rows_for_a_shared_model(
+    autojump_clock, cluster, rng
+):
+    band = Band(cluster.found_by, "a", rng, target="activity", secure_aggregation=True)
+    async with cluster.open():
+        await band.wear("rest")
+        await band.wear("walk", rows=20)
+        await trio.sleep(2 * ROW_S)
+        assert await band.answers() == ["rest", "walk"]
+        assert "The shared model waits" in band.machine.status()["definition"]["next"]
 
 
 async def test_their_numbers_are_values(autojump_clock, cluster, rng):

@@ -226,6 +226,8 @@ class Definer:
         tracks = (track for each in recorders for track in each.listener.table)
         has_readings = any(each.in_rows and each.at_s is not None for each in tracks)
         definitions.waiting = RECORDS if has_readings else describe_wait(found)
+        if device.agent is not None and device.agent.predictions.lone_manifest is not None:
+            definitions.waiting = _describe_shared_wait(found)
         definitions.waiting += self._advise_selection(device, found)
         # A late sensor only costs another definition, so the first one does not wait for it.
         if any(newest is not None or not each.is_advice for each in found.waits):
@@ -362,6 +364,13 @@ def _awaits_owner(device: Device, tasks: Sequence[Task]) -> bool:
 def _warn_of_published(device: Device, tasks: Sequence[Task]) -> None:
     for sentence in describe_published(tasks):
         device.observer.emit("data.warning", warning=sentence)
+
+
+def _describe_shared_wait(found: Proposal) -> str:
+    """For a device that answers with its local model already."""
+    reasons = (each.reason for each in found.waits if not each.is_advice)
+    reason = next(reasons, found.problem)
+    return f"The shared model waits: {reason}." if reason else "It defines the shared model."
 
 
 def describe_wait(found: Proposal) -> str:
