@@ -12,14 +12,14 @@ from tests.simulation.test_local_learning import ERROR_RATIO_MAX
 LOG = Log(5, 15, rows=600, bend=2, has_modes=True, has_classes=False, has_codes=True, seed=3)
 QUICK = "--interval-s", "0.2"
 # The lone node has then refitted its first model.
-ROUNDS = 150
+ROUNDS = 60
 
 
 def error_of(computer):
     """None without a model."""
     requests = [request["readings"] for request in LOG.requests()]
     answers = gossipfl.Node(computer.home / ".gossipfl/node").ask(requests)
-    return None if answers[0]["value"] is None else LOG.error(answers)
+    return LOG.error(answers) if "value" in answers[0] else None
 
 
 def rounds_of(computer):

@@ -1,12 +1,18 @@
 """Whatever its cluster lacks, a device answers as early and as well as it would alone."""
 
+from contextlib import nullcontext
+
 import pytest
 import trio
 
 from tests.simulation.cluster import SEED
 from tests.simulation.drafted import Drafted
 from tests.simulation.local_logs import CLUSTERS, Log, call, first_answer_s
+from tests.simulation.test_joining import Site
 
+# The inviting device is off, so the device has no cluster at all.
+UNADMITTED = "unadmitted"
+KINDS = [*CLUSTERS, UNADMITTED]
 LEARNING_S = 240
 # Links and statistics take seconds, and so does the random pause before a first round.
 LATER_S = 8
@@ -15,7 +21,7 @@ ERROR_RATIO_MAX = 1.25
 WRONG_SHARE_MIN = 0.08
 
 
-@pytest.mark.parametrize("kind", CLUSTERS)
+@pytest.mark.parametrize("kind", KINDS)
 async def test_no_cluster_delays_or_spoils_the_answers_of_a_device(
     kind, tmp_path, monkeypatch, autojump_clock, sized
 ):
@@ -25,10 +31,17 @@ async def test_no_cluster_delays_or_spoils_the_answers_of_a_device(
         folder.mkdir()
         monkeypatch.setenv("HOME", str(folder))
         (folder / "empty.csv").write_text("time,flow,pressure,power\n")
-        log = Log.draw(SEED + 100 * draw + [*CLUSTERS].index(kind))
-        cluster = Drafted(folder, monkeypatch)
-        CLUSTERS[kind](cluster, log, folder)
-        device = cluster.admit("device", data=log.write(folder / "device.csv"), interval_s=5.0)
+        log = Log.draw(SEED + 100 * draw + KINDS.index(kind))
+        own = {"data": log.write(folder / "device.csv"), "interval_s": 5.0}
+        if kind == UNADMITTED:
+            cluster = Site(folder, monkeypatch)
+            device = cluster.newcomer(target="power", **own)
+            joining = cluster.joining(device, cluster.invite())
+        else:
+            cluster = Drafted(folder, monkeypatch)
+            CLUSTERS[kind](cluster, log, folder)
+            device = cluster.admit("device", **own)
+            joining = nullcontext()
         data = log.write(folder / "lone.csv")
         lone = cluster.found_by("lone", data=data, target="power", interval_s=5.0)
         first_s = {}
@@ -36,7 +49,7 @@ async def test_no_cluster_delays_or_spoils_the_answers_of_a_device(
         async def note(machine, log=log, first_s=first_s):
             first_s[machine] = await first_answer_s(machine, log, LEARNING_S)
 
-        async with cluster.open():
+        async with cluster.open(), joining:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(note, device)
                 nursery.start_soon(note, lone)
