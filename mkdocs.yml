@@ -188,6 +188,7 @@ nav:
           - design/data.md
           - design/learning.md
           - design/local-learning.md
+          - design/quick-layer.md
           - design/rehearsal.md
           - Fast signals: design/signals.md
           - design/anomalies.md

@@ -380,7 +380,8 @@ class Node:
         """The answer of the present model, as a dict; see `Model.ask`.
 
         Until a node without data has a model, "value" and "class" are None, and
-        "lessons_missing" and "note" say why.
+        "lessons_missing" and "note" say why. "provisional" then has a value or a class, from the
+        first lesson on.
         A class is a text, also if True or False was taught: test `answer["class"] == "true"`.
         readings: by name. A list or a data frame of any length gets a list of answers.
         id: lets `learn` find these readings later. A batch takes a list of them.

@@ -55,6 +55,8 @@ MASKED_MAX: Final = 15_800
 # With at least this number of steps between two exchanges, nodes with other classes drift apart.
 MANY_STEPS: Final = 10
 SCALED: Final = ("example", "row", "none")
+# Of own models, with and without the quick layer.
+WIDTHS_KEPT: Final = 4
 
 
 def _layers(layers: Iterable[Layer]) -> tuple[Layer, ...]:
@@ -349,11 +351,12 @@ class Manifest(Agreement):
         return UnitRows(basis) if self.standardise == ROW else basis
 
     def with_layers(self, layers: tuple[Layer, ...], start: Start | None) -> "Manifest":
-        """That of a device's own model. The last one is kept, because each round needs it again."""
+        """That of a device's own model. The last ones are kept, as each lesson needs them again."""
         manifest = self._with_layers.get(layers)
         if manifest is None or manifest.start != start:
             manifest = attrs.evolve(self, layers=layers, start=start)
-            self._with_layers.clear()
+            if len(self._with_layers) >= WIDTHS_KEPT:
+                self._with_layers.clear()
             self._with_layers[layers] = manifest
         return manifest
 

@@ -122,6 +122,8 @@ class Folder:
     verdicts: the same for the arguments of `note_verdict`.
     """
 
+    # Whether each appended row is read with the next scan.
+    is_eager = False
     # False for fast signals, whose windows `WindowSource` keeps in memory.
     has_rows_in_files: ClassVar[bool] = True
 
@@ -231,7 +233,7 @@ class Folder:
         self._find_renamed(now)
         gone = sorted(self._files.keys() - now.keys())
         due = [name for name in gone if self._has_rest(name)]
-        enough = GROWN_SHARE * self._read_bytes
+        enough = 1 if self.is_eager else GROWN_SHARE * self._read_bytes
         for name in gone:
             self._forget(name)
         for name in sorted(now, key=natural_order):

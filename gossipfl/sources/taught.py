@@ -2,14 +2,17 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from attrs import Factory
 
 from gossipfl.common.records import define
 
 if TYPE_CHECKING:
-    from gossipfl.data.results.matching import Key
+    from gossipfl.data.results.matching import Key, Result
+
+# The newest lessons of which the stated time is kept, at least.
+STATED_KEPT: Final = 4096
 
 
 class Lack(NamedTuple):
@@ -28,10 +31,12 @@ class Taught:
     """called_s: Unix time of the last call that has brought a row, since the job began.
 
     novel: number of lessons since then with a column or a text that the model lacks.
+    stated: the Unix times that callers have stated for lessons, by the moments of their rows.
     """
 
     called_s: float | None = None
     novel: int = 0
+    stated: dict[float, float] = Factory(dict)
     _lacks: "dict[Key, Lack]" = Factory(dict)  # of the lessons that wait for their class
     _counts: Counter[str] = Factory(Counter)
 
@@ -39,6 +44,11 @@ class Taught:
     def unknown(self) -> Counter[str]:
         """See `Folder.unknown`."""
         return +Counter(dict(self._counts))  # another thread can change it
+
+    def note_times(self, lessons: "Iterable[Result]") -> None:
+        self.stated |= {x.since_s: x.time_s for x in lessons if x.time_s is not None}
+        if len(self.stated) > 2 * STATED_KEPT:
+            self.stated = dict(sorted(self.stated.items())[-STATED_KEPT:])
 
     def note_waiting(self, changed: "Iterable[Key]", waiting: "Mapping[Key, Lack]") -> None:
         """Of the lessons that were stored or removed, these wait."""

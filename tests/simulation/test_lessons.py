@@ -258,7 +258,10 @@ async def test_withdrawn_lessons_leave_the_interval(autojump_clock, cluster, hal
     async with cluster.open():
         await teach(hall, rooms(rng, 30))
         await trio.sleep(90)
-        await teach(hall, [lesson | {"id": "lot", "value": 26} for lesson in rooms(rng, 40)])
+        await teach(
+            hall,
+            [lesson | {"id": "lot", "value": rng.uniform(20, 32)} for lesson in rooms(rng, 40)],
+        )
         await trio.sleep(90)
         await ask(hall)
         await trio.sleep(10)

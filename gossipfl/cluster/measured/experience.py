@@ -3,7 +3,8 @@
 It holds no row, and nodes never send it to each other. Model files have it.
 """
 
-from typing import Any, Final
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
 
 import attrs
 import msgpack
@@ -15,6 +16,9 @@ from gossipfl.common.records import frozen
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.imputation import Imputer
 from gossipfl.data.transforms.steps import UNLIMITED
+
+if TYPE_CHECKING:
+    from gossipfl.learning.quick.correction import Correction
 
 BACKGROUND_ROWS: Final = 16
 
@@ -28,6 +32,7 @@ class Experience:
     slopes: f32[2, width, values] below and above the extent, or 0; see lines.py.
     floor, ceiling: f32[values], bounds at which a target often sits, and otherwise unlimited. The
         floor is at least 0 for a target that was never negative.
+    correction: of a node's quick layer. Models have it in their parameters instead.
     is_private: its cluster has differential privacy, which does not cover it.
     """
 
@@ -38,6 +43,7 @@ class Experience:
     ceiling: Floats | None = None
     imputer: Imputer | None = None
     intervals: Intervals | None = None
+    correction: "Correction | None" = None
     is_private: bool = False
 
     @property
@@ -55,7 +61,10 @@ class Experience:
 
     def encode(self) -> bytes:
         """A msgpack map of the known parts, in little-endian float32."""
-        return bytes(msgpack.packb(_packed(self)))
+        parts = _packed(attrs.evolve(self, correction=None))
+        if self.correction is not None:
+            parts["correction"] = self.correction.encode()
+        return bytes(msgpack.packb(parts))
 
 
 def _packed(record: Any) -> dict[str, Any]:
@@ -89,6 +98,11 @@ def decode_experience(packed: bytes, schema: Schema) -> Experience:
         raise ValueError("these parts are for single rows")
     if np.any(fields.get("floor", -np.inf) > fields.get("ceiling", np.inf)):
         raise ValueError("no floor is above its ceiling")
+    if "correction" in parts:
+        from gossipfl.learning.quick.correction import Correction  # model files have none
+
+        with suppress(ValueError):  # it is from before further classes
+            fields["correction"] = Correction.decode(parts["correction"], width, schema.outputs)
     return Experience(**fields)
 
 

@@ -43,7 +43,7 @@ class ExperienceKeeper:
         state = version, self._inputs.refreshes, self._others.edition
         if state != self._state:
             try:
-                model = answering.model()
+                model = answering.model(is_corrected=False)
             except StateError:  # training has diverged
                 return
             if model.manifest.schema.names != self._manifest.schema.names:  # a release is on trial
@@ -56,7 +56,7 @@ class ExperienceKeeper:
             else:  # a rotated log has few rows at first
                 experience = evolve(experience, floor=measured.floor, ceiling=measured.ceiling)
             self._state = state
-        answers = self._context.progress.answers
+        answers = answering.quick.answers() or self._context.progress.answers
         if answers is not self._answers and self._inputs.removed != self._removed_at_start:
             # They can be from withdrawn results, and too few answers would not replace them.
             experience = evolve(experience, intervals=None)

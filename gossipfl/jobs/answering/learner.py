@@ -81,7 +81,7 @@ class OwnLearner:
         if base is not None and self._tested == (base, claims):
             return self._known
         try:
-            model = self._answering.model()
+            model = self._answering.model(is_corrected=False)
         except StateError:  # training has diverged
             return []
         if model.manifest.schema.names != self._manifest.schema.names:  # a release is on trial

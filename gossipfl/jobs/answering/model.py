@@ -6,6 +6,8 @@ The first of these that exists answers:
 2. The model from before a restart or a definition, until handover.py lets it give way.
 3. The device's own model, see learning/own/. The cluster's rows teach it, or those of jobs/local/.
 4. The shared model with the device's offsets.
+
+The quick layer corrects each of them but the release, see quick/.
 """
 
 from collections.abc import Callable
@@ -31,6 +33,7 @@ from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering import stored, stored_local
 from gossipfl.jobs.answering.encoding import read_experience
 from gossipfl.jobs.answering.handover import Handover, compare, sample_rows
+from gossipfl.jobs.answering.quick.keeper import QuickKeeper
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.job import Job
@@ -41,6 +44,7 @@ from gossipfl.learning.learner import NO_OFFSETS, Learner
 from gossipfl.learning.own.stored import OWN_TEMPERATURE
 from gossipfl.learning.own.training import OwnTraining
 from gossipfl.learning.quality import USEFUL_ROUNDS
+from gossipfl.learning.quick.correction import Correction
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.saved import Kept
@@ -72,6 +76,7 @@ class AnsweringModel:
     local: the rows that teach it now, unless these are the cluster's.
     teachers: the former shared models, see cluster/local/teachers.py.
     experience: goes with each of these models; see experience.py.
+    quick: corrects the one that answers.
     switching: `use` waits while this is held.  on_switch: `use` calls it.
     """
 
@@ -104,6 +109,7 @@ class AnsweringModel:
         self._stored_base: TrainedModel | None = None
         self._fitted: FixedModel | None = None
         self._former = self._restore()
+        self.quick = QuickKeeper(context, self._present_model, self._take_correction())
         self._withdrawals = tuple(kept.get(stored.WITHDRAWALS) or NO_WITHDRAWALS)
         self._stored_withdrawals = self._withdrawals
         self._follow_withdrawals()
@@ -112,6 +118,7 @@ class AnsweringModel:
         ready_round = model.rounds + 2 * self._awaits_local
         self._handover = stored.read_handover(kept) or Handover(ready_round=ready_round)
         self._note_fixed()
+        self._feed_quick_layer()
         model.checkpoints.with_model.append(self.write)
 
     def _restore(self) -> FixedModel | None:
@@ -129,6 +136,36 @@ class AnsweringModel:
         if stored.HANDOVER not in self._stored_names:  # the owner has switched own models off
             return None
         return former if context.config.own_offsets else FixedModel(former.base)
+
+    def _take_correction(self) -> Correction | None:
+        """The stored one. It suits no model but the one that it was stored with."""
+        experience = self.experience
+        if experience is None or experience.correction is None:
+            return None
+        self.experience = evolve(experience, correction=None)
+        return experience.correction if self._former and self._context.config.own_offsets else None
+
+    def _feed_quick_layer(self) -> None:
+        if self.local is not None:
+            self.quick.use(self.local.inputs, self.local.job.manifest, self.local.progress)
+        elif self._adapts and not (self.is_separate or self._awaits_local):
+            self.quick.use(self._inputs, self._manifest, self._progress)
+        else:
+            self.quick.use(None, None, self._progress)
+
+    def _present_model(self) -> TrainedModel | None:
+        return self._model_for_rows(self.fixed)
+
+    def _model_for_rows(self, fixed: FixedModel | None) -> TrainedModel | None:
+        """The one that answers with this fixed model, if it has learnt and can read `rows`."""
+        manifest = self.rows_manifest
+        if manifest is None or (fixed is None and (self.local or not self._model.rounds)):
+            return None
+        try:
+            model = self._snapshot_with(fixed).chosen(self._context.agreement)
+        except StateError:  # training has diverged
+            return None
+        return model if _reads_alike(model.manifest, manifest) else None
 
     @property
     def has_local_rows(self) -> bool:
@@ -158,11 +195,14 @@ class AnsweringModel:
             self._fitted = None
             if local is not None and local.stands_alone and fixed and not fixed.is_local:
                 self._former = fixed = None  # its readings can mean something else
+            self.local = local
+            self._awaits_local = False
+            self._feed_quick_layer()
+            if fixed is None:
+                self.quick.forget_model()
             before = self._manifest if fixed is None else fixed.base.manifest
             if manifest is not None and before is not None:
                 self._translate(before, manifest)
-            self.local = local
-            self._awaits_local = False
             self._progress.has_local_rows = local is not None
             self._note_fixed()
             self.on_switch()
@@ -172,6 +212,7 @@ class AnsweringModel:
         if _reads_alike(old, new):
             return
         self._former = self._former and self._former.translated(new)
+        self.quick.forget_model()
         if old.schema.names != new.schema.names:
             self.experience = None
         if {*new.schema.classes} - {*old.schema.classes}:
@@ -219,15 +260,18 @@ class AnsweringModel:
         is_alone = self.local is not None and self.local.stands_alone and self.fixed_in_use
         return not is_alone and self._context.concerns.withholds(machine)
 
-    def model(self) -> TrainedModel:
+    def model(self, *, is_corrected: bool = True) -> TrainedModel:
         """The one that answers. Raises StateError without any, and if training has diverged."""
-        return self.snapshot().answering(self._context.agreement)
+        return self.snapshot(is_corrected=is_corrected).answering(self._context.agreement)
 
-    def snapshot(self) -> Snapshot:
-        """The present models."""
+    def snapshot(self, *, is_corrected: bool = True) -> Snapshot:
+        """The present models.  is_corrected: whether with the quick layer."""
         released = self._releases.in_use
         if released is None:
-            return self._snapshot_with(self.fixed)
+            models = self._snapshot_with(self.fixed)
+            if not is_corrected:
+                return models
+            return evolve(models, experience=self._with_correction(models.experience))
         parameters, scale = self._model.to_predict_with(released)
         # Its last layer has its temperature.
         return Snapshot(parameters=parameters, scale=scale, experience=self._experience_of(None))
@@ -240,6 +284,12 @@ class AnsweringModel:
         if fixed is None and manifest and measured and not _reads_alike(manifest, measured):
             return None
         return self.experience
+
+    def _with_correction(self, experience: Experience | None) -> Experience | None:
+        correction = None if self.is_replaced else self.quick.correction()
+        if correction is None:
+            return experience
+        return evolve(experience or Experience(), correction=correction)
 
     def _snapshot_with(self, fixed: FixedModel | None) -> Snapshot:
         parameters, scale = self._model.to_predict_with(self._model.mixer.replica.average.copy())
@@ -254,6 +304,8 @@ class AnsweringModel:
 
     def forget_former(self) -> None:
         """Let the present models answer at once, because former knowledge is unwanted."""
+        if self._former is not None or self.is_replaced:
+            self.quick.forget_model()
         self._former = None
         self.teachers = []
 
@@ -277,11 +329,18 @@ class AnsweringModel:
     async def review(self, fitted: FixedModel | None, rounds: float) -> None:
         """Choose again, after an update of the own model.  rounds: those that it has waited for."""
         if self.is_replaced:
-            self._release = self._progress.release
             self.forget_former()
+            self._fitted = fitted
+            self._release = self._progress.release
         self._follow_withdrawals()
+        former = self._former
+        gives_way = former is not None and await self._gives_way(former, fitted, rounds)
+        # The layer comes first, or it would add once more what the new model has learnt.
+        coming = fitted if gives_way else self._former or fitted
+        version = _version_of(coming) or self._model.rounds
+        await self.quick.follow(version, partial(self._model_for_rows, coming))
         self._fitted = fitted
-        if self._former is not None and await self._gives_way(self._former, rounds):
+        if gives_way:
             self._former = None
         self._note_fixed()
 
@@ -298,13 +357,15 @@ class AnsweringModel:
             return evolve(fitted, own=own)  # with the newest temperature
         return FixedModel(TrainedModel(self._manifest, average, self._inputs.scale), own)
 
-    async def _gives_way(self, former: FixedModel, rounds: float) -> bool:
+    async def _gives_way(
+        self, former: FixedModel, fitted: FixedModel | None, rounds: float
+    ) -> bool:
         inputs = self.rows
         assert inputs is not None
-        if self.local is not None and self._fitted is None:  # the shared model has other inputs
+        if self.local is not None and fitted is None:  # the shared model has other inputs
             return False
         try:
-            successor = self._snapshot_with(self._fitted).chosen(self._context.agreement)
+            successor = self._snapshot_with(fitted).chosen(self._context.agreement)
         except StateError:  # training has diverged
             return False
         parts = []
@@ -313,7 +374,7 @@ class AnsweringModel:
         ratios = await self._context.run_blocking(compare, successor, former.whole(), parts)
         if rounds >= self._handover.ready_round:  # the patience of a quiet node ends as soon
             rounds += self._progress.spared_rounds
-        awaits_own = self._adapts and former.own is not None and self._fitted is None
+        awaits_own = self._adapts and former.own is not None and fitted is None
         has_company = self._model.has_company
         return self._handover.is_due(ratios, rounds, has_company=has_company, awaits_own=awaits_own)
 
@@ -326,7 +387,7 @@ class AnsweringModel:
 
     def write(self) -> None:
         """Queue the models for the store."""
-        values = self._encode_changes()
+        values = self._encode_changes() | self.quick.encode_changes()
         if self._manifest is not None:  # otherwise the store can have them for a later start
             values[stored.TEMPERATURE] = self._progress.temperature
             values[stored.OFFSETS] = self._progress.offsets.tolist()
@@ -336,7 +397,7 @@ class AnsweringModel:
         if self._withdrawals != self._stored_withdrawals:
             values[stored.WITHDRAWALS] = self._stored_withdrawals = self._withdrawals
         fixed = self.fixed
-        experience = self._experience_of(fixed)
+        experience = self._with_correction(self._experience_of(fixed))
         if fixed is not None and fixed.is_local:
             values |= stored_local.encode_state(fixed, experience)
         elif experience and (packed := experience.encode()) != self._stored_experience:
@@ -376,6 +437,11 @@ def is_wanted(context: JobContext, local: FixedModel) -> bool:
     wanted = context.definitions.targets() if context.definitions else []
     own = local.base.manifest.schema.target
     return bool(wanted) and all(find_name(name, own) for name in wanted[0])
+
+
+def _version_of(fixed: FixedModel | None) -> object:
+    """Each fit has another base."""
+    return fixed and (fixed.base, fixed.own and fixed.own.temperature)
 
 
 def _reads_alike(first: Manifest, second: Manifest) -> bool:

@@ -102,10 +102,17 @@ class Snapshot:
         if self.experience is None and not (is_private and model.is_local):
             return model
         experience = self.experience or Experience()
-        return evolve(model, experience=evolve(experience, is_private=is_private))
+        correction = experience.correction
+        experience = evolve(experience, correction=None, is_private=is_private)
+        model = evolve(model, experience=experience)
+        if correction is None:
+            return model
+        from gossipfl.jobs.answering.quick.folding import corrected  # most tasks have no layer
+
+        return corrected(model, correction)
 
     def chosen(self, agreement: Agreement) -> TrainedModel:
-        """The same without the experience."""
+        """The same without the experience and the quick layer."""
         fixed = self.fixed
         if not isinstance(agreement, Manifest):
             if fixed is None:

@@ -28,6 +28,7 @@ from gossipfl.jobs.calls.lessons import (
 )
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
+from gossipfl.jobs.calls.provisional import Provisional
 from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Question, Truth, is_withdrawal, read_question, read_truth
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
@@ -69,6 +70,7 @@ class EarlyEndpoint:
         self._lessons = open_lessons(lessons_path(context.config.state, context.machine, wanted[0]))
         self._ids = StoredIds(context, self._lessons)
         self._timed = EarlyResults(context, wanted[0])
+        self._provisional = Provisional(context, self._lessons)
         self._is_definer = self._definitions.definer == context.own_key
         self._expected_s = trio.current_time() + DEFINITION_S
         self._labels: list[Cell] | None = None  # see `ResultStore.read_first_labels`
@@ -85,6 +87,7 @@ class EarlyEndpoint:
         missing, note = self._describe_wait()
         replies = []
         named = []
+        unanswered = []
         answers = await self._answer(requests, is_quick=is_quick)
         for place, request in enumerate(requests):
             try:
@@ -98,10 +101,12 @@ class EarlyEndpoint:
             elif self._context.config.has_only_calls:
                 target = "" if self._is_unnamed else self._targets[0]
                 replies.append(write_no_answer(question, target, missing, note))
+                unanswered.append((replies[-1], question))
             else:
                 replies.append(Refusal("", note, UNAVAILABLE).reply(request))
             if asked is not None:
                 named.append((replies[-1], asked))
+        await self._provisional.complete(unanswered)
         await self._ids.add(named)
         return replies
 

@@ -38,6 +38,7 @@ from gossipfl.jobs.calls.lessons import (
 )
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
+from gossipfl.jobs.calls.provisional import Provisional
 from gossipfl.jobs.calls.reading import UNFIT, Reader
 from gossipfl.jobs.calls.requests import (
     Question,
@@ -103,6 +104,9 @@ class Endpoint:
         self._present = PresentAnswerer(job, machine)
         self._ready_s = math.inf
         self._ids = None if self._late is None else StoredIds(context, self._late.lessons)
+        self._provisional = self._late and Provisional(
+            context, self._late.lessons, has_classes=bool(self._manifest.schema.classes)
+        )
 
     @property
     def time_zone(self) -> str | None:
@@ -172,6 +176,7 @@ class Endpoint:
         reader = self._reader
         replies = []
         named = []
+        unanswered = []
         for request in requests:
             try:
                 question = read_question(request, reader.zone)
@@ -183,8 +188,11 @@ class Endpoint:
                 replies.append(Refusal("", UNTRAINED, UNAVAILABLE).reply(request))
             else:
                 replies.append(write_no_answer(question, self._source.own_targets[0], 0, UNTRAINED))
+                unanswered.append((replies[-1], question))
             if question.id is not None:
                 named.append((replies[-1], asked))
+        assert self._provisional is not None
+        await self._provisional.complete(unanswered)
         await ids.add(named)
         return replies
 

@@ -170,7 +170,7 @@ def write_no_answer(question: Question, target: str, missing: int | None, note: 
     """missing: lessons until a model. 0 if that is about to come, None if lessons do not decide."""
     reply: Document = {} if question.id is None else {"id": question.id}
     reply |= {"target": target, "value": None, "class": None, "missing": [], "outside": []}
-    return reply | {"lessons_missing": missing, "note": note}
+    return reply | {"provisional": None, "lessons_missing": missing, "note": note}
 
 
 def check_ended(truth: Truth, now_s: float) -> None:

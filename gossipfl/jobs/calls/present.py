@@ -41,7 +41,7 @@ class PresentAnswerer:
 
     def get(self) -> Answerer:
         """Raises Refusal without a model."""
-        version = self._answering.rounds, self._answering.fixed
+        version = self._answering.rounds, self._answering.fixed, self._answering.quick.edition
         now_s = trio.current_time()
         if self._answerer is not None and version == self._version and now_s < self._until_s:
             return self._answerer

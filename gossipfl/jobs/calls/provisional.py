@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Final
 
 import numpy as np
@@ -10,7 +11,11 @@ from gossipfl.common.arrays import Exact, Floats, quantiles
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.results.matching import Cell, Result
+from gossipfl.errors import StateError
+from gossipfl.jobs.calls.limits import Document
 from gossipfl.jobs.calls.reading import NUMBER_MAX
+from gossipfl.jobs.calls.requests import Question
+from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quick.layer import CLASSES_MAX, WINDOW, QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.sources.results.store import ResultStore
@@ -22,18 +27,25 @@ Column = tuple[str, str | None]
 
 
 class Provisional:
-    """Its method blocks, and raises StateError.
+    """has_classes: whether numbers are classes too."""
 
-    has_classes: whether numbers are classes too.
-    """
-
-    def __init__(self, store: ResultStore, *, has_classes: bool = False) -> None:
+    def __init__(
+        self, context: JobContext, store: ResultStore, *, has_classes: bool = False
+    ) -> None:
+        self._run_blocking = context.run_blocking
         self._store = store
         self._has_classes = has_classes
         self._known: tuple[int, _Guesser | None] = -1, None
 
-    def answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
-        """The value or the class of the first target for each row. None without any lesson."""
+    async def complete(self, asked: Sequence[tuple[Document, Question]]) -> None:
+        """Write the value or the class of the first target into replies of `write_no_answer`."""
+        rows = [question.rows[-1] for _, question in asked]
+        with suppress(StateError):  # `learn` reports a broken store
+            answers = await self._run_blocking(self._answer, rows) if rows else []
+            for (reply, _), answer in zip(asked, answers, strict=True):
+                reply["provisional"] = answer
+
+    def _answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
         changes, guesser = self._known
         if changes != (present := self._store.count_changes()):
             stored = [result for part in self._store.read_parts(WINDOW) for result in part]
@@ -103,8 +115,9 @@ def _number(cell: object, text: str | None) -> float:
     """NaN for a missing reading."""
     if text is not None:
         return float(cell == text) if isinstance(cell, str) else math.nan
-    is_number = isinstance(cell, int | float) and abs(cell) <= NUMBER_MAX
-    return float(cell) if is_number else math.nan  # type: ignore[arg-type]
+    if isinstance(cell, int | float) and abs(cell) <= NUMBER_MAX:
+        return float(cell)
+    return math.nan
 
 
 def _as_class(value: Cell) -> str:

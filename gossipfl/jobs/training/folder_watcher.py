@@ -135,6 +135,7 @@ class FolderWatcher:
             self._observer.emit("source.healed", source=before[0].problem.partition(": ")[0])
 
     async def _fresh(self) -> list[str]:
+        self._folder.is_eager = self._inputs.wants_each_row()
         try:
             found: list[str] = await self._run_blocking(self._folder.fresh)
         except DataError as error:

@@ -58,6 +58,9 @@ class TrainingData(Inputs):
     find_excluded: for each machine that has one, the function of its `Predictor`.
     before_learning: `refresh` awaits it before the learner gets new rows, and once at the start.
         The rows do not change meanwhile.
+    after_change: is awaited with the machine, its new rows, and whether it has lost any. The rows
+        do not change meanwhile, and are not screened yet.
+    wants_each_row: whether single rows of a growing file are worth reading at once.
     after_refresh: `refresh` awaits it at its end.  refreshes: counts those that had news.
     scale: the one that `train` and `held_back` have.
     stored_scale: that of the stored models, before the rows of this start have moved it. Or None.
@@ -72,6 +75,8 @@ class TrainingData(Inputs):
     ) -> None:
         self.replace_rows: ReplaceRows | None = None
         self.before_learning: Callable[[], Awaitable[None]] | None = None
+        self.after_change: Callable[[str, Dataset | None, bool], Awaitable[None]] | None = None
+        self.wants_each_row: Callable[[], bool] = lambda: False
         self.after_refresh: Callable[[], Awaitable[None]] | None = None
         self.refreshes = 0
         self.save_error: str | None = None
@@ -255,6 +260,8 @@ class TrainingData(Inputs):
             self._has_other_rows = True
             self._grown |= new is None or new.is_labelled
             self._progress.stir()
+            if self.after_change is not None:
+                await self.after_change(machine, new, has_removed)
         return new
 
     async def _follow_changes(self) -> None:

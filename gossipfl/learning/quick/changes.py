@@ -11,22 +11,24 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.grid import KNOTS, Grid
 
 # The chance that a change begins with a lesson.
-HAZARD: Final = 0.005
+HAZARD: Final = 0.01
 # Of these changes, this share concerns all rows.
 WHOLE: Final = 0.2
+# This share of them goes to the columns by their relevance, and the rest evenly.
+TELLING: Final = 0.5
 # A range is this much likelier if it has an end of the column, or only one knot.
 ENDS: Final = 4.0
 SEARCHES: Final = 4
 # The shifts of a value, in deviations of the targets, and those of one class's logit.
 VALUE_SHIFTS: Final = np.outer([-1, 1], np.geomspace(0.25, 6, 16)).ravel()
 LOGIT_SHIFTS: Final = np.array([2.0, 4, 6, 9, 13, 18, 25, 35])
-# The noise is that of the newest rows. In each quarter, that of all counts as a few further rows.
+# The noise is measured on this many rows. In each quarter, the overall one adds a few rows.
 NOISE_ROWS: Final = 128
 PRIOR_ROWS: Final = 4
 # The least noise, in deviations of the targets.
@@ -40,6 +42,7 @@ class Changes:
         counts = grid.counts
         width = outputs * len(shifts)
         prior = np.array([_prior_of(count) for count in counts.tolist()])
+        prior *= (1 - TELLING + TELLING * len(counts) * grid.relevance)[:, None, None]
         prior *= HAZARD / (width * prior.sum())
         self._noise = noise
         self._hypotheses = counts, prior, shifts, noise.of_slips
@@ -78,19 +81,24 @@ class _Noise:
 
     @classmethod
     def measure(cls, answers: Exact, errors: Exact, deviation: float) -> Self:
-        """The scales of Student's t with 4 degrees of freedom, by expectation-maximisation."""
-        answers = answers[-NOISE_ROWS:]
-        errors = np.abs(errors[-NOISE_ROWS:])
+        """The lesser of the oldest and the newest rows, or a change would pass for noise."""
         borders = np.sort(answers)[np.arange(1, 4) * len(answers) // 4]
         quarters = np.searchsorted(borders, answers)
-        counts = np.bincount(quarters, minlength=4) + PRIOR_ROWS
-        overall = max(1.3 * np.sort(errors)[len(errors) // 2], NOISE_MIN * deviation)
-        sizes = np.full(4, overall)
-        for _ in range(4):
-            squares = np.square(errors / sizes[quarters])
-            sums = np.bincount(quarters, 5 * squares / (4 + squares), 4) * np.square(sizes)
-            sizes = np.sqrt((sums + PRIOR_ROWS * overall**2) / counts)
-        return cls(borders, sizes, deviation)
+        parts = slice(NOISE_ROWS), slice(-NOISE_ROWS, None)
+        sizes = [_scales(quarters[part], np.abs(errors[part]), deviation) for part in parts]
+        return cls(borders, np.minimum(*sizes), deviation)
+
+
+def _scales(quarters: Indices, errors: Exact, deviation: float) -> Exact:
+    """f64[4] of Student's t with 4 degrees of freedom, by expectation-maximisation."""
+    counts = np.bincount(quarters, minlength=4) + PRIOR_ROWS
+    overall = max(1.3 * np.sort(errors)[len(errors) // 2], NOISE_MIN * deviation)
+    sizes = np.full(4, overall)
+    for _ in range(4):
+        squares = np.square(errors / sizes[quarters])
+        sums = np.bincount(quarters, 5 * squares / (4 + squares), 4) * np.square(sizes)
+        sizes = np.sqrt((sums + PRIOR_ROWS * overall**2) / counts)
+    return sizes
 
 
 @cache

@@ -75,38 +75,40 @@ class Correction:
 def simplified(grid: Grid, heights: Exact, usual: Exact) -> tuple[Exact, tuple[Curve, ...]]:
     """The level and the curves of f64[knots of all columns, outputs].  usual: see `Outlook`."""
     heights = heights.reshape(len(grid.columns), KNOTS, -1)
-    level = np.zeros(heights.shape[2])
+    is_knot, steps = grid.steps
+    middles = heights[np.arange(len(heights)), grid.counts // 2]
+    is_off = (np.abs(heights - middles[:, None]) > FLAT * usual).any(2)
+    is_curved = (is_off & is_knot).any(1)
+
+    slopes = (heights[:, 1:] - heights[:, :-1]) / steps[:, :, None]
+    reaches = (steps[:, 1:] + steps[:, :-1])[:, :, None] / 4
+    bends = np.abs(slopes[:, 1:] - slopes[:, :-1]) * reaches
+    is_kept = is_knot.copy()
+    is_kept[:, 1:-1] &= (bends > STRAIGHT * usual).any(2) | ~is_knot[:, 2:]
+
     curves = []
-    for column, knots, padded in zip(grid.columns.tolist(), grid.knots, heights, strict=True):
-        own = padded[: len(knots)]
-        if (np.abs(own - own[len(own) // 2]) <= FLAT * usual).all():
-            level += own[len(own) // 2]
-            continue
-        shares = ((knots[1:-1] - knots[:-2]) / (knots[2:] - knots[:-2]))[:, None]
-        bends = own[1:-1] - own[:-2] - shares * (own[2:] - own[:-2])
-        is_kept = np.ones(len(knots), np.bool_)
-        # Beside a near neighbour, a small distance from the line can be a sharp bend.
-        is_kept[1:-1] = (np.abs(bends) > STRAIGHT * usual * 4 * shares * (1 - shares)).any(1)
-        level += own[0]
-        curves.append(Curve(column, knots[is_kept], own[is_kept] - own[0]))
-    return level, tuple(curves)
+    for number in np.flatnonzero(is_curved).tolist():
+        places = np.flatnonzero(is_kept[number])
+        own = heights[number, places]
+        curves.append(Curve(int(grid.columns[number]), grid.knots[number][places], own - own[0]))
+    return np.where(is_curved[:, None], heights[:, 0], middles).sum(0), tuple(curves)
 
 
-def as_units(curves: Sequence[Curve], inputs: int) -> tuple[Exact, Exact, Exact]:
-    """Weights f64[u, inputs], biases f64[u] and heads f64[u, outputs] of ReLUs with their sum.
+def as_units(curves: Sequence[Curve], inputs: int, outputs: int) -> tuple[Floats, Exact, Exact]:
+    """Weights f32[u, inputs], biases f64[u] and heads f64[u, outputs] of ReLUs with their sum.
 
-    The knots are those of a model's inputs, and can coincide. There has to be a curve.
+    The knots are those of a model's inputs, and can coincide.
     """
-    columns = np.concatenate([np.full(len(curve.knots), curve.column) for curve in curves])
-    weights = np.zeros((len(columns), inputs), np.float32)
-    weights[np.arange(len(columns)), columns] = 1
-    heads = []
-    for curve in curves:
-        slopes = np.zeros((len(curve.knots) + 1, curve.heights.shape[1]))
-        steps = (curve.knots[1:] - curve.knots[:-1])[:, None]
-        np.divide(curve.heights[1:] - curve.heights[:-1], steps, slopes[1:-1], where=steps > 0)
-        heads.append(slopes[1:] - slopes[:-1])
-    return weights, -np.concatenate([curve.knots for curve in curves]), np.concatenate(heads)
+    counts = [len(curve.knots) for curve in curves]
+    columns = np.repeat(np.array([curve.column for curve in curves], np.int64), counts)
+    knots = np.concatenate([np.zeros(0), *(curve.knots for curve in curves)])
+    heights = np.concatenate([np.zeros((0, outputs)), *(curve.heights for curve in curves)])
+    steps = ((knots[1:] - knots[:-1]) * (columns[1:] == columns[:-1]))[:, None]
+    slopes = np.zeros((len(knots) + 1, outputs))
+    np.divide(heights[1:] - heights[:-1], steps, slopes[1:-1], where=steps > 0)
+    weights = np.zeros((len(knots), inputs), np.float32)
+    weights[np.arange(len(knots)), columns] = 1
+    return weights, -knots, slopes[1:] - slopes[:-1]
 
 
 def _pack(array: Exact) -> bytes:

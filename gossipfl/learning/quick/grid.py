@@ -5,7 +5,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 
 COLUMNS: Final = 8
@@ -52,9 +52,17 @@ class Grid:
         knots = tuple(_knots_of(ascending[:, column]) for column in columns)
         return cls(columns, knots, relevance[columns] / relevance[columns].sum())
 
-    @property
+    @cached_property
     def counts(self) -> Indices:
         return np.array([len(knots) for knots in self.knots], np.int64)
+
+    @cached_property
+    def steps(self) -> tuple[Flags, Exact]:
+        """bool[c, KNOTS], which of them exist, and the distances f64[c, KNOTS - 1] between them."""
+        steps = np.ones((len(self.knots), KNOTS - 1))
+        for own, knots in zip(steps, self.knots, strict=True):
+            own[: len(knots) - 1] = knots[1:] - knots[:-1]
+        return self.counts[:, None] > _NUMBERS, steps
 
     def places(self, readings: Floats) -> Exact:
         """f64[n, c]. 2.5 is halfway between the knots 2 and 3."""

@@ -19,7 +19,7 @@ from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.quick import softmax
 from gossipfl.learning.quick.candidates import CHANGES, HORIZONS, Candidates, State
-from gossipfl.learning.quick.correction import Correction, simplified
+from gossipfl.learning.quick.correction import FLAT, Correction, simplified
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.learning.quick.weighing import lasting_shares, log_losses, shares_after
 
@@ -68,18 +68,24 @@ class Outlook:
     has_model: bool
 
     def correction(self, stage: int) -> Correction | None:
-        """None if its numbers overflow."""
+        """None if it is too small to matter, or if its numbers overflow."""
         with np.errstate(all="ignore"):
             heights = self.state.heights(self._shares(stage)[-1])
         if not np.abs(heights).max() < 1e30:
             return None
         grid = self.state.grid
         level, curves = simplified(grid, heights, self.usual)
+        if not curves and (np.abs(level) <= FLAT * self.usual).all():
+            return None
         targets = np.sort(self.lessons.targets, axis=0)
         second = min(1, (len(targets) - 1) // 2)  # one lesson can be a typo
         extent = grid.extent(self.lessons.readings.shape[1])
         values = targets[[second, -1 - second]]
         return Correction(level=level, curves=curves, readings=extent, values=values)
+
+    def first_answers(self) -> dict[int, Exact]:
+        """By the key of each lesson."""
+        return dict(zip(self.lessons.keys.tolist(), self.first, strict=True))
 
     def answers(self, stage: int) -> tuple[Exact, Exact, Exact]:
         """Targets, first answers, and those with the layer, for the rows that have all three."""
@@ -114,19 +120,14 @@ class QuickLayer:
         self._present: Exact = np.zeros(0)
         self._new_rows = 0
 
-    def first_answers(self) -> dict[int, Exact]:
-        """By the key of each lesson that has one."""
-        if self.outlook is None:
-            return {}
-        pairs = zip(self.outlook.lessons.keys.tolist(), self.outlook.first, strict=True)
-        return {key: answer for key, answer in pairs if not np.isnan(answer[0])}
-
     def restart(self, lessons: Lessons, first_answers: Mapping[int, Exact]) -> None:
         """Forget all others, and learn these. The model may have learnt them."""
         lessons = lessons.take(slice(-WINDOW, None))
         first = np.full(lessons.targets.shape, np.nan)
         for row, key in enumerate(lessons.keys.tolist()):
-            first[row] = first_answers.get(key, np.nan)
+            answer = first_answers.get(key)
+            if answer is not None and len(answer) == first.shape[1]:  # classes can have been added
+                first[row] = answer
         self._begin(lessons, first)
 
     def learn(self, new: Lessons) -> None:

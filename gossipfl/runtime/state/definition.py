@@ -23,6 +23,7 @@ from gossipfl.runtime.state.saved import (
     LOCAL_MODEL,
     LOCAL_STATE,
     OWN_SUMMARIES,
+    QUICK_LAYER,
     SIGNED_SUMMARIES,
     with_checksum,
 )
@@ -49,7 +50,7 @@ LASTING: Final = (
     *("members", "fleet", "timeline", "absences", "mqtt topics", MACHINES, TITLED),
     *("groups", "own group", "ranges", "concerns", "sizes", "answers", "steady answers"),
     *("device", "stamp", RUNNING),
-    *(SIGNED_SUMMARIES, OWN_SUMMARIES, LOCAL_MODEL, LOCAL_STATE),
+    *(SIGNED_SUMMARIES, OWN_SUMMARIES, LOCAL_MODEL, LOCAL_STATE, QUICK_LAYER),
 )
 
 

@@ -30,6 +30,8 @@ ANSWERING_BASE: Final = "answering base"
 # The names of a local model and of its measurements, see jobs/answering/stored_local.py.
 LOCAL_MODEL: Final = "local model"
 LOCAL_STATE: Final = "local state"
+# What the quick layer cannot find in the rows after a restart.
+QUICK_LAYER: Final = "quick layer"
 _KINDS: Final[tuple[type[Record], ...]] = (Offered, Applied, Resynced)
 _CHECKSUM_BYTES: Final = 16
 # The first bytes, in msgpack, of an array with up to 15 entries, and of bytes with a 32-bit length.

@@ -21,6 +21,11 @@ def new_habit(readings: np.ndarray) -> np.ndarray:
     return old_habit(readings) + 2.5 * (readings[:, 1:2] == 19)
 
 
+def added(layer: QuickLayer, readings: np.ndarray, stage: int = 0) -> np.ndarray:
+    correction = layer.outlook.correction(stage)
+    return np.zeros((len(readings), 1)) if correction is None else correction.outputs(readings)
+
+
 class Thermostat:
     """others: the number of further columns, which follow the outdoor temperature."""
 
@@ -51,7 +56,7 @@ class Thermostat:
 
     def shifts(self, stage: int = 0) -> np.ndarray:
         """What the layer adds at each hour."""
-        return self.layer.outlook.correction(stage).outputs(self.readings(np.full(5, 4.0)))[:, 0]
+        return added(self.layer, self.readings(np.full(5, 4.0)), stage)[:, 0]
 
 
 def test_a_new_habit_shows_on_the_third_evening_and_at_no_other_hour() -> None:
@@ -110,7 +115,7 @@ def test_a_restart_gives_the_same_correction() -> None:
     before = thermostat.live(7, WARMER)
     former = thermostat.layer
     thermostat.layer = QuickLayer(old_habit, has_classes=False)
-    thermostat.layer.restart(former.outlook.lessons, former.first_answers())
+    thermostat.layer.restart(former.outlook.lessons, former.outlook.first_answers())
     np.testing.assert_allclose(thermostat.shifts(), before, atol=0.15)
 
 
@@ -173,7 +178,7 @@ def test_a_class_follows_a_habit_but_no_slip() -> None:
         rows = thermostat.days(days)
         classes = np.resize([0, 1, 1, evening, 0], len(rows))
         layer.learn(Lessons.of(rows.moments, rows.readings, np.eye(3)[classes]))
-        return (model(asked) + layer.outlook.correction(0).outputs(asked)).argmax(1).tolist()
+        return (model(asked) + added(layer, asked)).argmax(1).tolist()
 
     assert teach(60, 1) == teach(1, 2) == [0, 1, 1, 1, 0]
     assert teach(3, 2) == [0, 1, 1, 2, 0]

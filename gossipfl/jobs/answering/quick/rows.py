@@ -1,0 +1,110 @@
+"""Chooses the rows of the quick layer: the newest sound ones, unless they are taught again."""
+
+import math
+from collections.abc import Sequence
+from functools import reduce
+from typing import Final
+
+import numpy as np
+from attrs import evolve
+
+from gossipfl.common.arrays import Exact
+from gossipfl.data.dataset import Dataset
+from gossipfl.data.sampling.stamps import moments_of_rows
+from gossipfl.data.schema import Schema
+from gossipfl.jobs.training.training_data import TrainingData
+from gossipfl.learning.quick.lessons import Lessons, find_repeated
+from gossipfl.sources.source import Source
+
+# The newest rows among which a repetition is noticed.
+REMEMBERED: Final = 4096
+# Up to this multiple of the upper quartile, a value is no fault code. That spares its screening.
+USUAL: Final = 5.0
+
+
+class NewestRows:
+    """Its methods block, and the rows must not change meanwhile."""
+
+    def __init__(self, inputs: TrainingData, schema: Schema) -> None:
+        self._inputs = inputs
+        self._outputs = schema.outputs
+        self._has_classes = bool(schema.classes)
+        self._keys = np.zeros(0, np.uint64)
+        self._moments = np.zeros(0)  # of their arrival
+        self._usual: Exact | float = -1.0
+
+    def read(self, without: Dataset | None = None) -> Lessons | None:
+        """From all rows that the node keeps, other than these."""
+        parts = []
+        for machine, source in self._inputs.machines.items():
+            for rows in source.readings.kept_once():
+                places = _newest(rows)
+                if without is not None:
+                    moments = moments_of_rows(rows)[places]
+                    places = places[~np.isin(moments, moments_of_rows(without))]
+                if places.size:
+                    parts.append(self._sound(machine, rows.take(places)))
+        self._keys = self._keys[:0]
+        self._moments = self._moments[:0]
+        lessons = _in_order([part for part in parts if part is not None])
+        if lessons is None:
+            return None
+        sizes = np.sort(np.abs(lessons.targets), axis=0)
+        self._usual = math.inf if self._has_classes else USUAL * sizes[len(sizes) * 3 // 4]
+        return self._as_stated(self._remember(lessons)[0])
+
+    def add(self, machine: str, rows: Dataset) -> tuple[Lessons | None, Exact]:
+        """Those of these new rows that count, and the moments of earlier ones that do not."""
+        lessons = self._sound(machine, rows.take(_newest(rows)) if len(rows) > REMEMBERED else rows)
+        if lessons is None:
+            return None, np.zeros(0)
+        new, repeated = self._remember(lessons)
+        return self._as_stated(new), self._stated_times(repeated)
+
+    def _sound(self, machine: str, rows: Dataset) -> Lessons | None:
+        screening = self._inputs.screening
+        is_usual = (np.abs(rows.targets) <= self._usual).all()
+        is_plain = is_usual and not screening.leaves_out and screening.teaches(machine)
+        sound = rows if is_plain else screening.answerable(machine, rows)
+        if sound is None:
+            return None
+        targets = sound.target_matrix(self._outputs)
+        return Lessons.of(moments_of_rows(sound), sound.features, targets)
+
+    def _as_stated(self, lessons: Lessons | None) -> Lessons | None:
+        """The row of a lesson has the time of its call, but can be about an earlier one."""
+        if lessons is None:
+            return None
+        moments = self._stated_times(lessons.moments)
+        if moments is lessons.moments:
+            return lessons
+        return evolve(lessons, moments=moments).take(np.argsort(moments, kind="stable"))
+
+    def _stated_times(self, moments: Exact) -> Exact:
+        for rows in self._inputs.machines.values():
+            if isinstance(rows.folder, Source) and (stated := rows.folder.taught.stated):
+                moments = np.array([stated.get(moment, moment) for moment in moments.tolist()])
+        return moments
+
+    def _remember(self, new: Lessons) -> tuple[Lessons | None, Exact]:
+        count = len(self._keys)
+        may_repeat = len(new) > 1 or new.keys[0] in self._keys
+        keys = np.concatenate([self._keys, new.keys])
+        moments = np.concatenate([self._moments, new.moments])
+        self._keys = keys[-REMEMBERED:]
+        self._moments = moments[-REMEMBERED:]
+        if not may_repeat:
+            return new, moments[:0]
+        is_repeated = find_repeated(keys, moments)
+        return new.take(~is_repeated[count:]) or None, moments[:count][is_repeated[:count]]
+
+
+def _newest(rows: Dataset) -> np.ndarray:
+    return np.argsort(moments_of_rows(rows), kind="stable")[-REMEMBERED:]
+
+
+def _in_order(parts: Sequence[Lessons]) -> Lessons | None:
+    if not parts:
+        return None
+    lessons = reduce(Lessons.joined, parts)
+    return lessons.take(np.argsort(lessons.moments, kind="stable")[-REMEMBERED:])

@@ -1,0 +1,272 @@
+"""Each lesson counts at once, and safely: a thermostat whose owner turns it up in the evenings."""
+
+from contextlib import asynccontextmanager
+from functools import partial
+
+import numpy as np
+import pytest
+import trio
+
+from gossipfl.jobs.answering.quick import keeper
+from gossipfl.jobs.rollouts.releases import Releases
+from gossipfl.node.model_loading import answered_model, find_model
+from gossipfl.protocol.wire.definitions import DefinitionUpdate, JobFrame
+from gossipfl.standalone.model_files import decode_trained
+from tests.chance import seeded
+from tests.simulation.cluster import until
+from tests.simulation.drafted import NOW_S, Drafted, Machine
+from tests.simulation.test_lessons import ask, call, only_calls, teach
+from tests.simulation.test_private import frames
+
+HOURS = 3, 7, 12, 19, 23
+EVENING = {"outdoor": 4, "hour": 19}
+USUAL = pytest.approx(20.8, abs=0.4)
+WARM = pytest.approx(23.3, abs=0.6)
+DAY_S = 86_400
+
+
+@pytest.fixture
+def later(autojump_clock, cluster, monkeypatch):
+    """Lets the wall clock run with the virtual one. A call sets it ahead by some seconds."""
+    skipped = []
+    monkeypatch.setattr("time.time", lambda: NOW_S + autojump_clock.current_time() + sum(skipped))
+    return skipped.append
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    return Drafted(tmp_path, monkeypatch)
+
+
+def days(rng, count, evening=0.0, always=0.0):
+    lessons = []
+    for hour in HOURS * count:
+        outdoor = round(rng.uniform(-5, 15), 2)
+        usual = 17 if hour in (3, 23) else 21 - 0.05 * outdoor
+        value = usual + always + evening * (hour == 19) + rng.normal(0, 0.2)
+        lessons.append({"value": round(value, 2), "readings": {"outdoor": outdoor, "hour": hour}})
+    return lessons
+
+
+@asynccontextmanager
+async def thermostat(cluster, lessons, **settings):
+    machine = cluster.found_by("hall", target="setpoint", **only_calls(cluster, "hall"), **settings)
+    async with cluster.open():
+        await teach(machine, lessons)
+        await until(lambda: machine.agent.jobs[0].answering.fixed, within_s=90)
+        await trio.sleep(45)
+        yield machine
+
+
+async def evening(machine: Machine) -> float:
+    return (await ask(machine, EVENING))["value"]
+
+
+def reported(machine: Machine, **options):
+    return answered_model(machine.agent.report_model(), machine.agent.context.agreement, **options)
+
+
+def value_of(model) -> float:
+    row = [EVENING[name] for name in model.manifest.schema.row_columns]
+    return model.outputs(np.float32([row])).item()
+
+
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])
+async def test_a_habit_shows_at_once_everywhere_and_after_a_restart(
+    autojump_clock, cluster, later, rng, settings
+):
+    async with thermostat(cluster, days(rng, 40), **settings) as hall:
+        assert await evening(hall) == USUAL
+        shared = reported(hall, shared=True).parameters
+        await teach(hall, days(rng, 4, 2.5))
+        value = await evening(hall)
+        assert value == WARM
+        assert (await ask(hall, EVENING | {"hour": 12}))["value"] == USUAL
+        model = reported(hall)
+        assert value_of(model) == pytest.approx(value, abs=1e-4)
+        assert value_of(decode_trained(model.unprotected().encode())) == value_of(model)
+        assert (model.as_shared().parameters == shared).all()
+        assert model.reveals_rows == bool(settings)
+
+        await cluster.stop(hall)
+        assert value_of(await trio.to_thread.run_sync(find_model, None, hall.home.path)) == WARM
+        cluster.start(hall)
+        for _ in range(12):  # it counts nothing twice while the models learn the habit
+            await trio.sleep(10)
+            assert await evening(hall) == WARM
+            await teach(hall, days(rng, 2, 2.5))
+            assert await evening(hall) == WARM
+
+
+async def test_withdrawn_and_corrected_lessons_lose_their_effect(
+    autojump_clock, cluster, later, rng
+):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        warm = [lesson | {"id": number} for number, lesson in enumerate(days(rng, 4, 2.5))]
+        await teach(hall, warm)
+        assert await evening(hall) == WARM
+        await teach(hall, [{"id": x["id"], "value": x["value"] - 2.5} for x in warm[3::5]])
+        assert await evening(hall) == USUAL
+        await teach(hall, [{"id": x["id"], "value": x["value"]} for x in warm[3::5]])
+        assert await evening(hall) == WARM
+        await call(hall, "learn", [{"id": x["id"], "withdraw": True} for x in warm[3::5]])
+        assert await evening(hall) == USUAL
+
+
+async def test_rows_that_are_taught_again_or_older_undo_no_habit(
+    autojump_clock, cluster, later, rng
+):
+    history = days(rng, 40)
+    async with thermostat(cluster, history) as hall:
+        await teach(hall, days(rng, 4, 2.5))
+        await teach(hall, history)
+        assert await evening(hall) == WARM
+        for lesson in history[:30]:
+            await teach(hall, [lesson])
+        assert await evening(hall) == WARM
+        older = [x | {"time": NOW_S - DAY_S + at} for at, x in enumerate(days(rng, 10))]
+        await teach(hall, older)
+        assert await evening(hall) == WARM
+
+
+async def test_a_drift_narrows_the_intervals_and_fades_without_labels(
+    autojump_clock, cluster, later, rng
+):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        for day in range(30):
+            await teach(hall, days(rng, 1, always=2 * np.sin(day / 1.95)))
+        await trio.sleep(3)
+        answering = hall.agent.jobs[0].answering
+        answer = await ask(hall, EVENING)
+        low, high = answer["interval"]
+        assert low < answer["value"] < high < low + 3.2  # without the layer, errors reach 2
+        assert answering.quick.correction() is not None
+        later(30 * DAY_S)
+        await trio.sleep(3)
+        uncorrected = value_of(answering.model(is_corrected=False))
+        assert await evening(hall) == pytest.approx(uncorrected, abs=0.05)
+        assert np.ptp((await ask(hall, EVENING))["interval"]) > high - low
+
+
+async def test_a_release_on_trial_has_no_layer(autojump_clock, cluster, later, rng, monkeypatch):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        released = reported(hall, shared=True)
+        await teach(hall, days(rng, 4, 2.5))
+        assert value_of(reported(hall, best=True)) < 22 < value_of(reported(hall))
+        monkeypatch.setattr(Releases, "in_use", released.parameters)
+        assert value_of(reported(hall)) < 22
+
+
+async def test_a_class_follows_at_once(autojump_clock, cluster, later, rng):
+    def modes(count, evening=0.0):
+        lessons = days(rng, count, evening)
+        return [x | {"value": "off" if x["value"] < 19 else "on"} for x in lessons]
+
+    async with thermostat(cluster, modes(40)) as hall:
+        await teach(hall, modes(1, -4))
+        assert (await ask(hall, EVENING))["class"] == "on"
+        await teach(hall, modes(3, -4))
+        answers = [await ask(hall, EVENING | {"hour": hour}) for hour in HOURS]
+        assert [answer["class"] for answer in answers] == ["off", "on", "on", "off", "off"]
+
+
+def append(path, lessons, first_s):
+    with path.open("a") as file:
+        for number, lesson in enumerate(lessons):
+            outdoor, hour = lesson["readings"].values()
+            moment = np.datetime64(int(first_s + number * DAY_S // 5), "s")
+            file.write(f"{moment}Z,{outdoor},{hour},{lesson['value']}\n")
+
+
+async def test_rows_of_a_file_count_and_a_departure_is_still_seen(
+    autojump_clock, cluster, tmp_path, rng
+):
+    log = tmp_path / "hall.csv"
+    first_s = NOW_S - 200 * DAY_S
+    log.write_text("time,outdoor,hour,setpoint\n")
+    append(log, days(rng, 60), first_s)
+    hall = cluster.found_by("hall", target="setpoint", data=str(log))
+
+    def has_read(count):
+        return hall.agent.jobs[0].answering.rows.seen == count
+
+    async def live(first, count, **changes):
+        for day in range(first, first + count, 4):
+            append(log, days(rng, 4, **changes), first_s + day * DAY_S)
+            await until(partial(has_read, 5 * (day + 4)), within_s=30)
+            await trio.sleep(5)
+
+    async with cluster.open():
+        await trio.sleep(45)
+        assert hall.agent.jobs[0].answering.quick.edition is None  # an old file costs nothing
+        assert await evening(hall) == USUAL
+        await live(60, 24)
+        await live(84, 4, evening=2.5)
+        assert await evening(hall) == WARM
+        await live(88, 12, evening=2.5, always=3)
+        assert hall.found("error.grown")
+        # The gain compares these answers, so it owes nothing to the layer.
+        answers = hall.agent.context.progress.answers
+        assert np.abs(answers.together - answers.targets)[-80:-60].max() > 2
+        assert (np.abs(answers.together - answers.targets)[-60:-40] > 2).all()
+
+
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3"}], ids=["open", "private"])
+def test_the_layer_changes_no_message(tmp_path, monkeypatch, sent, settings):
+    received = []
+
+    async def live(folder, has_layer):
+        monkeypatch.setenv("HOME", str(folder))
+        monkeypatch.setattr(keeper, "can_have_layer", lambda _: has_layer)
+        cluster = Drafted(folder, monkeypatch)
+        rng = np.random.default_rng(0)
+        hall = cluster.found_by(
+            "hall", target="setpoint", **only_calls(cluster, "hall"), **settings
+        )
+        attic = cluster.admit("attic", **only_calls(cluster, "attic"))
+        async with cluster.open():
+            await teach(hall, days(rng, 40))
+            await trio.sleep(45)
+            await teach(hall, days(rng, 4, 2.5))
+            assert (await evening(hall) == WARM) == has_layer
+            await trio.sleep(15)
+            received.append(attic.agent.report_model()["parameters"])
+
+    runs = []
+    for has_layer in True, False:
+        with seeded("both"):
+            messages = frames(sent, partial(live, tmp_path / str(has_layer), has_layer))
+        # These two have parts that are encrypted or signed anew.
+        sizes = (len(x.frame) if isinstance(x, JobFrame) else x for x in messages)
+        runs.append([x for x in sizes if not isinstance(x, DefinitionUpdate)])
+    first, second = runs
+    assert len(first) > 50
+    assert first == second
+    assert received[0] == received[1]
+
+
+@pytest.mark.parametrize(
+    ("values", "wanted"),
+    [((20, 18, 16, 14), pytest.approx(16, abs=0.5)), (("heat", "heat", "off", "off"), "off")],
+)
+async def test_a_provisional_answer_comes_from_the_first_lesson_on(
+    autojump_clock, cluster, later, values, wanted
+):
+    hall = cluster.found_by("hall", target="setpoint", **only_calls(cluster, "hall"))
+    lessons = [
+        {"id": number, "value": value, "readings": {"outdoor": 5 * number, "mode": "eco"}}
+        for number, value in enumerate(values)
+    ]
+    asked = partial(ask, hall, {"outdoor": 10, "mode": "away", "other": [1, 2]})
+    async with cluster.open():
+        assert (await asked())["provisional"] is None
+        await teach(hall, lessons[:1])
+        assert (await asked())["provisional"] == values[0]
+        await teach(hall, lessons[1:])
+        answer = await asked()
+        assert (answer["provisional"], answer["value"], answer["class"]) == (wanted, None, None)
+        assert await hall.agent.machines.first.predictions[0].newest() is None
+        assert "no_model" in hall.agent.report_model()
+        await call(hall, "learn", [{"id": number, "withdraw": True} for number in (0, 1, 2)])
+        assert (await asked())["provisional"] == values[3]
