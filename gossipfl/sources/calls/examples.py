@@ -1,10 +1,9 @@
 """Makes the training examples of lessons, and finds those that have to wait for a definition."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import lru_cache
 from itertools import compress
-from typing import Final, NamedTuple
+from typing import Final
 
 import numpy as np
 
@@ -25,13 +24,13 @@ from gossipfl.data.preprocessing.named_rows import (
     rows_needed,
     table_of,
 )
-from gossipfl.data.preprocessing.plain_rows import PlainRows, make_lane
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.results.matching import Key, Result, with_results
 from gossipfl.data.sampling.origin import Arrival, arrival_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
-from gossipfl.errors import DataError, NoKnownClass
+from gossipfl.errors import NoKnownClass
+from gossipfl.sources.calls.single import SingleLessons
 from gossipfl.sources.calls.spelling import format_of_readings, format_of_values, has_own_names
 from gossipfl.sources.source import Source
 from gossipfl.sources.taught import Lack
@@ -73,14 +72,6 @@ class LessonGroups:
         return MOMENT in row, lesson.spellings
 
 
-class _Form(NamedTuple):
-    """What the names and spellings of a lesson mean.  targets: as they are written."""
-
-    plain: PlainRows
-    of_values: FileFormat
-    targets: Sequence[str]
-
-
 class LessonExamples:
     """Those of a source, while it has one format."""
 
@@ -89,34 +80,22 @@ class LessonExamples:
         self._schema = source.schema
         self._builder = task_of(source.schema).builder
         self._targets = source.written_targets
-        self._find_form = lru_cache(FORMS_MAX)(self._read_form)
+        self._find_singles = lru_cache(FORMS_MAX)(self._open_singles)
 
-    def _read_form(self, keys: tuple[str, ...], spellings: tuple[str, ...]) -> _Form:
-        schema = self._schema
-        lesson = Result(0, 0, (), 0, readings=(dict.fromkeys(keys),), spellings=spellings)
-        given = format_of_readings(lesson, self.today)
-        own = given.own_names(schema)
-        find = Names(keys).find
-        lanes = {}
-        for name, rule in schema.named_rules.items():
-            if key := find(own.get(name, name)):
-                with suppress(DataError):  # the table reports its unit, if it has a reading
-                    lanes[name] = make_lane(key, name, rule, given)
-        of_values = format_of_values(lesson, self.today, self._targets)
-        return _Form(PlainRows(schema, given, lanes), *of_values)
+    def _open_singles(self, keys: tuple[str, ...], spellings: tuple[str, ...]) -> SingleLessons:
+        like = Result(0, 0, (), 0, readings=(dict.fromkeys(keys),), spellings=spellings)
+        return SingleLessons(self._schema, self.today, self._targets, like)
 
     def join(self, lessons: Sequence[Result]) -> tuple[Arrival | None, dict[Key, Lack]]:
         """The usable ones are the fresh examples. See `LessonGroups`. Raises DataError."""
-        readings = lessons[0].readings[-1]
-        form = self._find_form(tuple(readings), lessons[0].spellings)
-        plain = len(lessons) == 1 and form.plain.convert({MOMENT: lessons[0].since_s, **readings})
-        if plain:
-            return self._add_targets(lessons, np.array([plain], np.float32), form, {})
-        return self._join_as_table(lessons, form)
+        first = lessons[0]
+        if len(lessons) == 1:
+            singles = self._find_singles(tuple(first.readings[-1]), first.spellings)
+            if (example := singles.make_example(first)) is not None:
+                return example, {}
+        return self._join_as_table(lessons)
 
-    def _join_as_table(
-        self, lessons: Sequence[Result], form: _Form
-    ) -> tuple[Arrival | None, dict[Key, Lack]]:
+    def _join_as_table(self, lessons: Sequence[Result]) -> tuple[Arrival | None, dict[Key, Lack]]:
         schema = self._schema
         given = format_of_readings(lessons[0], self.today)
         rules = own_inputs(schema, given)
@@ -133,18 +112,19 @@ class LessonExamples:
         for name, flags in find_unknown_texts(inputs.values, schema, inputs.gaps).items():
             lack = Lack(f"{given.own([name], schema)[0]} has a new text. {_ADDED}")
             waiting |= {lesson.key: lack for lesson in compress(lessons, flags[-len(lessons) :])}
-        return self._add_targets(lessons, inputs.values[-len(lessons) :], form, waiting)
+        return self._add_targets(lessons, inputs.values[-len(lessons) :], waiting)
 
     def _add_targets(
-        self, lessons: Sequence[Result], inputs: Floats, form: _Form, waiting: dict[Key, Lack]
+        self, lessons: Sequence[Result], inputs: Floats, waiting: dict[Key, Lack]
     ) -> tuple[Arrival | None, dict[Key, Lack]]:
         schema = self._schema
         places = np.arange(len(lessons))
+        of_values, names = format_of_values(lessons[0], self.today, self._targets)
         table = Table(source=SOURCE, columns=(), lines=places)
-        table = with_results(table, form.targets, lessons, places)
-        table = table.replaced(with_units(table.columns, form.of_values))
+        table = with_results(table, names, lessons, places)
+        table = table.replaced(with_units(table.columns, of_values))
         try:
-            targets, is_known, _ = self._builder.targets(table, form.of_values)
+            targets, is_known, _ = self._builder.targets(table, of_values)
         except NoKnownClass:
             return None, waiting | {x.key: unknown_value(x, schema) for x in lessons}
         for lesson in compress(lessons, ~is_known):

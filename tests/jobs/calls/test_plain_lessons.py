@@ -20,32 +20,36 @@ RULES = {
     "time of day": ColumnRule(kind="clock", unit="day"),
     "time of week": ColumnRule(kind="clock", unit="week"),
 }
-SCHEMA = Schema(columns=RULES, recipe=RULES.values(), target="power")
+VALUES = Schema(columns=RULES, recipe=RULES.values(), target="power", target_units=("kW",))
+CLASSES = Schema(columns=RULES, recipe=RULES.values(), target="power", classes=("off", "on"))
 
 
+@pytest.mark.parametrize("schema", [VALUES, CLASSES], ids=["values", "classes"])
 @pytest.mark.parametrize(
     ("key", "given"),
     [
         ("air", PLAIN),
-        ("AIR [°F]", FileFormat(time_zone="CET")),
+        ("AIR [°F]", FileFormat(time_zone="CET", unit=(("power", "W"),))),
         ("t", FileFormat(columns=(("air", "t"),), unit=(("air", "0.1"),))),
     ],
 )
 def test_a_single_lesson_has_the_bits_and_the_key_that_it_has_at_a_start(
-    key, given, tmp_path, monkeypatch
+    schema, key, given, tmp_path, monkeypatch
 ):
     rng = np.random.default_rng(0)
     lessons = []
     for time_s in np.sort(rng.uniform(1.8e9, 1.9e9, 50)).tolist():
         mode = str(rng.choice(["eco", "boost"]))
         row = {key: rng.uniform(-20, 90), "door": float(rng.integers(3)), "mode": mode}
-        lessons.append(Result(time_s, time_s, (rng.normal(),), id="a", readings=(row,)))
-    examples = LessonExamples(Source(tmp_path, SCHEMA), given)
+        value = str(rng.choice(schema.classes)) if schema.classes else rng.normal()
+        lessons.append(Result(time_s, time_s, (value,), id="a", readings=(row,)))
+    examples = LessonExamples(Source(tmp_path, schema), given)
     together, _ = examples.join(lessons)
     monkeypatch.delattr(ExampleBuilder, "inputs")
     for place, lesson in enumerate(lessons):
         single, _ = examples.join([lesson])
         assert single.dataset.features.tolist() == [together.dataset.features[place].tolist()]
+        assert single.dataset.targets.tolist() == [together.dataset.targets[place].tolist()]
         assert single.origin.keys.tolist() == [together.origin.keys[place]]
 
 
