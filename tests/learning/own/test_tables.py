@@ -101,6 +101,11 @@ def test_a_shared_model_that_knows_nothing_teaches_no_value(size):
         assert not own.uses_shared
 
 
+def test_rows_that_are_only_noise_do_not_reject_the_shared_model():
+    shared = learnt(values(2000, 0, lambda x: 0))
+    assert all(own_model(values(100, seed, lambda x: 0), shared).uses_shared for seed in (1, 2, 3))
+
+
 @pytest.mark.parametrize("count", [5, 150], ids=["rare", "usual"])
 def test_a_class_that_the_shared_model_lacks_stays_beside_those_of_others(count):
     spec = classes(1, 0).spec

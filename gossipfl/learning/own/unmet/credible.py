@@ -13,6 +13,8 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 SKILL_SHARE: Final = 0.6
 # For values, it needs this share of the variance that the device explains, or of the drawn one.
 EXPLAINED_SHARE: Final = 0.5
+# Rows with a smaller explained share are mostly noise, as those of an idle machine, and judge none.
+TELLING_SHARE: Final = 0.2
 # It knows a class if the median drawn row looks more like that than this share of the own rows.
 APART_SHARE: Final = 0.75
 # Weights that differ by less than this share of the largest one differ only by rounding.
@@ -48,7 +50,7 @@ def explains(of_teacher: Exact, alone: Exact, sample: ModelRows) -> bool:
     variance = sample.targets.var(0, dtype=np.float64).sum()
     by_teacher = variance - (of_teacher - sample.targets).var(0).sum()
     by_device = variance - np.square(alone - sample.targets).mean(0).sum()
-    return bool(by_teacher >= EXPLAINED_SHARE * by_device)
+    return bool(by_device < TELLING_SHARE * variance or by_teacher >= EXPLAINED_SHARE * by_device)
 
 
 def knows_values(teacher: Term, sample: ModelRows, drawn: ModelRows) -> bool:
