@@ -199,7 +199,7 @@ async def test_rows_of_a_file_count_and_a_departure_is_still_seen(
 
     async with cluster.open():
         await trio.sleep(45)
-        assert hall.agent.jobs[0].answering.quick.edition is None  # an old file costs nothing
+        assert hall.agent.jobs[0].answering.quick.correction() is None
         assert await evening(hall) == USUAL
         await live(60, 24)
         await live(84, 4, evening=2.5)

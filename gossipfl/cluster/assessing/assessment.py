@@ -147,6 +147,11 @@ def explained_columns(model: UsableModel) -> tuple[str, ...]:
     return _columns_of(model).names
 
 
+def assess_like(model: UsableModel, like: UsableModel) -> None:
+    """Spare a model the work of its first call. It differs from `like` only in its layers."""
+    _COLUMNS[model] = _columns_of(like)
+
+
 def _columns_of(model: UsableModel) -> Columns:
     columns = _COLUMNS.get(model)
     if columns is None:

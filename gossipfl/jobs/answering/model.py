@@ -285,6 +285,11 @@ class AnsweringModel:
             return None
         return self.experience
 
+    def correction(self) -> Correction | None:
+        """What `model` has, unless `is_corrected` is False."""
+        has_release = self.is_replaced or self._releases.in_use is not None
+        return None if has_release else self.quick.correction()
+
     def _with_correction(self, experience: Experience | None) -> Experience | None:
         correction = None if self.is_replaced else self.quick.correction()
         if correction is None:

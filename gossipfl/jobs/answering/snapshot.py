@@ -107,9 +107,9 @@ class Snapshot:
         model = evolve(model, experience=experience)
         if correction is None:
             return model
-        from gossipfl.jobs.answering.quick.folding import corrected  # most tasks have no layer
+        from gossipfl.jobs.answering.quick.folding import Folding  # most tasks have no layer
 
-        return corrected(model, correction)
+        return Folding(model).corrected(correction)
 
     def chosen(self, agreement: Agreement) -> TrainedModel:
         """The same without the experience and the quick layer."""

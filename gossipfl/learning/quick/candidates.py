@@ -81,8 +81,8 @@ class Candidates:
         changed = answers[:, None] + (shares[:, None, None] @ heights[earlier])[:, :, 0]
         learnt = self._filters.learn(values, np.ascontiguousarray(changed[:, 0]), targets)
         weights = np.concatenate([self._weights, learnt])
-        self._heights = heights[count:].copy()
-        self._weights = weights[count:].copy()
+        self._heights = heights[count:]
+        self._weights = weights[count:]
 
         said = np.empty((count, len(HORIZONS), FIRST_FILTER + len(FILTERS), targets.shape[1]))
         said[:, :, NOTHING] = answers[:, None]

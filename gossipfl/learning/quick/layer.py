@@ -21,7 +21,12 @@ from gossipfl.kernels.reference.quick import softmax
 from gossipfl.learning.quick.candidates import CHANGES, HORIZONS, Candidates, State
 from gossipfl.learning.quick.correction import FLAT, Correction, simplified
 from gossipfl.learning.quick.lessons import Lessons
-from gossipfl.learning.quick.weighing import lasting_shares, log_losses, shares_after
+from gossipfl.learning.quick.weighing import (
+    earlier_shares,
+    lasting_shares,
+    log_losses,
+    present_shares,
+)
 
 WINDOW: Final = 256
 # The work grows with the outputs, so models with more have no layer.
@@ -70,7 +75,7 @@ class Outlook:
     def correction(self, stage: int) -> Correction | None:
         """None if it is too small to matter, or if its numbers overflow."""
         with np.errstate(all="ignore"):
-            heights = self.state.heights(self._shares(stage)[-1])
+            heights = self.state.heights(self._shares(stage, present_shares))
         if not np.abs(heights).max() < 1e30:
             return None
         grid = self.state.grid
@@ -91,14 +96,14 @@ class Outlook:
         """Targets, first answers, and those with the layer, for the rows that have all three."""
         with np.errstate(all="ignore"):
             said = self.said[:, min(stage, LASTING - 1)]
-            mixed = (self._shares(stage)[: len(said)] * said).sum(1)
+            mixed = (self._shares(stage, earlier_shares) * said).sum(1)
         is_known = np.isfinite(self.first + mixed).all(1)
         return self.lessons.targets[is_known], self.first[is_known], mixed[is_known]
 
-    def _shares(self, stage: int) -> Exact:
+    def _shares(self, stage: int, weigh: Callable[..., Exact]) -> Exact:
         if stage == LASTING:
-            return lasting_shares([*map(self._losses, range(LASTING))])[None]
-        return shares_after(self._losses(stage), has_model=self.has_model)
+            return lasting_shares([*map(self._losses, range(LASTING))])
+        return weigh(self._losses(stage), has_model=self.has_model)
 
     def _losses(self, stage: int) -> Exact:
         return log_losses(self.said[:, stage], self.lessons.targets, has_classes=self.has_classes)

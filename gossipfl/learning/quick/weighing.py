@@ -4,6 +4,7 @@ With squared errors, a few large ones would excuse a leak into all other rows. A
 value, or all classes together.
 """
 
+from functools import lru_cache
 from typing import Final
 
 import numpy as np
@@ -43,14 +44,29 @@ def log_losses(said: Exact, targets: Exact, *, has_classes: bool) -> Exact:
     return np.asarray(2.5 * np.log1p(squares / (4 * usual)))
 
 
-def shares_after(losses: Exact, *, has_model: bool) -> Exact:
-    """f64[n + 1, candidates, lanes]: the weights before each row, and after the last."""
-    growth = (MEMORY ** -np.arange(len(losses)))[:, None, None]
-    scores = np.zeros((len(losses) + 1, *losses.shape[1:]))
-    scores[1:] = -np.cumsum(losses * growth, axis=0) / growth
-    scores[:, CHANGES] += HEAD_START if has_model else -HEAD_START
-    powers = np.exp(scores - scores.max(1, keepdims=True))
-    return np.asarray(powers / powers.sum(1, keepdims=True))
+def present_shares(losses: Exact, *, has_model: bool) -> Exact:
+    """f64[candidates, lanes]: the weights after all rows."""
+    kept = _memories(len(losses)) @ losses.reshape(len(losses), -1)
+    return _shares(-kept.reshape(losses.shape[1:]), has_model=has_model)
+
+
+def earlier_shares(losses: Exact, *, has_model: bool) -> Exact:
+    """f64[n, candidates, lanes]: the weights before each row."""
+    memories = _memories(len(losses))[:, None, None]
+    scores = np.zeros(losses.shape)
+    scores[1:] = -(np.cumsum(losses * memories, axis=0) / memories)[:-1]
+    return _shares(scores, has_model=has_model)
+
+
+@lru_cache(maxsize=1)
+def _memories(rows: int) -> Exact:
+    return MEMORY ** np.arange(rows - 1.0, -1, -1)
+
+
+def _shares(scores: Exact, *, has_model: bool) -> Exact:
+    scores[..., CHANGES, :] += HEAD_START if has_model else -HEAD_START
+    powers = np.exp(scores - scores.max(-2, keepdims=True))
+    return np.asarray(powers / powers.sum(-2, keepdims=True))
 
 
 def lasting_shares(losses: list[Exact]) -> Exact:

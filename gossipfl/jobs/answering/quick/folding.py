@@ -1,6 +1,6 @@
 """Adds a correction to a model as further hidden units, so all callers get the same answer."""
 
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from attrs import evolve
@@ -9,6 +9,7 @@ from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Floats
 from gossipfl.data.transforms.pipeline import transform
+from gossipfl.data.transforms.statistics import apply
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.quick.correction import Correction, Curve, as_units
@@ -17,64 +18,88 @@ from gossipfl.learning.quick.correction import Correction, Curve, as_units
 WIDTH_STEP: Final = 32
 
 
-def corrected(model: TrainedModel, correction: Correction) -> TrainedModel:
-    """model: of a table, with at most one hidden layer."""
-    spec = model.manifest.model()
-    factors = model.temperature / deviations_of(spec.target_scale, spec.outputs)
-    term = Term.of(spec, model.parameters).plus(factors * correction.level)
-    weights, biases, heads = as_units(
-        _at_scale(correction.curves, model), spec.inputs, spec.outputs
-    )
-    # `Term.parameters` adds two units for each output.
-    spare = -(len(term.biases) + len(biases) + 2 * spec.outputs) % WIDTH_STEP
-    term = evolve(
-        term,
-        weights=np.concatenate([term.weights, weights, np.zeros((spare, spec.inputs), np.float32)]),
-        biases=np.concatenate([term.biases, biases, np.zeros(spare)]),
-        heads=np.hstack([term.heads, (factors * heads).T, np.zeros((spec.outputs, spare))]),
-    )
-    with np.errstate(over="ignore"):
-        parameters = term.parameters(spec)
-    if not np.isfinite(parameters).all():
-        return model
-    wider = model.with_own(parameters, model.temperature)
-    has_shared = model.shared is not None or model.stands_for is not None or model.is_local
-    return evolve(
-        wider,
-        shared=model.shared if has_shared else model.parameters,
-        experience=model.experience and _widened(model.experience, correction),
-    )
+class Folding:
+    """For one model of a table, with at most one hidden layer. Each lesson has a new correction."""
 
+    def __init__(self, model: TrainedModel) -> None:
+        spec = self._spec = model.manifest.model()
+        self._model = model
+        self._width = model.manifest.schema.inputs
+        self._factors = model.temperature / deviations_of(spec.target_scale, spec.outputs)
+        term = Term.of(spec, model.parameters)
+        self._offsets = term.offsets
+        self._units = term.weights, term.biases, term.heads
+        if len(spec.layers) == 1:  # a slope takes two units, since x = relu(x) - relu(-x)
+            ones = np.eye(spec.outputs)
+            weights = np.concatenate([term.slopes, -term.slopes]).astype(np.float32)
+            self._units = weights, np.zeros(len(weights), np.float32), np.hstack([ones, -ones])
+        is_own = model.shared is not None or model.stands_for is not None or model.is_local
+        self._shared = model.shared if is_own else model.parameters
+        self._manifest = model.manifest  # of the latest result
 
-def _at_scale(curves: tuple[Curve, ...], model: TrainedModel) -> list[Curve]:
-    """With the knots as the model sees them. Its first inputs are the columns themselves."""
-    most = max((len(curve.knots) for curve in curves), default=1)
-    readings = np.zeros((most, model.manifest.schema.inputs), np.float32)
-    for curve in curves:
-        readings[: len(curve.knots), curve.column] = curve.knots
-    inputs = transform(model.manifest.input_basis(), readings, model.scale)
-    scaled = []
-    for curve in curves:
-        knots = _ascending(inputs[: len(curve.knots), curve.column])
-        scaled.append(Curve(curve.column, knots.astype(np.float64), curve.heights))
-    return scaled
+    def corrected(self, correction: Correction) -> TrainedModel:
+        """The model with this correction. It stays as it is if the numbers overflow."""
+        model = self._model
+        with np.errstate(over="ignore"):
+            parameters = self._parameters(correction)
+        if not np.isfinite(parameters).all():
+            return model
+        if len(parameters) != self._manifest.model().parameters:
+            self._manifest = model.with_own(parameters).manifest
+        return evolve(
+            model,
+            manifest=self._manifest,
+            parameters=parameters,
+            shared=self._shared,
+            experience=model.experience and _widened(model.experience, correction),
+        )
 
+    def _parameters(self, correction: Correction) -> Floats:
+        inputs = self._spec.inputs
+        outputs = self._spec.outputs
+        weights, biases, heads = self._units
+        new_weights, new_biases, new_heads = as_units(self._at_scale(correction), inputs, outputs)
+        spare = -(len(biases) + len(new_biases)) % WIDTH_STEP
+        parts = (
+            *(weights, new_weights, np.zeros(spare * inputs, np.float32)),
+            *(biases, new_biases, np.zeros(spare)),
+            np.hstack([heads, (self._factors * new_heads).T, np.zeros((outputs, spare))]),
+            self._offsets + self._factors * correction.level,
+        )
+        return np.concatenate([part.ravel() for part in parts], dtype=np.float32)
 
-def _ascending(knots: Floats) -> Floats:
-    """A scale mirrors readings that are far out. Their knots join the outermost sound one."""
-    lowest = knots.argmin()
-    knots[:lowest] = knots[lowest]
-    return np.maximum.accumulate(knots)
+    def _at_scale(self, correction: Correction) -> list[Curve]:
+        """The curves with the knots as the model sees them. Its first inputs are the columns."""
+        model = self._model
+        curves = correction.curves
+        most = max((len(curve.knots) for curve in curves), default=1)
+        readings = np.zeros((most, self._width), np.float32)
+        for curve in curves:
+            readings[:, curve.column] = curve.knots[-1]
+            readings[: len(curve.knots), curve.column] = curve.knots
+        if model.scale is None:
+            inputs = transform(model.manifest.input_basis(), readings, None)[:, : self._width]
+        else:
+            inputs = apply(model.scale, readings)
+        # A scale mirrors readings that are far out. Their knots join the outermost sound one.
+        is_below = np.arange(most)[:, None] < inputs.argmin(0)
+        knots = np.maximum.accumulate(np.where(is_below, inputs.min(0), inputs), dtype=np.float64)
+        return [Curve(x.column, knots[: len(x.knots), x.column], x.heights) for x in curves]
 
 
 def _widened(experience: Experience, correction: Correction) -> Experience:
     """Limits from before the newest lessons would hide them until the next round."""
-    extent, floor, ceiling = experience.extent, experience.floor, experience.ceiling
-    if extent is not None:
-        lowest, highest = correction.readings
-        extent = np.array([np.fmin(extent[0], lowest), np.fmax(extent[1], highest)], np.float32)
-    if floor is not None:
-        floor = np.minimum(floor, correction.values[0], dtype=np.float32)
-    if ceiling is not None:
-        ceiling = np.maximum(ceiling, correction.values[1], dtype=np.float32)
-    return evolve(experience, extent=extent, floor=floor, ceiling=ceiling)
+    wider = {}
+    extent = experience.extent
+    lowest, highest = correction.readings
+    if extent is not None and ((lowest < extent[0]) | (highest > extent[1])).any():
+        wider["extent"] = np.array([np.fmin(extent[0], lowest), np.fmax(extent[1], highest)])
+    lowest, highest = correction.values
+    if experience.floor is not None and (lowest < experience.floor).any():
+        wider["floor"] = np.minimum(experience.floor, lowest)
+    if experience.ceiling is not None and (highest > experience.ceiling).any():
+        wider["ceiling"] = np.maximum(experience.ceiling, highest)
+    if not wider:
+        return experience
+    limits: dict[str, Any] = {name: limit.astype(np.float32) for name, limit in wider.items()}
+    return evolve(experience, **limits)

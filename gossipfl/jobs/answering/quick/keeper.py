@@ -98,11 +98,6 @@ class QuickKeeper:
         if self._feed is not None:
             self._feed.version = None
 
-    @property
-    def edition(self) -> object:
-        """It changes with each lesson and each model."""
-        return self._outlook or self._inherited
-
     def correction(self) -> Correction | None:
         """That of this moment."""
         outlook = self._outlook
