@@ -41,20 +41,27 @@ class Candidates:
     """Answers and targets are f64[n, outputs]: values, or logits and a 1 for the class."""
 
     def __init__(
-        self, readings: Floats, answers: Exact, targets: Exact, errors: Exact, *, has_classes: bool
+        self,
+        readings: Floats,
+        answers: Exact,
+        targets: Exact,
+        errors: Exact,
+        *,
+        has_classes: bool,
+        clocks: tuple[int, ...] = (),
     ) -> None:
         """These rows only give knots and sizes.  errors: from before each row was learnt."""
         outputs = targets.shape[1]
         self._has_classes = has_classes
         if has_classes:
-            self.grid = Grid.measure(readings, targets, errors)
+            self.grid = Grid.measure(readings, targets, errors, clocks)
             self._changes = [Changes.of_classes(self.grid, outputs)]
             peaks = np.ones(outputs)
         else:
             deviations = _deviations(targets)
             remaining = _limited(targets - answers, 1)
             values = _limited(targets, 1 + len(targets) // TYPO_ROWS)
-            self.grid = Grid.measure(readings, values / deviations, remaining / deviations)
+            self.grid = Grid.measure(readings, values / deviations, remaining / deviations, clocks)
             lanes = zip(answers.T, errors.T, deviations.tolist(), strict=True)
             self._changes = [Changes.of_value(self.grid, *lane) for lane in lanes]
             usual = _limited(remaining, len(targets) // TYPO_ROWS)

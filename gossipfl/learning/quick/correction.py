@@ -8,6 +8,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
+from gossipfl.learning.quick.clocks import with_phases
 from gossipfl.learning.quick.grid import COLUMNS, KNOTS, Grid
 
 # A column is left out if its curve stays within this share of the usual error.
@@ -21,11 +22,20 @@ class Curve:
     """A function of one column that is straight between its knots, and level beyond them.
 
     knots: f64[k], ascending.  heights: f64[k, outputs], 0 at the first knot.
+    is_clock: whether it is of the phase of this sine instead. It then has all PHASE_KNOTS, and is 0
+        at most of them.
     """
 
     column: int
     knots: Exact
     heights: Exact
+    is_clock: bool = False
+
+    def suits(self, width: int) -> bool:
+        """Whether it can be one of rows with this many inputs."""
+        least = KNOTS if self.is_clock else 2
+        has_column = isinstance(self.column, int) and 0 <= self.column < width - self.is_clock
+        return has_column and least <= len(self.knots) == len(self.heights) <= KNOTS
 
 
 @frozen(eq=False, kw_only=True)
@@ -46,12 +56,15 @@ class Correction:
         """f64[n, outputs] for f32[n, width]."""
         outputs = np.tile(self.level, (len(readings), 1))
         for curve in self.curves:
+            column = with_phases(readings, [curve.column] if curve.is_clock else [])[
+                :, curve.column
+            ]
             for output, heights in enumerate(curve.heights.T):
-                outputs[:, output] += np.interp(readings[:, curve.column], curve.knots, heights)
+                outputs[:, output] += np.interp(column, curve.knots, heights)
         return outputs
 
     def encode(self) -> bytes:
-        curves = [[curve.column, _pack(curve.knots), _pack(curve.heights)] for curve in self.curves]
+        curves = [[x.column, _pack(x.knots), _pack(x.heights), x.is_clock] for x in self.curves]
         return bytes(msgpack.packb([*map(_pack, (self.level, self.readings, self.values)), curves]))
 
     @classmethod
@@ -59,11 +72,11 @@ class Correction:
         """The reverse of `encode`. Raises ValueError or TypeError."""
         level, readings, values, parts = msgpack.unpackb(packed)
         curves = tuple(
-            Curve(range(width).index(column), _unpack(knots, -1), _unpack(heights, -1, outputs))
-            for column, knots, heights in parts
+            Curve(column, _unpack(knots, -1), _unpack(heights, -1, outputs), bool(is_clock))
+            for column, knots, heights, is_clock in parts
         )
-        if len(curves) > COLUMNS or not all(2 <= len(x.knots) == len(x.heights) for x in curves):
-            raise ValueError("these are no curves")
+        if len(curves) > COLUMNS or not all(curve.suits(width) for curve in curves):
+            raise ValueError("these curves are out of range")
         return cls(
             level=_unpack(level, outputs),
             curves=curves,
@@ -86,12 +99,20 @@ def simplified(grid: Grid, heights: Exact, usual: Exact) -> tuple[Exact, tuple[C
     is_kept = is_knot.copy()
     is_kept[:, 1:-1] &= (bends > STRAIGHT * usual).any(2) | ~is_knot[:, 2:]
 
+    levels = np.where(is_curved[:, None], heights[:, 0], middles)
     curves = []
     for number in np.flatnonzero(is_curved).tolist():
-        places = np.flatnonzero(is_kept[number])
-        own = heights[number, places]
-        curves.append(Curve(int(grid.columns[number]), grid.knots[number][places], own - own[0]))
-    return np.where(is_curved[:, None], heights[:, 0], middles).sum(0), tuple(curves)
+        column = int(grid.columns[number])
+        if column in grid.clocks:
+            levels[number] = np.sort(heights[number], axis=0)[KNOTS // 2]
+            own = heights[number] - levels[number]
+            own[np.abs(own) <= FLAT * usual] = 0
+            curves.append(Curve(column, grid.knots[number], own, is_clock=True))
+        else:
+            places = np.flatnonzero(is_kept[number])
+            own = heights[number, places]
+            curves.append(Curve(column, grid.knots[number][places], own - own[0]))
+    return levels.sum(0), tuple(curves)
 
 
 def as_units(curves: Sequence[Curve], inputs: int, outputs: int) -> tuple[Floats, Exact, Exact]:

@@ -70,7 +70,8 @@ def _functions(grid: Grid, tents: Exact) -> Exact:
         size = np.sqrt(grid.relevance[column])
         centred = knots - shares[column, :count] @ knots
         deviation = np.sqrt(shares[column, :count] @ np.square(centred))
-        lines[column, :count, column] = size * centred / deviation
+        if grid.columns[column] not in grid.clocks:  # a phase has no trend
+            lines[column, :count, column] = size * centred / deviation
         inner = count - 2
         used = min(PIECES, inner)
         centres = 1 + (2 * np.arange(used) + 1) * inner // (2 * used)

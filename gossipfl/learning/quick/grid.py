@@ -7,11 +7,14 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
+from gossipfl.learning.quick.clocks import PHASE_KNOTS, with_phases
 
 COLUMNS: Final = 8
 # These are chosen by the model's errors alone, because a habit can be in any column.
 COLUMNS_FOR_ERRORS: Final = 3
-KNOTS: Final = 18
+# A column has this many quantiles as knots. A clock has more, and so can a column of hours.
+QUANTILES: Final = 16
+KNOTS: Final = len(PHASE_KNOTS)
 _NUMBERS: Final = np.arange(KNOTS, dtype=np.float64)
 # The outer knots lie this share of a column's span beyond its readings, so that a trend goes on.
 # Fewer rows than these leave more unknown, and get up to a whole span.
@@ -30,16 +33,20 @@ class Grid:
     """A curve has a height at each knot, and is level beyond the outer ones.
 
     columns: i64[c], places in a row.  knots: of each column, f64[1 to KNOTS], ascending.
-    relevance: f64[c], with a sum of 1.
+    relevance: f64[c], with a sum of 1.  clocks: the places of all sines, see clocks.py.
     """
 
     columns: Indices
     knots: tuple[Exact, ...]
     relevance: Exact
+    clocks: tuple[int, ...]
 
     @classmethod
-    def measure(cls, readings: Floats, targets: Exact, errors: Exact) -> Self:
+    def measure(
+        cls, readings: Floats, targets: Exact, errors: Exact, clocks: tuple[int, ...] = ()
+    ) -> Self:
         """For the columns of f32[n, width] that tell most about these two f64[n, outputs]."""
+        readings = with_phases(readings, clocks)
         order = np.argsort(readings, axis=0, kind="stable")
         ascending = np.take_along_axis(readings, order, 0).astype(np.float64)
         varies = ascending[0] < ascending[-1]
@@ -49,8 +56,11 @@ class Grid:
         ranking = of_errors + varies
         ranking[np.argsort(-relevance, kind="stable")[: COLUMNS - COLUMNS_FOR_ERRORS]] = np.inf
         columns = np.sort(np.argsort(-ranking, kind="stable")[:COLUMNS])
-        knots = tuple(_knots_of(ascending[:, column]) for column in columns)
-        return cls(columns, knots, relevance[columns] / relevance[columns].sum())
+        knots = tuple(
+            PHASE_KNOTS if column in clocks else _knots_of(ascending[:, column])
+            for column in columns
+        )
+        return cls(columns, knots, relevance[columns] / relevance[columns].sum(), clocks)
 
     @cached_property
     def counts(self) -> Indices:
@@ -66,6 +76,7 @@ class Grid:
 
     def places(self, readings: Floats) -> Exact:
         """f64[n, c]. 2.5 is halfway between the knots 2 and 3."""
+        readings = with_phases(readings, self.clocks)
         places = np.empty((len(readings), len(self.columns)))
         for number, (column, knots) in enumerate(zip(self.columns, self.knots, strict=True)):
             places[:, number] = np.interp(readings[:, column], knots, _NUMBERS[: len(knots)])
@@ -73,13 +84,15 @@ class Grid:
 
     def covers(self, readings: Floats) -> bool:
         """Whether none of f32[n, width] lies beyond the outer knots."""
-        own = readings[:, self.columns]
+        own = with_phases(readings, self.clocks)[:, self.columns]
         return bool(((self._ends[0] <= own) & (own <= self._ends[-1])).all())
 
     def extent(self, width: int) -> Exact:
         """f64[2, width]: the lowest and the highest sound readings, or NaN for other columns."""
         extent = np.full((2, width), np.nan)
         extent[:, self.columns] = self._ends[1:3]
+        for sine in self.clocks:
+            extent[:, sine : sine + 2] = np.nan
         return extent
 
     @cached_property
@@ -117,8 +130,8 @@ def _knots_of(ascending: Exact) -> Exact:
     if not span:
         return ascending[:1]
     knots = ascending[np.diff(ascending, prepend=-np.inf) > 0]
-    if len(knots) > KNOTS - 2:
-        knots = ascending[np.arange(KNOTS - 2) * (len(ascending) - 1) // (KNOTS - 3)]
+    if len(knots) > max(QUANTILES, min(KNOTS - 2, len(ascending) // 2)):
+        knots = ascending[np.arange(QUANTILES) * (len(ascending) - 1) // (QUANTILES - 1)]
     knots = knots[np.diff(knots, prepend=-np.inf) > GAP_MIN * span]
     margin = span * min(1, MARGIN * max(1, MARGIN_ROWS / len(ascending)))
     return np.concatenate([knots[:1] - margin, knots, knots[-1:] + margin])

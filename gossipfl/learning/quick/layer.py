@@ -115,12 +115,23 @@ class QuickLayer:
     outlook: None without lessons, and while the model's answers are not finite.
     """
 
-    def __init__(self, model: Model, *, has_classes: bool, has_model: bool = True) -> None:
-        """has_model: False if `model` only stands for one, and deserves no trust."""
+    def __init__(
+        self,
+        model: Model,
+        *,
+        has_classes: bool,
+        has_model: bool = True,
+        clocks: tuple[int, ...] = (),
+    ) -> None:
+        """has_model: False if `model` only stands for one, and deserves no trust.
+
+        clocks: see `Grid`.
+        """
         self.outlook: Outlook | None = None
         self._model = model
         self._has_classes = has_classes
         self._has_model = has_model
+        self._clocks = clocks
         self._candidates: Candidates | None = None
         self._present: Exact = np.zeros(0)
         self._new_rows = 0
@@ -221,7 +232,9 @@ class QuickLayer:
         rows = lessons.readings, answers, lessons.targets
         self._candidates = None  # it frees their memory
         with np.errstate(all="ignore"):
-            self._candidates = Candidates(*rows, errors, has_classes=self._has_classes)
+            self._candidates = Candidates(
+                *rows, errors, has_classes=self._has_classes, clocks=self._clocks
+            )
             parts = (slice(row, row + PART_ROWS) for row in range(0, len(lessons), PART_ROWS))
             said = [self._candidates.learn(*(x[part] for x in rows)) for part in parts]
         self._new_rows = 0

@@ -7,11 +7,12 @@ from attrs import evolve
 
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.transforms.pipeline import transform
-from gossipfl.data.transforms.statistics import apply
+from gossipfl.data.transforms.statistics import REACH, apply
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.quick.clocks import as_bumps
 from gossipfl.learning.quick.correction import Correction, Curve, as_units
 
 # The hidden units are a multiple of this, because each new width needs a new manifest.
@@ -57,21 +58,38 @@ class Folding:
     def _parameters(self, correction: Correction) -> Floats:
         inputs = self._spec.inputs
         outputs = self._spec.outputs
+        curves = [curve for curve in correction.curves if not curve.is_clock]
+        added = [as_units(self._at_scale(curves), inputs, outputs)]
+        added += [self._clock_units(curve) for curve in correction.curves if curve.is_clock]
+        new_weights, new_biases, new_heads = zip(*added, strict=True)
         weights, biases, heads = self._units
-        new_weights, new_biases, new_heads = as_units(self._at_scale(correction), inputs, outputs)
-        spare = -(len(biases) + len(new_biases)) % WIDTH_STEP
+        spare = -(len(biases) + sum(map(len, new_biases))) % WIDTH_STEP
+        all_heads = heads, (self._factors * np.concatenate(new_heads)).T, np.zeros((outputs, spare))
         parts = (
-            *(weights, new_weights, np.zeros(spare * inputs, np.float32)),
-            *(biases, new_biases, np.zeros(spare)),
-            np.hstack([heads, (self._factors * new_heads).T, np.zeros((outputs, spare))]),
+            *(weights, *new_weights, np.zeros(spare * inputs, np.float32)),
+            *(biases, *new_biases, np.zeros(spare)),
+            np.hstack(all_heads),
             self._offsets + self._factors * correction.level,
         )
         return np.concatenate([part.ravel() for part in parts], dtype=np.float32)
 
-    def _at_scale(self, correction: Correction) -> list[Curve]:
+    def _clock_units(self, curve: Curve) -> tuple[Floats, Exact, Exact]:
+        """See `as_units`. There are none if the scale mirrors a part of the period."""
+        directions, biases, heads = as_bumps(curve.heights[1:-1])
+        weights = np.zeros((len(biases), self._spec.inputs), np.float32)
+        scale = self._model.scale
+        pair = slice(curve.column, curve.column + 2)
+        if scale is not None:
+            means = scale.mean[pair]
+            inverses = scale.inverse_deviation[pair]
+            if inverses.all() and ((1 + np.abs(means)) * inverses <= REACH).all():
+                weights[:, pair] = directions / inverses
+                return weights, biases + directions @ means, heads
+        return weights[:0], biases[:0], heads[:0]
+
+    def _at_scale(self, curves: list[Curve]) -> list[Curve]:
         """The curves with the knots as the model sees them. Its first inputs are the columns."""
         model = self._model
-        curves = correction.curves
         most = max((len(curve.knots) for curve in curves), default=1)
         readings = np.zeros((most, self._width), np.float32)
         for curve in curves:

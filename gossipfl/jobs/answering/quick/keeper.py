@@ -210,7 +210,10 @@ class _Feed:
         self.layer: QuickLayer | None = None
         self.screened: object = None
         self.version: object = None
-        self._has_classes = bool(manifest.schema.classes)
+        schema = manifest.schema
+        self._has_classes = bool(schema.classes)
+        columns = zip(schema.rules, schema.places, strict=True)
+        self._clocks = tuple(places[0] for rule, places in columns if rule.kind == "clock")
 
     @property
     def outlook(self) -> Outlook | None:
@@ -219,7 +222,9 @@ class _Feed:
     def restart(
         self, model: TrainedModel, lessons: Lessons | None, first: dict[int, Exact]
     ) -> None:
-        self.layer = QuickLayer(partial(_outputs, model), has_classes=self._has_classes)
+        self.layer = QuickLayer(
+            partial(_outputs, model), has_classes=self._has_classes, clocks=self._clocks
+        )
         if lessons is not None:
             self.layer.restart(lessons, first)
 
