@@ -5,10 +5,8 @@ import numpy as np
 import pytest
 import trio
 
-from gossipfl.jobs.answering.quick import folding
 from gossipfl.learning.own import ensemble, training
 from gossipfl.learning.own.weights import Kind
-from gossipfl.node.model_loading import answered_model
 from tests.simulation.drafted import Drafted, Machine
 from tests.simulation.test_answers import House, first_device, give, heat
 
@@ -22,8 +20,9 @@ STORIES = {
 }
 
 
-def error(machine: Machine, level: float, offset: float) -> float:
-    model = answered_model(machine.agent.report_model(), machine.agent.context.job.manifest)
+def error(machine: Machine, level: float, offset: float, *, is_corrected: bool) -> float:
+    snapshot = machine.agent.jobs[0].answering.snapshot(is_corrected=is_corrected)
+    model = snapshot.answering(machine.agent.context.agreement)
     outside = np.linspace(-5, 20, 50, dtype=np.float32)[:, None]
     return float(np.sqrt(np.square(model.outputs(outside + offset) - heat(outside) - level).mean()))
 
@@ -49,8 +48,7 @@ async def test_the_quick_layer_makes_no_candidate_needless(
         await trio.sleep(60)
         for hours, level, offset in exports:
             await give(machine, house, hours, level=level, offset=offset)
-        with_layer = error(machine, level, offset)
-        monkeypatch.setattr(folding, "corrected", lambda model, _: model)
-        faded = error(machine, level, offset)
+        with_layer = error(machine, level, offset, is_corrected=True)
+        faded = error(machine, level, offset, is_corrected=False)
     print(f"{kind.name}, kept: {is_kept}: {with_layer:.2f} with the layer, {faded:.2f} without")
     assert (faded < limit) == is_kept
