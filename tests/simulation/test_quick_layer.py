@@ -258,7 +258,7 @@ async def test_a_provisional_answer_comes_from_the_first_lesson_on(
         {"id": number, "value": value, "readings": {"outdoor": 5 * number, "mode": "eco"}}
         for number, value in enumerate(values)
     ]
-    asked = partial(ask, hall, {"outdoor": 10, "mode": "away", "other": [1, 2]})
+    asked = partial(ask, hall, {"outdoor": "10", "mode": "away", "other": [1, 2]})
     async with cluster.open():
         assert (await asked())["provisional"] is None
         await teach(hall, lessons[:1])

@@ -104,9 +104,10 @@ class Endpoint:
         self._present = PresentAnswerer(job, machine)
         self._ready_s = math.inf
         self._ids = None if self._late is None else StoredIds(context, self._late.lessons)
-        self._provisional = self._late and Provisional(
-            context, self._late.lessons, has_classes=bool(self._manifest.schema.classes)
-        )
+        self._provisional: Provisional | None = None
+        if self._late is not None:
+            has_classes = bool(self._manifest.schema.classes)
+            self._provisional = Provisional(context, self._late.lessons, has_classes=has_classes)
 
     @property
     def time_zone(self) -> str | None:

@@ -61,13 +61,14 @@ class _Guesser:
 
     def __init__(self, lessons: Sequence[Result], *, has_classes: bool) -> None:
         self._classes: list[str] = []
-        if has_classes or any(isinstance(lesson.values[0], str) for lesson in lessons):
+        values = [_number(lesson.values[0]) for lesson in lessons]
+        if has_classes or any(map(math.isnan, values)):
             labels = [_as_class(lesson.values[0]) for lesson in lessons]
             self._classes = [*dict.fromkeys(reversed(labels))][:CLASSES_MAX]
             targets = np.equal.outer(np.array(labels, object), self._classes).astype(np.float64)
             self._constant = np.zeros(len(self._classes))
         else:
-            targets = np.array([lesson.values[:1] for lesson in lessons], np.float64)
+            targets = np.array(values)[:, None]
             self._constant = quantiles(targets[:, 0], [0.5])
         self._floor = 0.0 if targets.min() >= 0 else -math.inf
 
@@ -78,7 +79,7 @@ class _Guesser:
         table = Lessons.of(np.arange(len(rows), dtype=np.float64), self._filled(cells), targets)
         layer = QuickLayer(self._constants, has_classes=len(self._classes) > 1, has_model=False)
         layer.restart(table.take(targets.any(1)) if self._classes else table, {})
-        self._correction = layer.outlook and layer.outlook.correction(0)
+        self._correction = None if layer.outlook is None else layer.outlook.correction(0)
 
     def answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
         readings = self._filled(self._read_cells(rows))
@@ -93,7 +94,7 @@ class _Guesser:
         return np.tile(self._constant, (len(readings), 1))
 
     def _read_cells(self, rows: Sequence[Mapping[str, object]]) -> Exact:
-        cells = [[_number(row.get(name), text) for name, text in self._columns] for row in rows]
+        cells = [[_input(row.get(name), text) for name, text in self._columns] for row in rows]
         return np.array(cells, np.float64).reshape(len(rows), len(self._columns))
 
     def _filled(self, cells: Exact) -> Floats:
@@ -103,7 +104,7 @@ class _Guesser:
 def _columns_of(rows: Sequence[Mapping[str, Cell]]) -> list[Column]:
     """The numbers come first, because texts can be as many as the rows."""
     columns = {
-        (name, cell if isinstance(cell, str) else None): None
+        (name, cell if isinstance(cell, str) and math.isnan(_number(cell)) else None): None
         for row in reversed(rows)
         for name, cell in row.items()
         if name != MOMENT
@@ -111,14 +112,20 @@ def _columns_of(rows: Sequence[Mapping[str, Cell]]) -> list[Column]:
     return sorted(columns, key=lambda column: column[1] is not None)[:COLUMNS_MAX] or [("", None)]
 
 
-def _number(cell: object, text: str | None) -> float:
+def _input(cell: object, text: str | None) -> float:
     """NaN for a missing reading."""
-    if text is not None:
-        return float(cell == text) if isinstance(cell, str) else math.nan
-    if isinstance(cell, int | float) and abs(cell) <= NUMBER_MAX:
-        return float(cell)
+    if text is None:
+        return _number(cell)
+    return float(cell == text) if isinstance(cell, str) else math.nan
+
+
+def _number(cell: object) -> float:
+    """Also from a text, as a definition would read it. NaN if it is none."""
+    with suppress(ValueError, OverflowError):
+        if isinstance(cell, str | int | float) and abs(number := float(cell)) <= NUMBER_MAX:
+            return number
     return math.nan
 
 
 def _as_class(value: Cell) -> str:
-    return value if isinstance(value, str) else label_text(value)
+    return label_text(value) if isinstance(value, int | float) else str(value)

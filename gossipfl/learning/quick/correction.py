@@ -91,7 +91,7 @@ def simplified(grid: Grid, heights: Exact, usual: Exact) -> tuple[Exact, tuple[C
     is_knot, steps = grid.steps
     middles = heights[np.arange(len(heights)), grid.counts // 2]
     is_off = (np.abs(heights - middles[:, None]) > FLAT * usual).any(2)
-    is_curved = (is_off & is_knot).any(1)
+    is_curved = np.asarray((is_off & is_knot).any(1))
 
     slopes = (heights[:, 1:] - heights[:, :-1]) / steps[:, :, None]
     reaches = (steps[:, 1:] + steps[:, :-1])[:, :, None] / 4

@@ -139,7 +139,7 @@ class QuickLayer:
     def restart(self, lessons: Lessons, first_answers: Mapping[int, Exact]) -> None:
         """Forget all others, and learn these. The model may have learnt them."""
         lessons = lessons.take(slice(-WINDOW, None))
-        first = np.full(lessons.targets.shape, np.nan)
+        first: Exact = np.full_like(lessons.targets, np.nan)
         for row, key in enumerate(lessons.keys.tolist()):
             answer = first_answers.get(key)
             if answer is not None and len(answer) == first.shape[1]:  # classes can have been added
@@ -229,14 +229,20 @@ class QuickLayer:
         usual = np.ones(errors.shape[1])
         if not self._has_classes:
             usual = np.sort(np.abs(errors), axis=0)[len(errors) // 2]
-        rows = lessons.readings, answers, lessons.targets
+        readings = lessons.readings
+        targets = lessons.targets
         self._candidates = None  # it frees their memory
         with np.errstate(all="ignore"):
-            self._candidates = Candidates(
-                *rows, errors, has_classes=self._has_classes, clocks=self._clocks
+            candidates = self._candidates = Candidates(
+                readings,
+                answers,
+                targets,
+                errors,
+                has_classes=self._has_classes,
+                clocks=self._clocks,
             )
             parts = (slice(row, row + PART_ROWS) for row in range(0, len(lessons), PART_ROWS))
-            said = [self._candidates.learn(*(x[part] for x in rows)) for part in parts]
+            said = [candidates.learn(readings[x], answers[x], targets[x]) for x in parts]
         self._new_rows = 0
         return np.concatenate(said), self._candidates.state, usual
 

@@ -1,6 +1,6 @@
 """The newest labelled rows of a device, and which of them were only taught again."""
 
-from typing import Final, Self
+from typing import Any, Final, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,11 +40,11 @@ class Lessons:
         return len(self.moments)
 
     @property
-    def _columns(self) -> tuple[NDArray[np.generic], ...]:
+    def _columns(self) -> tuple[NDArray[Any], ...]:
         return self.moments, self.readings, self.targets, self.keys
 
     def take(self, places: Indices | Flags | slice) -> Self:
-        return type(self)(*(column[places] for column in self._columns))  # type: ignore[arg-type]
+        return type(self)(*(column[places] for column in self._columns))
 
     def joined(self, later: Self) -> Self:
         pairs = zip(self._columns, later._columns, strict=True)
