@@ -21,9 +21,10 @@ gossipfl data homeassistant history.csv --climate climate.hall \
     --entity outdoor=sensor.outdoor_temperature --entity people=zone.home -o home.csv
 head -3 home.csv
 
-# The model sees twelve hours, and predicts the setpoint one hour after them.
-gossipfl train --data home.csv --target setpoint --predict value --clock day --clock week \
-    --window 12 --stride 1 --horizon 1 --output thermostat.model
+# The room's temperature and the mode follow from the setpoint, so they are no inputs.
+gossipfl train --data home.csv --target setpoint --without temperature --without mode \
+    --predict value --clock day --clock week --output thermostat.model
 
 echo "Setpoint in the next hour:"
-gossipfl predict home.csv --model thermostat.model | tail -1
+sed "\$s/^[^,]*/2025-02-17T00:00:00Z/" home.csv > next.csv
+gossipfl predict next.csv --model thermostat.model | tail -1

@@ -109,8 +109,9 @@ def test_three_devices_find_each_other_and_predict(site):
 def test_the_pasted_python_gives_an_answer(site):
     output, errors = paste(site.add("thermostat"), PROGRAM)
     assert not errors
-    (promised,) = re.findall(r"about ([\d.]*\d)", PROGRAM)
-    assert float(output.splitlines()[-1]) == pytest.approx(float(promised), abs=1)
+    promised = [*map(float, re.findall(r"about ([\d.]*\d)", PROGRAM))]
+    printed = [*map(float, output.splitlines()[-len(promised) :])]
+    assert printed == pytest.approx(promised, abs=1)
 
 
 @pytest.mark.long

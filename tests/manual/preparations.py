@@ -40,12 +40,6 @@ class Reader(NamedTuple):
     patch: pytest.MonkeyPatch
 
 
-def save_block(page: str, language: str, file: str) -> None:
-    """Saves the only block of this language, as the page tells its reader to."""
-    (text,) = (block.text for block in blocks(DOCS / page) if block.language == language)
-    Path(file).write_text(text)
-
-
 def write_table(file: str, header: str, rows: Iterable[Sequence[object]]) -> None:
     with open(file, "w", newline="") as table:
         csv.writer(table).writerows([header.split(","), *rows])
@@ -245,7 +239,6 @@ def thermostat(reader: Reader, *steps: str) -> None:
     """Runs the commands of the guide that begin like this, with a simulated home."""
     with open("history.csv", "w") as file:
         write_history(make_homes(1, 5, 3)[0], file)
-    save_block("guides/thermostat.md", "toml", "thermostat.toml")
     typed = [block.text.replace("\\\n", "") for block in blocks(DOCS / "guides/thermostat.md")]
     for start in steps:
         reader.type_in(next(line for line in typed if line.startswith(start)))
@@ -315,7 +308,7 @@ PREPARATIONS: Final[dict[str, Callable[[Reader], object]]] = {
     "guides/signals.md#tables-and-arrays": bearing_table,
     "guides/signals.md#train-on-recordings": recordings,
     "guides/thermostat.md#2-make-a-table": lambda reader: thermostat(reader, "gossipfl data"),
-    "guides/thermostat.md#5-get-the-next-setpoint": lambda reader: thermostat(
+    "guides/thermostat.md#3-train-on-one-home": lambda reader: thermostat(
         reader, "gossipfl data", "gossipfl train"
     ),
     "tutorial-files.md#1-make-three-files": workshop_files,

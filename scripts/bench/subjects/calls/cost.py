@@ -32,10 +32,13 @@ def _seconds_of_node(known: Log, new: Log) -> float:
         patch.setenv("HOME", home)
         offline = {"listen": "127.0.0.1:0", "mdns": False}
         with gossipfl.Node(Path(home, "node"), target=known.target, **offline) as node:
-            node.learn(known.truth, readings=known.named_readings())
+            *earlier, last = known.named_readings()
+            node.learn(known.truth[:-1], readings=earlier)
             node.wait(FIRST_ROUNDS, PATIENCE_S)
-            node.ask(known.named_readings()[0])
-            node.status()  # it loads code
+            # The first call of each kind loads code. The forest's import does not count either.
+            node.learn(known.truth[-1], readings=last)
+            node.ask(last)
+            node.status()
             lessons = [*zip(new.named_readings(), new.truth.tolist(), strict=True)]
             start_s = time.process_time()
             for readings, value in lessons:
