@@ -82,7 +82,7 @@ class Rounds:
         if not self._why_fixed:
             self._pace = LearningPace(context, peers, model, self._fallback)
         self._asked: Neighbour | None = None
-        self._pause_max_s = math.inf if self._rounds_done() else FIRST_PAUSE_MAX_S
+        self._pause_max_s = math.inf if model.mixer.replica.rounds else FIRST_PAUSE_MAX_S
         self._is_stale = False
         self._rates = RateControl(self._learner, context.agreement.initial)
         self._evaluated_s = -EVALUATION_INTERVAL_S
