@@ -377,6 +377,7 @@ class OwnTraining:
             return None
         recipe = self._terms.recipe
         now = self._now
+        is_taught = now.has_company or bool(now.release) or recipe.start is not None
         key = "twin" if is_base(history.spec, recipe) else "own", len(history)
         ensemble = fit_ensemble(
             history,
@@ -385,7 +386,7 @@ class OwnTraining:
             evidence,
             operations=limit,
             former=self._former.get(key),
-            elsewhere=Elsewhere(self._drawn(), now.has_gaps, self._teachers(), now.has_company),
+            elsewhere=Elsewhere(self._drawn(), now.has_gaps, self._teachers(), is_taught),
             twin=None if twin is None else twin.as_candidate(history, recipe),
         )
         self._former[key] = ensemble.lone

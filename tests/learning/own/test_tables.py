@@ -54,6 +54,15 @@ def test_a_lone_device_with_40_rows_takes_the_line():
     assert np.mean(errors) < 0.125
 
 
+def test_a_lone_device_builds_on_a_released_model():
+    rows = values(12, 1, straight)
+    own = OwnTraining(lambda: (rows, None), Terms(recipe=TABLE))
+    shared = learnt(values(3000, 0, straight))
+    for release in (0, 1):
+        own.finish(shared, Moment(rounds=100, has_company=False, release=release))
+        assert own.is_lone == (not release)
+
+
 @pytest.mark.parametrize("law", [lambda x: -straight(x), lambda x: 0], ids=["opposite", "random"])
 def test_drawn_rows_of_another_law_do_not_bend_the_own_one(law):
     rows = values(40, 0, straight)

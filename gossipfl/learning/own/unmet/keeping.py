@@ -48,7 +48,7 @@ class Elsewhere:
     drawn: the rows that it rehearses.
     has_gaps: whether the shared model can know something that no exact summary describes.
     former: the shared models from before a protection made the cluster begin anew.
-    has_company: whether another device has taught the shared model.
+    has_company: whether other rows have taught the shared model, also by a release or a start.
     """
 
     drawn: ModelRows | None = None
