@@ -92,7 +92,7 @@ class Log:
     def error(self, answers: list[dict]) -> float:
         """On new rows within the device's own conditions. For classes, the share of wrong ones."""
         _, power = self.sample(TESTED_ROWS, 99)
-        truth = self.targets(power)
+        truth = self.targets(power)[: len(answers)]
         if self.has_classes:
             return float(np.mean([each["class"] for each in answers] != truth))
         return float(np.sqrt(np.mean(np.square([each["value"] for each in answers] - truth))))

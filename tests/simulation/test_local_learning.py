@@ -1,18 +1,23 @@
 """Whatever its cluster lacks, a device answers as early and as well as it would alone."""
 
 from contextlib import nullcontext
+from pathlib import Path
 
 import pytest
 import trio
+from attrs import evolve
 
-from tests.simulation.cluster import SEED
+from gossipfl.operator.invitations.book import Book
+from gossipfl.protocol.invitations.text import write_invitation
+from tests.simulation.cluster import SEED, until
 from tests.simulation.drafted import Drafted
 from tests.simulation.local_logs import CLUSTERS, Log, call, first_answer_s
-from tests.simulation.test_joining import Site
+from tests.simulation.test_joining import DAY_S, Site
 
 # The inviting device is off, so the device has no cluster at all.
 UNADMITTED = "unadmitted"
 KINDS = [*CLUSTERS, UNADMITTED]
+FACTOR = 20
 LEARNING_S = 240
 # Links and statistics take seconds, and so does the random pause before a first round.
 LATER_S = 8
@@ -60,3 +65,27 @@ async def test_no_cluster_delays_or_spoils_the_answers_of_a_device(
         ratio = max(errors[0], least) / max(errors[1], least)
         print(f"{kind}: {ratio:.2f} of {errors[1]:.2f}, after {first_s[device]:g} s; {log}")
         assert ratio <= ERROR_RATIO_MAX, log
+
+
+async def test_both_devices_keep_their_answers_through_an_admission_and_growth(
+    tmp_path, monkeypatch, autojump_clock
+):
+    """The newcomer has a further column, and far larger values. Rounds have their usual pace."""
+    small = Log(0, 10, 300, bend=0, has_modes=False, has_classes=False, has_codes=False, seed=1)
+    large = evolve(small, has_modes=True, seed=2)
+    site = Site(tmp_path, monkeypatch)
+    first = site.found_by("first", target="power", data=small.write(tmp_path / "a.csv"))
+    first.config = evolve(first.config, interval_s=None)
+    site.machines.clear()
+    invitation = Book(site.operator).issue(1, DAY_S, ["first:7411"])[1]
+    data = large.write(tmp_path / "b.csv", law=lambda power: 2000 - FACTOR * power)
+    device = site.newcomer(target="power", data=data)
+    async with site.open(), site.joining(device, Path(write_invitation(invitation))):
+        site.start(first)
+        await until(lambda: first.found("round"), within_s=10)
+        for _ in range(12):
+            await trio.sleep(2)
+            assert small.error(await call(first, "predict", small.requests(50))) < 2
+            answers = await call(device, "predict", large.requests(50))
+            assert large.error([{"value": (2000 - x["value"]) / FACTOR} for x in answers]) < 2
+        assert len(device.found("definition.used")) > 1

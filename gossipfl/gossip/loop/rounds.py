@@ -336,7 +336,7 @@ class Rounds:
         if self._app is not None:
             self._app.note_rounds(self._mixer.replica.rounds)
         is_starting = self._pace is not None and self._pace.is_starting
-        await self._judge.measure(may_train=self._pauses.pause is None and not is_starting)
+        await self._judge.measure(may_train=self._pauses.pause is None, is_starting=is_starting)
         if self._training.must_beat_constant and not self._progress.has_local_rows:
             self._progress.constant_loss = (self._private or self._rates).constant_loss
         stop_after = self._config.stop_after if self._may_rest else 0

@@ -6,6 +6,7 @@ from typing import Final
 
 import trio
 
+from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.own_models import cluster_decay
 from gossipfl.common.arrays import Vector
 from gossipfl.common.recycling import copy_vector
@@ -72,11 +73,19 @@ class Quality:
     def _grown_model(self) -> Vector | None:
         return self._model.to_predict_with(None)[0] if self._model.rounds >= FIRST_ROUND else None
 
-    async def measure(self, *, may_train: bool) -> None:
+    async def measure(self, *, may_train: bool, is_starting: bool = False) -> None:
         """See `Judge`."""
+        may_train &= not (is_starting and self._can_postpone_fits())
         async with self._answering.switching:
             await self._measure(may_train=may_train)
         self._return_memory()
+
+    def _can_postpone_fits(self) -> bool:
+        """A device with a table must not answer with what a neighbour has just made of it."""
+        answering = self._answering
+        has_own = answering.is_former and answering.fixed and answering.fixed.own
+        adapts = answering.own is not None and answering.own.adapts
+        return bool(has_own) or not (adapts and is_table(self._context.agreement))
 
     async def _measure(self, *, may_train: bool) -> None:
         training = self._training

@@ -53,5 +53,5 @@ def continued(local: FixedModel, new: Manifest) -> FixedModel | None:
     if not is_table(new):
         return None
     with suppress(ConfigError):  # it predicts something else
-        return local.translated(local_manifest(new, extend(new.schema, own, own.optional, ())))
+        return local.translated(local_manifest(new, extend(new.schema, own, own.row_columns, ())))
     return None
