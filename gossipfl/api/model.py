@@ -24,7 +24,7 @@ from gossipfl.common.warn import drop_ignored, warn_caller
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
-from gossipfl.data.preprocessing.inputs import Inputs
+from gossipfl.data.preprocessing.inputs import Inputs, notes_on_absent
 from gossipfl.data.readers.device_formats import beside_node
 from gossipfl.errors import ConfigError
 from gossipfl.learning.learner import Evaluation
@@ -309,7 +309,10 @@ class Model:
     def _inputs(self, readings: Readings) -> Inputs:
         schema = self.trained.manifest.schema
         scale = self.trained.row_scale
-        return read_readings(with_local_inputs(readings, self.trained), schema, self._given, scale)
+        widened = with_local_inputs(readings, self.trained)
+        inputs = read_readings(widened, schema, self._given, scale)
+        warn_caller(notes_on_absent(inputs, self.trained.local_columns))
+        return inputs
 
 
 def load(

@@ -70,8 +70,8 @@ def command(
         )
         notable = found.plain.get("accuracy", 1.0) + LEAD_MIN
         if notable <= 1 and isinstance(trained, TrainedModel) and trained.has_shared:
-            evaluate = partial(task.evaluate, trained.as_shared(), copy)
             schema = trained.as_shared().manifest.schema
+            evaluate = partial(task_of(schema).evaluate, trained.as_shared(), copy)
             shared = read_matched(evaluate, copy, schema, given, chosen.machine)
             if shared.plain["accuracy"] >= notable:
                 accuracy = shared.plain.get("accuracy_with_unknown") or shared.plain["accuracy"]

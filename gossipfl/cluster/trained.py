@@ -231,6 +231,11 @@ class UsableModel(ABC):
     def _packed_shared(self) -> bytes | None:
         return None
 
+    @property
+    def local_columns(self) -> tuple[str, ...]:
+        """The optional ones that its device has, unlike the cluster. A file should have them."""
+        return ()
+
     def _more_facts(self) -> dict[str, bytes]:
         return {} if self.experience is None else {EXPERIENCE: self.experience.encode()}
 
@@ -292,6 +297,13 @@ class TrainedModel(UsableModel):
             temperature=temperature,
             shared=self.parameters,
         )
+
+    @property
+    def local_columns(self) -> tuple[str, ...]:
+        if not self.is_local or self.stands_for is None:
+            return ()
+        known = self.stands_for.manifest.schema.row_columns
+        return tuple(name for name in self.manifest.schema.optional if name not in known)
 
     @property
     def has_shared(self) -> bool:

@@ -143,9 +143,14 @@ class Predictions:
 
     @property
     def lone_manifest(self) -> Manifest | None:
-        """That of the model that answers while the job has none of its cluster."""
-        fixed = None if self._context.job.has_model else self._answering.fixed
-        return fixed.base.manifest if fixed is not None and fixed.is_local else None
+        """That of the model that answers, if the cluster has none or lacks one of its classes."""
+        fixed = self._answering.fixed
+        if fixed is None or not fixed.is_local:
+            return None
+        local = fixed.base.manifest
+        cluster = self._context.job.manifest
+        has_more = cluster is None or {*local.schema.classes} - {*cluster.schema.classes}
+        return local if has_more else None
 
     @property
     def shown_targets(self) -> Targets | None:

@@ -8,7 +8,7 @@ from gossipfl.cluster.assessing.assessment import assess, explained_columns, imp
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.inputs import notes_on_blank
+from gossipfl.data.preprocessing.inputs import notes_on_absent, notes_on_blank
 from gossipfl.data.recordings.folder import has_recordings
 from gossipfl.tasks.details import Details
 from gossipfl.tasks.output import Output, PredictionWriter
@@ -49,7 +49,8 @@ class Printer:
         inputs = builder.read_inputs(path, given, self.model.row_scale)
         for note in (*inputs.notes, *notes_on_jumps(inputs, self.schema)):
             self.output.note(note)
-        for note in notes_on_blank(inputs.blank):
+        absent = notes_on_absent(inputs, self.model.local_columns)
+        for note in (*notes_on_blank(inputs.blank), *absent):
             self.output.note(note)
         if self.output.times and (later := self.schema.windowing.horizon):
             self.output.note(f"each time is that of the input; the predicted row is {later} later")

@@ -4,9 +4,12 @@ import numpy as np
 import onnxruntime
 import pytest
 import trio
+from attrs import evolve
+from click.testing import CliRunner
 
 import gossipfl
 from gossipfl.api.model import Model
+from gossipfl.cli.main import gossipfl as command
 from gossipfl.errors import StateError
 from gossipfl.node.model_loading import answered_model
 from gossipfl.standalone.export import export_model
@@ -87,6 +90,20 @@ async def test_a_local_column_gives_one_answer_everywhere(autojump_clock, cluste
     with pytest.warns(UserWarning, match="mode"):
         by_place, by_name = loaded.predict(of_former_width), loaded.predict(plain)
     assert by_place == pytest.approx(by_name)
+
+
+async def test_a_file_without_a_local_column_gets_a_note(autojump_clock, cluster, tmp_path):
+    log = evolve(STATES, has_modes=True)
+    device = join(cluster, log, secure_aggregation=True)
+    async with cluster.open():
+        await trio.sleep(20)
+        export_model(model_of(device), tmp_path / "own.model")
+    arguments = [log.write(tmp_path / "plain.csv", change=without_mode)]
+    arguments += ["--model", str(tmp_path / "own.model")]
+    predicted = CliRunner().invoke(command, ["predict", *arguments], catch_exceptions=False)
+    assert "mode is missing, so the predictions can be wrong" in predicted.output
+    evaluated = CliRunner().invoke(command, ["evaluate", *arguments], catch_exceptions=False)
+    assert "accuracy" in evaluated.output
 
 
 async def test_with_privacy_only_the_own_file_agrees_with_calls(autojump_clock, cluster, tmp_path):
@@ -170,8 +187,11 @@ async def test_a_device_that_stands_alone_has_no_shared_model(autojump_clock, cl
         await until(lambda: model_of(device).has_shared, within_s=60)
 
 
-async def test_a_viewer_sees_a_local_class_as_unknown(autojump_clock, cluster, tmp_path):
+async def test_a_local_class_raises_its_alarm_and_is_unknown_to_viewers(
+    autojump_clock, cluster, tmp_path
+):
     device = join(cluster, STATES)
+    device.config = evolve(device.config, alarm=("flooded", "dry"))
     async with cluster.open():
         viewer = cluster.watch()
         await trio.sleep(20)
@@ -179,12 +199,14 @@ async def test_a_viewer_sees_a_local_class_as_unknown(autojump_clock, cluster, t
         await call(device, "learn", floods(20))
         await trio.sleep(120)
         with (tmp_path / "own.csv").open("a") as file:
-            file.write(f"{np.datetime64(NOW_S, 's')}Z,35,9,\n")
+            for time_s in range(NOW_S - 240, NOW_S + 1, 60):
+                file.write(f"{np.datetime64(time_s, 's')}Z,35,9,\n")
         await trio.sleep(60)
         assert (await live(device)).label == "flooded"
         (seen,) = [each for each in viewer.view().devices if each.name == "device"]
         assert [each.label for each in seen.predictions] == [None]
-        assert "flooded" not in repr(viewer.view())
+        assert "flooded" not in repr(seen.predictions)
+        assert device.found("alarm.began")[-1]["rule"] == "flooded"
 
 
 async def test_lessons_teach_although_most_of_their_readings_are_lost(autojump_clock, cluster, rng):

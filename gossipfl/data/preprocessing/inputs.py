@@ -89,6 +89,13 @@ def notes_on_blank(columns: tuple[str, ...]) -> list[str]:
     return [f"{name}: no row has a reading, so the predictions can be wrong" for name in columns]
 
 
+def notes_on_absent(inputs: Inputs, columns: tuple[str, ...]) -> list[str]:
+    """For those of these optional columns that the rows lack altogether."""
+    gaps = {name: inputs.gaps[name] for name in columns if name in (inputs.gaps or ())}
+    absent = [name for name, flags in gaps.items() if flags.all() and name not in inputs.blank]
+    return [f"{name} is missing, so the predictions can be wrong" for name in absent]
+
+
 def without_readings(count: int) -> tuple[str, ...]:
     """The note on this many rows."""
     return (f"no prediction for {count_rows(count)} without any reading",) if count else ()

@@ -21,7 +21,7 @@ from gossipfl.tasks.teaching.labels import Fault
 class Predicted:
     """Each rule belongs to the first job that predicts its subject.
 
-    lone: the parts for a local model, while the cluster has none.
+    lone: the parts for a local model that the cluster's cannot serve.
     """
 
     def __init__(self, name: str, board: Board, jobs: Sequence[Predictions]) -> None:
@@ -41,6 +41,7 @@ class Predicted:
             found = (job for job in jobs if _place(job, rule) is not None)
             if (job := next(found, None)) is not None:
                 self._rules.setdefault(job, []).append(rule)
+        self._of_cluster = self._rules.get(self._first, []) if self._first else []
         self._follow_lone()
 
     def _follow_lone(self) -> list[Change]:
@@ -55,11 +56,11 @@ class Predicted:
         for text in self._board.texts:
             with suppress(ConfigError):  # it is about something else
                 rule = parse_rule(text, subjects)
-                if rule.is_predicted and not rule.within_s:
+                if rule.is_predicted and not rule.within_s and rule not in self._of_cluster:
                     self.lone.append(rule)
         self._rules.pop(job, None)
-        if self.lone:
-            self._rules[job] = self.lone
+        if rules := [*self._of_cluster, *self.lone]:
+            self._rules[job] = rules
         return self._board.use_local([rule for rule in self.lone if rule not in self._board.parts])
 
     @property
