@@ -86,7 +86,9 @@ class Candidates:
 
         heights = np.concatenate([self._heights, self._find_changes(places, answers, targets)])
         changed = answers[:, None] + (shares[:, None, None] @ heights[earlier])[:, :, 0]
-        learnt = self._filters.learn(values, np.ascontiguousarray(changed[:, 0]), targets)
+        # The filters get what the changes leave with the row. Otherwise both would follow it.
+        explained = answers + (shares[:, None] @ heights[HORIZONS[-1] :])[:, 0]
+        learnt = self._filters.learn(values, explained, targets)
         weights = np.concatenate([self._weights, learnt])
         self._heights = heights[count:]
         self._weights = weights[count:]

@@ -20,6 +20,8 @@ MEMORY: Final = 0.97
 HEAD_START: Final = 3.0
 # The newest rows that show the usual error of a value.
 USUAL_ROWS: Final = 40
+# Targets that come in steps count as no more exact than half a step, or this share of their range.
+COARSENESS_MAX: Final = 0.04
 # A change is confirmed on an occasion if it gains this score within so many rows, after a pause.
 CONFIRMED: Final = 1.0
 PAUSE_ROWS: Final = 2
@@ -41,7 +43,18 @@ def log_losses(said: Exact, targets: Exact, *, has_classes: bool) -> Exact:
     newest = np.sort(squares[-USUAL_ROWS:], axis=0)
     # Student's t with 4 degrees of freedom. A constant target would have a median of 0.
     usual = 2.2 * newest[len(newest) // 2].min(0) + 1e-6 * newest[-1].min(0) + 1e-30
+    # With exact targets, a trace of a change at other rows would outweigh all that it gains.
+    usual = np.maximum(usual, np.square(_coarseness(targets)))
     return np.asarray(2.5 * np.log1p(squares / (4 * usual)))
+
+
+def _coarseness(targets: Exact) -> Exact:
+    """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
+    count = len(targets)
+    ordered = np.sort(targets, axis=0)[count // 10 : count - count // 10]
+    steps = np.count_nonzero(ordered[1:] > ordered[:-1], axis=0)
+    shares = np.where(2 * steps < len(ordered), 0.5 / np.maximum(steps, 1), 0)
+    return np.asarray(np.minimum(shares, COARSENESS_MAX) * (ordered[-1] - ordered[0]))
 
 
 def present_shares(losses: Exact, *, has_model: bool) -> Exact:

@@ -213,3 +213,27 @@ def test_only_a_log_that_is_taught_again_is_a_repetition() -> None:
     schedule = np.tile(log[:24], 30)
     assert not find_repeated(schedule, np.zeros(len(schedule)))[-500:].any()
     assert not find_repeated(log[:3], np.zeros(3)).any()
+
+
+def test_two_habits_show_also_if_all_setpoints_are_exact() -> None:
+    readings = HOURS[:, None].astype(np.float32)
+    usual = np.array([17, 21, 21, 20.8, 17])
+    changes = np.array([0, -2, 0, 2.2, 0])
+    layer = QuickLayer(lambda x: np.interp(x, HOURS, usual + 0.002), has_classes=False)
+    for day in range(19):
+        targets = usual + changes * (day >= 14)
+        layer.learn(Lessons.of(5.0 * day + np.arange(5), readings, targets[:, None]))
+    np.testing.assert_allclose(added(layer, readings)[:, 0], changes, atol=0.4)
+
+
+def test_a_change_and_a_filter_do_not_both_follow_an_override() -> None:
+    """Each setpoint stays for ten rows, so the quickest filter leads."""
+    rng = np.random.default_rng(1)
+    targets = np.repeat([*rng.normal(0, 0.7, 29), 0], 10)[:, None]
+    readings = np.c_[np.arange(300) % 24, rng.normal(size=300)].astype(np.float32)
+    layer = QuickLayer(lambda x: np.zeros((len(x), 1)), has_classes=False)
+    layer.learn(Lessons.of(np.arange(300.0), readings, targets))
+    noon = np.array([[12, 0]], np.float32)
+    for moment in range(300, 304):
+        layer.learn(Lessons.of(np.array([moment], np.float64), noon, np.array([[3.0]])))
+        assert 0 < added(layer, noon).item() < 3.2
