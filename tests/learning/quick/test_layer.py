@@ -223,7 +223,7 @@ def test_two_habits_show_also_if_all_setpoints_are_exact() -> None:
     for day in range(19):
         targets = usual + changes * (day >= 14)
         layer.learn(Lessons.of(5.0 * day + np.arange(5), readings, targets[:, None]))
-    np.testing.assert_allclose(added(layer, readings)[:, 0], changes, atol=0.4)
+    np.testing.assert_allclose(added(layer, readings)[:, 0], changes, rtol=0.25, atol=0.1)
 
 
 def test_a_change_and_a_filter_do_not_both_follow_an_override() -> None:
