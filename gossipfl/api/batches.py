@@ -38,6 +38,8 @@ def make_lessons(value: Any, readings: Any, **fields: Any) -> Any:
     fields = {name: _as_column(own) or own for name, own in fields.items() if own is not None}
     places = [fields[key] for key in ("id", "time", "since", "until") if key in fields]
     is_batch = _is_table(readings) or any(isinstance(each, list) for each in places)
+    if readings is not None and hasattr(value, "reset_index"):  # its times are no targets
+        value = value.reset_index(drop=True)
     values = _as_column(value) if is_batch else None
     value = _as_rows(value if values is None else values)
     if readings is None:  # with a place, the node tells rows from the values of several targets

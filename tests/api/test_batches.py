@@ -82,3 +82,9 @@ def test_an_index_of_times_is_the_time_of_each_row():
 def test_any_number_of_requests_is_split_at_the_limits_of_a_call(request_, count, sizes):
     batches = [*map(json.loads, split_requests([request_] * count))]
     assert batches == [[request_] * size for size in sizes]
+
+
+def test_the_times_of_a_frame_of_values_are_no_target():
+    pandas = pytest.importorskip("pandas")
+    frame = pandas.DataFrame({"a": [1.0], "y": [2.0]}, pandas.date_range("2026-12-01", periods=1))
+    assert make_lessons(frame[["y"]], frame[["a"]])[0]["value"] == {"y": 2.0}
