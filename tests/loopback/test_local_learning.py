@@ -27,9 +27,7 @@ def rounds_of(computer):
 
 
 def start(stack, computer, *arguments):
-    wait = stack.enter_context(computer.serving("node", "--data", "rows.csv", *QUICK, *arguments))
-    until((computer.home / ".gossipfl/node/status.sock").exists)
-    return wait
+    return stack.enter_context(computer.serving("node", "--data", "rows.csv", *QUICK, *arguments))
 
 
 @pytest.fixture(scope="module")
@@ -61,7 +59,9 @@ def test_a_device_answers_as_well_as_a_lone_one(tmp_path, lone_error, kind):
         if kind == "unreachable":
             inviter.close()
         wait = start(stack, device, "--join", invitation, "--target", "power")
-        if kind != "unreachable":
+        if kind == "unreachable":
+            wait("join.awaited")
+        else:
             wait("node.ready")
             until(lambda: rounds_of(device) >= ROUNDS)
         assert until(lambda: error_of(device)) <= ERROR_RATIO_MAX * lone_error
