@@ -220,3 +220,17 @@ async def test_lessons_teach_although_most_of_their_readings_are_lost(autojump_c
         await teach(hall, later)
         await trio.sleep(100)
         assert (await ask(hall, {"outdoor": -4}))["value"] == pytest.approx(26, abs=0.7)
+
+
+async def test_two_machines_of_a_device_teach_one_local_model(autojump_clock, cluster, tmp_path):
+    data = VALUES.write(tmp_path / "first.csv", salt=1, change=without_mode)
+    cluster.found_by("first", data=data, target="power", interval_s=5.0, secure_aggregation=True)
+    files = [VALUES.write(tmp_path / f"{salt}.csv", salt=salt) for salt in (2, 3)]
+    device = cluster.admit("device", data=files, machine=["north", "south"], interval_s=5.0)
+    async with cluster.open():
+        await trio.sleep(20)
+        lesson = {"readings": readings(VALUES)[0], "value": 60, "machine": "north"}
+        assert (await call(device, "learn", lesson))["rows"] == 1
+        await trio.sleep(20)
+        requests = [each | {"machine": "south"} for each in VALUES.requests(100)]
+        assert VALUES.error(await call(device, "predict", requests)) < 1.5

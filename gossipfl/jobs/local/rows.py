@@ -42,6 +42,9 @@ class _NoJournal:
     def put(self, _: object) -> None:
         """Each start finds the same in the rows again."""
 
+    def prefixed(self, _: str) -> Self:
+        return self
+
 
 class _GivenScale(Sharing):
     """It never runs, and `measure` replaces the statistics."""

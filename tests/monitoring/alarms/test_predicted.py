@@ -23,6 +23,8 @@ def event(column: str, since: int, until: int | None = None, **fields: object) -
 class Job:
     """It has a row each minute, which is unusual during one of `events`."""
 
+    lone_manifest = None
+
     def __init__(self, *events: Episode) -> None:
         targets = Targets(("condition",), ("normal", "unusual"))
         self.task = SimpleNamespace(targets=targets, predicts_rows=True)
