@@ -13,7 +13,7 @@ from gossipfl.learning.quick.grid import Grid
 
 
 def changing_rows(outputs: int, *, has_classes: bool) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """Changes begin in so many ranges that the oldest one is settled, and then all of them pass."""
+    """There are more changes than searches, so the oldest one is settled. Then all pass."""
     rng = np.random.default_rng(0)
     number = np.arange(150)
     readings = np.c_[number % 10, rng.normal(size=150), np.ones(150)].astype(np.float32)

@@ -22,7 +22,7 @@ HEAD_START: Final = 3.0
 USUAL_ROWS: Final = 40
 # Targets that come in steps count as no more exact than half a step, or this share of their range.
 COARSENESS_MAX: Final = 0.04
-# A change is confirmed on an occasion if it gains this score within so many rows, after a pause.
+# A row confirms a change if that gains CONFIRMED there. An occasion ends after PAUSE_ROWS others.
 CONFIRMED: Final = 1.0
 PAUSE_ROWS: Final = 2
 # It counts half after this many occasions. Each further one adds to its log odds, up to a limit.
