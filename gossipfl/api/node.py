@@ -69,17 +69,6 @@ def _log_joining(sentence: str) -> None:
     logging.getLogger("gossipfl").log(level, sentence)
 
 
-def _notify(on_event: Callable[[dict[str, Any]], object], event: dict[str, Any]) -> None:
-    """Its error ends the node, and `stop` raises it. That can be much later."""
-    try:
-        on_event(event)
-    except BaseException:
-        logging.getLogger("gossipfl").exception(
-            "on_event has failed for the event %s, so the node stops", event["event"]
-        )
-        raise
-
-
 def _run_aside(function: Callable[[], T]) -> T:
     """For one that runs trio. In the main thread, that would take the program's signals."""
     from concurrent.futures import ThreadPoolExecutor
@@ -140,6 +129,7 @@ class Node:
             self._config = attrs.evolve(self._config, data=data)
         self._join = None if join is None else Path(join)
         self._on_event = on_event
+        self._event_error: BaseException | None = None  # the first one since the start
         self._device: Device | None = None
         self._pid = 0  # of the process that runs the device
         self._rounds = 0  # when it ended
@@ -169,13 +159,14 @@ class Node:
             if event["event"] == "node.ready":
                 start(event["address"])
             if self._on_event is not None:
-                _notify(self._on_event, event)
+                self._notify(self._on_event, event)
 
         if self._device is not None:
             raise StateError("this node runs already: stop it first")
         keep_kernels_in(self._config.state)
         self._token = trio.lowlevel.current_trio_token()
         self._pid = os.getpid()
+        self._event_error = None
         joiner = None
         if self._join is not None:
             joiner = Joiner(self._config, self._join, _log_joining, goes_on=not waits)
@@ -187,6 +178,17 @@ class Node:
         finally:
             self._rounds = self._made()
             self._device = None
+
+    def _notify(self, on_event: Callable[[dict[str, Any]], object], event: dict[str, Any]) -> None:
+        """Its error ends the node, and `stop` raises it. That can be much later."""
+        try:
+            on_event(event)
+        except BaseException as error:
+            self._event_error = self._event_error or error
+            logging.getLogger("gossipfl").exception(
+                "on_event has failed for the event %s, so the node stops", event["event"]
+            )
+            raise
 
     async def _run_member(self, report: Sink) -> None:
         device = await trio.to_thread.run_sync(self._open, report)
@@ -441,7 +443,13 @@ class Node:
         device = self._own_device
         token = self._token
         own = (device.listeners, token) if device and device.agent and token else None
-        return call(self._config.state, own, name, document)
+        try:
+            return call(self._config.state, own, name, document)
+        except StateError:
+            if self._event_error is None:
+                raise
+            reason = f"on_event has raised {self._event_error!r}, which has stopped this node"
+            raise StateError(f"{reason}: mend that, and start it again") from self._event_error
 
     @property
     def _is_client(self) -> bool:

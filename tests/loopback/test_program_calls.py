@@ -1,6 +1,7 @@
 """Calls fit the program that makes them: its signals, its threads and its rows."""
 
 import signal
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date, timedelta
 
@@ -59,3 +60,22 @@ def test_more_threads_than_the_queue_holds_wait_their_turn(node, monkeypatch):
     with ThreadPoolExecutor(40) as pool:
         replies = [*pool.map(node.learn, map(room, range(80)))]
     assert replies == [{"rows": 1}] * 80
+
+
+def test_a_call_names_the_error_of_on_event_that_has_stopped_the_node(tmp_path):
+    is_broken = threading.Event()
+    has_failed = threading.Event()
+
+    def on_event(_):
+        if is_broken.is_set() and not has_failed.is_set():
+            has_failed.set()
+            raise KeyError("loss")
+
+    node = gossipfl.Node(tmp_path / "node", target="setpoint", on_event=on_event, **OFFLINE).start()
+    node.learn(map(room, range(60)))
+    is_broken.set()
+    node.wait(timeout_s=120)
+    with pytest.raises(gossipfl.StateError, match=r"on_event has raised KeyError\('loss'\)"):
+        node.ask(room(0))
+    with pytest.raises(KeyError):
+        node.stop()

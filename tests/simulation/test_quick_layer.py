@@ -171,12 +171,67 @@ async def test_a_class_follows_at_once(autojump_clock, cluster, later, rng):
         assert [answer["class"] for answer in answers] == ["off", "on", "on", "off", "off"]
 
 
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3"}], ids=["open", "private"])
+async def test_a_lesson_with_a_misnamed_reading_gets_a_note(
+    autojump_clock, cluster, later, rng, settings
+):
+    rows = {"outdoor": 4, "huor": 19}, {"outdoor": 4, "setpoint": 21}, EVENING | {"wind": 3}
+    lessons = days(rng, 10)
+    lessons[0]["readings"]["outdoor"] = None  # so the definition allows gaps
+    async with thermostat(cluster, lessons, **settings) as hall:
+        misnamed, *others = await call(hall, "learn", [{"value": 21, "readings": x} for x in rows])
+        assert "without hour, and the model does not know huor" in misnamed["note"]
+        assert others == [{"rows": 1}] * 2
+
+
+async def test_notes_in_an_object_change_neither_the_inputs_nor_later_calls(
+    autojump_clock, cluster, later, rng
+):
+    lessons = days(rng, 20)
+    for lesson in lessons:
+        lesson["readings"]["meta"] = {"dial": round(lesson["value"]), "rssi": rng.normal()}
+    async with thermostat(cluster, lessons) as hall:
+        assert {*reported(hall).manifest.schema.row_columns} == {*EVENING}
+        answer = await ask(hall, EVENING | {"meta": {"rssi": "weak"}})
+        assert (answer["value"], answer["missing"], answer["ignored"]) == (USUAL, [], ["meta"])
+
+
 def append(path, lessons, first_s):
     with path.open("a") as file:
         for number, lesson in enumerate(lessons):
             outdoor, hour = lesson["readings"].values()
             moment = np.datetime64(int(first_s + number * DAY_S // 5), "s")
             file.write(f"{moment}Z,{outdoor},{hour},{lesson['value']}\n")
+
+
+async def test_a_slow_log_counts_at_once_without_any_call(autojump_clock, cluster, tmp_path, rng):
+    log = tmp_path / "hall.csv"
+    log.write_text("time,outdoor,hour,setpoint\n")
+    append(log, days(rng, 60), NOW_S - 70 * DAY_S)
+    hall = cluster.found_by("hall", target="setpoint", data=str(log), interval_s=None)
+    look_s = hall.config.folder_interval_s
+    counts = []
+    async with cluster.open():
+        for day, looks in enumerate((70, 70, 0)):
+            await trio.sleep(looks * look_s)
+            append(log, days(rng, 1), NOW_S - (10 - day) * DAY_S)
+            await trio.sleep(5 * look_s)
+            counts.append(hall.status()["readings"])
+    assert counts == [305, 310, 310]  # a fast log does not keep the node busy
+
+
+async def test_a_node_with_a_file_has_the_provisional_answer_in_its_refusal(
+    autojump_clock, cluster, tmp_path
+):
+    folder = tmp_path / "history"
+    folder.mkdir()
+    cluster.found_by("attic", target="setpoint", **only_calls(cluster, "attic"))
+    hall = cluster.admit("hall", data=str(folder))
+    async with cluster.open():
+        await trio.sleep(15)
+        await teach(hall, [{"value": 21, "readings": EVENING}])
+        reply = await call(hall, "predict", {"readings": EVENING})
+        assert (reply["status"], reply["provisional"]) == (503, 21)
 
 
 async def test_rows_of_a_file_count_and_a_departure_is_still_seen(

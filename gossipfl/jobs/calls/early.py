@@ -8,12 +8,15 @@ from typing import Any, Final
 import trio
 
 from gossipfl.common.limits import LESSONS_MIN
+from gossipfl.data.preprocessing.named_rows import Row
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.early_results import EarlyResults
 from gossipfl.jobs.calls.lessons import (
+    Remarks,
     all_readings,
+    describe_misnamed,
     find_ignored,
     find_time,
     give_values,
@@ -101,9 +104,10 @@ class EarlyEndpoint:
             elif self._context.config.has_only_calls:
                 target = "" if self._is_unnamed else self._targets[0]
                 replies.append(write_no_answer(question, target, missing, note))
-                unanswered.append((replies[-1], question))
             else:
                 replies.append(Refusal("", note, UNAVAILABLE).reply(request))
+            if not answers:
+                unanswered.append((replies[-1], question))
             if asked is not None:
                 named.append((replies[-1], asked))
         await self._provisional.complete(unanswered)
@@ -167,10 +171,10 @@ class EarlyEndpoint:
                     timed.append(result)
                     replies.append(write_receipt(request, rows))
                     continue
-                lot, ignored = self._read(request, waiting, learnt)
+                lot, remarks = self._read(request, waiting, learnt)
                 self._check_kind([*lessons[:1], *timed[:1], lot[0]])
                 lessons += lot
-                replies.append(write_receipt(request, len(lot), ignored))
+                replies.append(write_receipt(request, len(lot), *remarks))
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
         if timed:
@@ -254,13 +258,15 @@ class EarlyEndpoint:
 
     def _read(
         self, request: Any, waiting: WaitingIds, learnt: Learnt
-    ) -> tuple[list[Result], list[str]]:
-        """With the names of the readings that they lack."""
+    ) -> tuple[list[Result], Remarks]:
         ignored = []
+        note = ""
         if has_readings(request, self._targets):
             question, value = read_lesson(request, self._targets, self._given.zone)
             lot = [waiting.take(question.id, self._read_rows(question), learnt)]
             ignored = find_ignored(question, lot[0].readings[-1], self._targets, self._given)
+            with suppress(Refusal):  # there is no local model yet
+                note = describe_misnamed(question, self.answerer().reader, self._targets)
         else:
             truth = read_truth(request, self._given.zone)
             value = truth.value
@@ -268,14 +274,19 @@ class EarlyEndpoint:
         named = name_values(value, self._targets)
         spelling = write_spelling(self._given, [*named])
         values = tuple(map(read_cell, named.values()))
-        return give_values(lot, values, self._context.environment.wall_clock(), spelling), ignored
+        now_s = self._context.environment.wall_clock()
+        return give_values(lot, values, now_s, spelling), (ignored, note)
 
     def _read_rows(self, question: Question) -> Asked:
         if len(question.rows) > 1:
             raise Refusal("readings", f"{NO_MODEL}. Until then, give one row", UNAVAILABLE)
-        row = all_readings(question, self._targets, self._given)
-        time_s, _ = find_time(question, self._given.zone)
         now_s = self._context.environment.wall_clock()
+        inputs: Row = {}
+        if question.parts:
+            with suppress(Refusal):  # no local model can read it
+                inputs = self.answerer().reader.check(question, now_s)[-1]
+        row = all_readings(question, self._targets, self._given, inputs)
+        time_s, _ = find_time(question, self._given.zone)
         return Asked([row], now_s, write_spelling(self._given), time_s)
 
     async def _open(self) -> None:

@@ -21,8 +21,10 @@ from gossipfl.errors import DataError, StateError
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.jobs.calls.answerer import Answerer, check_task
 from gossipfl.jobs.calls.lessons import (
+    Remarks,
     all_readings,
     check_ended,
+    describe_misnamed,
     find_ignored,
     find_time,
     give_values,
@@ -189,7 +191,7 @@ class Endpoint:
                 replies.append(Refusal("", UNTRAINED, UNAVAILABLE).reply(request))
             else:
                 replies.append(write_no_answer(question, self._source.own_targets[0], 0, UNTRAINED))
-                unanswered.append((replies[-1], question))
+            unanswered.append((replies[-1], question))
             if question.id is not None:
                 named.append((replies[-1], asked))
         assert self._provisional is not None
@@ -210,7 +212,8 @@ class Endpoint:
         """With the readings that the model lacks, unless a file says which columns there are."""
         if self._source.is_live and len(rows) == 1:
             with suppress(Refusal):  # the model's own inputs are valid
-                rows = [all_readings(question, self._naming.own_targets, self._reader.given)]
+                targets = self._naming.own_targets
+                rows = [all_readings(question, targets, self._reader.given, inputs=rows[0])]
         time_s, _ = find_time(question, reader.zone)
         return Asked(rows, now_s, reader.spelling, time_s)
 
@@ -244,11 +247,11 @@ class Endpoint:
         self._follow_format()
         replies: dict[int, Document] = {}
         lots: dict[int, list[Result]] = {}
-        ignored: dict[int, list[str]] = {}
+        remarks: dict[int, Remarks] = {}
         waiting.begin_call()
         for place, request in enumerate(requests):
             try:
-                lots[place], ignored[place] = self._read_results(request, waiting, learnt)
+                lots[place], remarks[place] = self._read_results(request, waiting, learnt)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request)
         joined = await late.learn([result for lot in lots.values() for result in lot])
@@ -259,7 +262,7 @@ class Endpoint:
                 replies[place] = refuse_unmatched(lot[0], reason).reply(request)
                 continue
             waiting.settle(lot[0])
-            replies[place] = write_receipt(request, rows, ignored[place])
+            replies[place] = write_receipt(request, rows, *remarks[place])
             for result in lot:
                 if lack := joined.waiting.get(result.key):
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
@@ -317,17 +320,17 @@ class Endpoint:
 
     def _read_results(
         self, request: Any, waiting: WaitingIds, learnt: Learnt
-    ) -> tuple[list[Result], list[str]]:
-        """With the names of the readings that they lack."""
+    ) -> tuple[list[Result], Remarks]:
         now_s = self._context.environment.wall_clock()
         targets = self._naming.own_targets
         if not has_readings(request, targets):
-            return self._find_results(request, waiting, learnt, now_s), []
+            return self._find_results(request, waiting, learnt, now_s), ([], "")
         reader = self._reader
         question, value = read_lesson(request, targets, reader.zone)
         asked = self._to_keep(question, reader.check(question, now_s), reader, now_s)
         lot = self._as_lessons([waiting.take(question.id, asked, learnt)], value, "readings")
-        return lot, find_ignored(question, asked.rows[-1], targets, reader.given)
+        ignored = find_ignored(question, asked.rows[-1], targets, reader.given)
+        return lot, (ignored, describe_misnamed(question, reader, targets))
 
     def _find_results(
         self, request: Any, waiting: WaitingIds, learnt: Learnt, now_s: float

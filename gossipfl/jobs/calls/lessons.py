@@ -1,13 +1,14 @@
 """Reads requests that bring their own readings, with or without a model. All can raise Refusal."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import tzinfo
 from functools import lru_cache
 from http import HTTPStatus
 from typing import Any, Final
 
+from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
@@ -15,12 +16,16 @@ from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
-from gossipfl.jobs.calls.reading import NUMBER_MAX, PLANS_MAX, UNFIT
+from gossipfl.jobs.calls.reading import NUMBER_MAX, PLANS_MAX, UNFIT, Reader
 from gossipfl.jobs.calls.requests import Question, Truth, read_question, read_time
+from gossipfl.sources.calls.rows import is_date
 from gossipfl.sources.results.store import Overflow
 
 # Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0
+
+Remarks = tuple[list[str], str]
+"""For a receipt: the names of the readings that are not stored, and a note or ""."""
 
 
 def has_readings(request: object, targets: Sequence[str]) -> bool:
@@ -69,17 +74,35 @@ def read_cell(value: object) -> float | str:
     raise Refusal("value", "must be a number or a class", UNFIT)
 
 
-def all_readings(question: Question, targets: Sequence[str], given: FileFormat) -> Row:
-    """The numbers, switches and short texts of its newest row, since a later model can use any."""
+def all_readings(
+    question: Question, targets: Sequence[str], given: FileFormat, inputs: Collection[str] = ()
+) -> Row:
+    """The numbers, switches and short texts of its newest row, since a later model can use any.
+
+    inputs: its keys that the present model takes.
+    """
     readings = question.rows[-1]
     if len(readings) > READINGS_MAX:
         raise Refusal("readings", f"a row has at most {READINGS_MAX} of them", UNFIT)
     time_s, clock = find_time(question, given.zone)
     names = _choose_names((*readings,), (*targets, *given.left_out))
     row = {key: _reading(readings[key]) for key in names if key != clock}
+    if question.parts:
+        row = _without_attachments(row, {*question.parts}, inputs)
     if all(cell is None for cell in row.values()):
         raise Refusal("readings", "none is a number, a switch or a short text", UNFIT)
     return row if time_s is None else {**row, MOMENT: time_s}
+
+
+def _without_attachments(row: Row, parts: set[str], inputs: Collection[str]) -> Row:
+    """Objects beside plain readings become no new inputs.
+
+    Programs attach notes in this way, and then ask without them, or with arrays of the plain ones.
+    """
+    plain = (cell for key, cell in row.items() if key not in parts)
+    if all(cell is None or is_date(cell) for cell in plain):
+        return row
+    return {key: cell for key, cell in row.items() if key not in parts or key in inputs}
 
 
 @lru_cache(maxsize=PLANS_MAX)
@@ -95,10 +118,30 @@ def find_ignored(
     readings = question.rows[-1]
     lost = [key for key, value in readings.items() if kept.get(key) is None and _has_content(value)]
     if lost:
-        _, clock = find_time(question, given.zone)
-        meant = {clock, *map(Names(readings).find, (*targets, *given.left_out))}
+        meant = _find_meant(question, targets, given)
         lost = [key[:TEXT_MAX] for key in lost if key not in meant]
-    return [*lost, *question.left_out]
+    return question.name_ignored(lost)
+
+
+def describe_misnamed(question: Question, reader: Reader, targets: Sequence[str]) -> str:
+    """A note if a lesson lacks inputs and has other names, or else ""."""
+    absent, others = reader.find_misnamed(question.rows[-1])
+    if not absent:
+        return ""
+    meant = {*question.parts, *_find_meant(question, targets, reader.given)}
+    unknown = [key[:TEXT_MAX] for key in others if key not in meant]
+    if not unknown:
+        return ""
+    return (
+        f"it is learnt without {first_names(absent, 8)}, and the model does not know "
+        f"{first_names(unknown, 8)}. If a name is wrong, withdraw the lesson"
+    )
+
+
+def _find_meant(question: Question, targets: Sequence[str], given: FileFormat) -> set[str | None]:
+    """The keys that are meant to be no inputs."""
+    _, clock = find_time(question, given.zone)
+    return {clock, *map(Names(question.rows[-1]).find, (*targets, *given.left_out))}
 
 
 def _has_content(value: object) -> bool:
@@ -138,11 +181,15 @@ def give_values(
     return lessons
 
 
-def write_receipt(request: Document, rows: int, ignored: Sequence[str] = ()) -> Document:
+def write_receipt(
+    request: Document, rows: int, ignored: Sequence[str] = (), note: str = ""
+) -> Document:
     receipt = {key: request[key] for key in request if key not in ("value", "readings")}
     receipt["rows"] = rows
     if ignored:
         receipt["ignored"] = [*ignored]
+    if note:
+        receipt["note"] = note
     return receipt
 
 

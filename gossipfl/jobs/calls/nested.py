@@ -15,11 +15,12 @@ _NESTED: Final = frozenset({dict, list})
 class FlatRow(NamedTuple):
     """readings: by names such as "weather.wind".  opened: the keys of objects and lists.
 
-    left_out: the names of those parts of them that are no readings.
+    parts: the names of their readings.  left_out: those of their other members.
     """
 
     readings: Document
     opened: tuple[str, ...] = ()
+    parts: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
 
 
@@ -29,6 +30,7 @@ def flatten_row(row: Document) -> FlatRow:
         return FlatRow(row)
     nested = {key: value for key, value in row.items() if type(value) in _NESTED}
     readings = {key: value for key, value in row.items() if key not in nested}
+    parts = []
     left_out = [key for key, value in nested.items() if not value]
     for name, leaf in flatten(nested).items():
         heading = name or "value"
@@ -43,7 +45,8 @@ def flatten_row(row: Document) -> FlatRow:
             left_out.append(heading)
         else:
             readings[heading] = value
-    return FlatRow(readings, tuple(nested), tuple(left_out))
+            parts.append(heading)
+    return FlatRow(readings, tuple(nested), tuple(parts), tuple(left_out))
 
 
 def _is_reading(name: str, value: object) -> bool:

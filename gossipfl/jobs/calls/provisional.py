@@ -38,12 +38,13 @@ class Provisional:
         self._known: tuple[int, _Guesser | None] = -1, None
 
     async def complete(self, asked: Sequence[tuple[Document, Question]]) -> None:
-        """Write the value or the class of the first target into replies of `write_no_answer`."""
+        """Write the value or the class of the first target into these replies, if there is one."""
         rows = [question.rows[-1] for _, question in asked]
         with suppress(StateError):  # `learn` reports a broken store
             answers = await self._run_blocking(self._answer, rows) if rows else []
             for (reply, _), answer in zip(asked, answers, strict=True):
-                reply["provisional"] = answer
+                if answer is not None:
+                    reply["provisional"] = answer
 
     def _answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
         changes, guesser = self._known

@@ -89,6 +89,14 @@ class Reader:
         """The readings that the model takes. Raises Refusal."""
         return self._check(question, now_s)[0]
 
+    def find_misnamed(self, row: Document) -> tuple[list[str], list[str]]:
+        """The inputs that a row does not name, and its names that are no inputs. Raises Refusal."""
+        plan = self._plan(tuple(row))
+        if len(plan.lanes) == len(self.inputs):
+            return [], plan.ignored
+        find = Names(row).find
+        return [name for name in self.inputs if find(name) is None], plan.ignored
+
     def _check(self, question: Question, now_s: float) -> tuple[list[Row], _Plan]:
         if len(question.rows) != self.rows_needed:
             wanted = f"a list of {self.rows_needed} successive rows, the newest last"
@@ -101,7 +109,7 @@ class Reader:
         plan = self._plan(keys)
         if question.opened:
             self._check_opened(question)
-            plan = plan._replace(ignored=[*plan.ignored, *question.left_out])
+            plan = plan._replace(ignored=question.name_ignored(plan.ignored))
         rows = [{lane.key: _cell(row, lane) for lane in plan.lanes} for row in question.rows]
         if all(cell is None for cell in rows[-1].values()):
             raise self._without_readings()

@@ -35,7 +35,7 @@ _TOO_LARGE: Final = HTTPStatus.REQUEST_ENTITY_TOO_LARGE
 class Question(NamedTuple):
     """rows: readings by name, the newest last.  level: of the interval, in percent.
 
-    opened, left_out: see `FlatRow`.
+    opened, parts, left_out: see `FlatRow`.
     """
 
     rows: list[Document]
@@ -44,7 +44,15 @@ class Question(NamedTuple):
     level: float
     time_s: float | None
     opened: tuple[str, ...] = ()
+    parts: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
+
+    def name_ignored(self, unused: list[str]) -> list[str]:
+        """These readings and the members that are none. Wholly unused objects go by their keys."""
+        parts = {*self.parts}
+        if not parts.issubset(unused):
+            return [*unused, *self.left_out]
+        return [*(name for name in unused if name not in parts), *self.opened]
 
 
 class Truth(NamedTuple):
@@ -109,9 +117,9 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
         raise Refusal("range", "must be a percentage from 50 to 99")
     time_s = read_time(fields, "time", zone) if "time" in fields else None
     flat = [*map(flatten_row, rows)]
-    _, opened, left_out = flat[-1]
+    _, opened, parts, left_out = flat[-1]
     rows = [row.readings for row in flat]
-    return Question(rows, _read_id(fields), explains, level, time_s, opened, left_out)
+    return Question(rows, _read_id(fields), explains, level, time_s, opened, parts, left_out)
 
 
 def is_withdrawal(request: object) -> bool:

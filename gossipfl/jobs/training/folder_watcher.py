@@ -18,7 +18,7 @@ from gossipfl.jobs.training.drift_warning import DriftWarning
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.runtime.file_watch import FileWatch
 from gossipfl.runtime.progress import Progress
-from gossipfl.sources.folder import Folder
+from gossipfl.sources.folder import GROWING_SCANS, Folder
 
 if TYPE_CHECKING:
     from gossipfl.jobs.training.late_results import LateResults
@@ -83,6 +83,7 @@ class FolderWatcher:
         self._run_blocking = context.run_blocking
         self._problems: tuple[State, ...] = ()
         self._note_files()
+        self._read_s = -math.inf
         self._unreported = 0
         self._reported_s = -math.inf
         self._unsaved: str | None = None
@@ -102,6 +103,7 @@ class FolderWatcher:
     async def _look(self) -> None:
         for name in (names := await self._fresh()):
             await self._take(name)
+            self._read_s = trio.current_time()
         if self._context.job.recorder is not None and len(names) > 2:  # more than a new day
             return_unused()
         if self._rows.has_results:
@@ -135,7 +137,9 @@ class FolderWatcher:
             self._observer.emit("source.healed", source=before[0].problem.partition(": ")[0])
 
     async def _fresh(self) -> list[str]:
-        self._folder.is_eager = self._inputs.wants_each_row()
+        pause_s = GROWING_SCANS * self._context.config.folder_interval_s
+        has_rested = trio.current_time() >= self._read_s + pause_s
+        self._folder.is_eager = self._inputs.wants_each_row(has_rested)
         try:
             found: list[str] = await self._run_blocking(self._folder.fresh)
         except DataError as error:

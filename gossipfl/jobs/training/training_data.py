@@ -60,7 +60,8 @@ class TrainingData(Inputs):
         The rows do not change meanwhile.
     after_change: is awaited with the machine, its new rows, and whether it has lost any. The rows
         do not change meanwhile, and are not screened yet.
-    wants_each_row: whether single rows of a growing file are worth reading at once.
+    wants_each_row: whether single rows of a growing file are worth reading at once. It gets
+        whether none were read for as long as they would otherwise wait.
     after_refresh: `refresh` awaits it at its end.  refreshes: counts those that had news.
     scale: the one that `train` and `held_back` have.
     stored_scale: that of the stored models, before the rows of this start have moved it. Or None.
@@ -76,7 +77,7 @@ class TrainingData(Inputs):
         self.replace_rows: ReplaceRows | None = None
         self.before_learning: Callable[[], Awaitable[None]] | None = None
         self.after_change: Callable[[str, Dataset | None, bool], Awaitable[None]] | None = None
-        self.wants_each_row: Callable[[], bool] = lambda: False
+        self.wants_each_row: Callable[[bool], bool] = lambda _: False
         self.after_refresh: Callable[[], Awaitable[None]] | None = None
         self.refreshes = 0
         self.save_error: str | None = None

@@ -148,7 +148,7 @@ def as_table(rows: Sequence[Cells]) -> Table:
     for heading in headings:
         present = [row for row in rows if row.get(heading) is not None]
         with_text = [row for row in present if isinstance(row[heading], str)]
-        if with_text and all(_is_date(row[heading]) for row in present):
+        if with_text and all(is_date(row[heading]) for row in present):
             dates.add(heading)
         elif len(present) - len(with_text) >= NUMBERS_SHARE * len(present):
             for row in with_text:
@@ -157,7 +157,7 @@ def as_table(rows: Sequence[Cells]) -> Table:
     return table_of(rows, dict.fromkeys(headings, ColumnRule()))
 
 
-def _is_date(cell: Cell) -> bool:
+def is_date(cell: Cell) -> bool:
     return isinstance(cell, str) and bool(_DATE.match(cell))
 
 

@@ -57,5 +57,25 @@ def test_a_lesson_names_the_readings_that_it_loses():
     assert find_ignored(question, kept, ["y"], PLAIN) == ["note", "huge", "none"]
 
 
+@pytest.mark.parametrize(
+    ("plain", "inputs", "names", "ignored"),
+    [
+        ({"a": 1}, ["a"], ["a"], ["radio"]),
+        ({"a": 1}, ["a", "radio.level"], ["a", "radio.level"], ["radio.noise"]),
+        ({"y": 1}, [], ["radio.level", "radio.noise"], []),
+    ],
+)
+def test_an_object_beside_plain_readings_adds_no_input(plain, inputs, names, ignored):
+    question = read_question({"readings": plain | {"radio": {"level": 3, "noise": 4}}}, None)
+    kept = all_readings(question, ["y"], PLAIN, inputs)
+    assert [*kept] == names
+    assert find_ignored(question, kept, ["y"], PLAIN) == ignored
+
+
+def test_a_wrapped_message_keeps_all_its_readings():
+    question = read_question({"readings": {"data": {"a": 1, "weather": {"wind": 2}}}}, None)
+    assert all_readings(question, ["y"], PLAIN) == {"a": 1, "weather.wind": 2}
+
+
 def test_the_values_of_several_targets_are_no_row():
     assert not has_readings({"value": {"y": 1, "z": 2}, "id": 7}, ["y", "z"])

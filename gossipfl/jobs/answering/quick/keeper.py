@@ -81,7 +81,7 @@ class QuickKeeper:
             return
         if former is not None:
             former.inputs.after_change = None
-            former.inputs.wants_each_row = lambda: False
+            former.inputs.wants_each_row = lambda _: False
             self._inherited = self.correction()
             self._first_answers = _first_answers(self._outlook) or self._first_answers
         self._outlook = self._feed = None
@@ -89,8 +89,8 @@ class QuickKeeper:
         if inputs is not None and manifest is not None and can_have_layer(manifest):
             self._feed = _Feed(inputs, manifest)
             inputs.after_change = partial(self._learn, self._feed)
-            # Each reading ends the rest of a quiet node, so only a program that asks gets that.
-            inputs.wants_each_row = lambda: self._job_progress.is_asked
+            # Each reading ends the rest of a quiet node, so a fast log needs a program that asks.
+            inputs.wants_each_row = lambda has_rested: has_rested or self._job_progress.is_asked
 
     def forget_model(self) -> None:
         """Another model answers now, so there is no correction until the layer has followed it."""
