@@ -210,8 +210,11 @@ def _normalise(search, ledger, effects, scratch):
     ledger[SUMS, search] = factor * total
     size = effects.shape[1] * effects.shape[2]
     effect = at(effects, search * size)
+    share = factor / (1 + factor * total)
+    if effects.shape[2] > 1:  # classes
+        share *= share * total
     for i in range(size):
-        effect[i] *= factor / (1 + factor * total)
+        effect[i] *= share
 
 
 @register_jitable

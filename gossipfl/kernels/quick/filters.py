@@ -68,11 +68,10 @@ def _find_errors(lessons, row, has_classes, state, number, errors):
     for output in range(outputs):
         error = targets[row, output] - errors[output]
         if has_classes:
-            errors[output] = LOGIT_STEP * error
-        else:
-            peak = peaks[number, output]
-            errors[output] = min(max(error, -SURPRISE * peak), SURPRISE * peak)
-            peaks[number, output] = max(PEAK_REMAINS * peak, abs(errors[output]))
+            error *= LOGIT_STEP
+        peak = peaks[number, output]
+        errors[output] = min(max(error, -SURPRISE * peak), SURPRISE * peak)
+        peaks[number, output] = max(PEAK_REMAINS * peak, abs(errors[output]))
 
 
 @register_jitable

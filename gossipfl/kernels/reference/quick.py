@@ -58,6 +58,9 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
             masses = covers.T @ own.reshape(columns, knots * knots, -1)
             moments = masses.reshape(columns * knots, len(answer), -1) @ shifts
             effects[search] = moments * factor / (1 + factor * total)
+            if len(answer) > 1:
+                # In a mean of logits, an unlikely large shift would flip the class.
+                effects[search] *= factor * total / (1 + factor * total)
         _rearrange(odds, ledger, effects)
         out[row] = effects.sum(0)
 
@@ -118,11 +121,9 @@ def run_filters(lessons: Any, has_classes: bool, filters: Any, state: Any, out: 
     drift = (1 - remains**2) * (priors * is_used)[:, None] * np.eye(priors.shape[1])
     for row, (functions, answer, target) in enumerate(zip(*lessons, strict=True)):
         corrected = answer + weights @ functions
-        if has_classes:
-            errors = LOGIT_STEP * (target - softmax(corrected))
-        else:
-            errors = np.clip(target - corrected, -SURPRISE * peaks, SURPRISE * peaks)
-            peaks[:] = np.maximum(PEAK_REMAINS * peaks, np.abs(errors))
+        errors = LOGIT_STEP * (target - softmax(corrected)) if has_classes else target - corrected
+        errors = np.clip(errors, -SURPRISE * peaks, SURPRISE * peaks)
+        peaks[:] = np.maximum(PEAK_REMAINS * peaks, np.abs(errors))
         spreads = covariances @ functions
         gains = spreads / (spreads @ functions + settings[:, NOISE])[:, None]
         weights += errors[:, :, None] * gains[:, None]

@@ -6,9 +6,11 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
+from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.filters import FILTERS, Filters
 from gossipfl.learning.quick.grid import Grid, tents
+from gossipfl.learning.quick.sizes import Sizes
 
 NOTHING, CHANGES, FIRST_FILTER = range(3)
 # Each row is predicted from the states of this many lessons before it.
@@ -52,11 +54,11 @@ class Candidates:
     ) -> None:
         """These rows only give knots and sizes.  errors: from before each row was learnt."""
         outputs = targets.shape[1]
-        self._has_classes = has_classes
         if has_classes:
             self.grid = Grid.measure(readings, targets, errors, clocks)
             self._changes = [Changes.of_classes(self.grid, outputs)]
-            peaks = np.ones(outputs)
+            usual = _limited(errors, 1 + len(targets) // TYPO_ROWS)
+            peaks = LOGIT_STEP * np.maximum(np.abs(usual).max(0), SLIPS)
         else:
             deviations = _deviations(targets)
             remaining = _limited(targets - answers, 1)
@@ -69,6 +71,7 @@ class Candidates:
         shares = tents(self.grid.places(readings))
         self._filters = Filters(self.grid, shares, peaks, has_classes=has_classes)
         knots, size = self._filters.functions.shape
+        self._sizes = None if has_classes else Sizes(errors, knots)
         self._heights = np.zeros((HORIZONS[-1], knots, outputs))
         self._weights = np.zeros((HORIZONS[-1], len(FILTERS), outputs, size))
 
@@ -84,10 +87,13 @@ class Candidates:
         values = shares @ self._filters.functions
         earlier = np.arange(count)[:, None] + HORIZONS[-1] - np.array(HORIZONS)
 
-        heights = np.concatenate([self._heights, self._find_changes(places, answers, targets)])
+        new_heights = self._find_changes(places, answers, targets)
+        if self._sizes is not None:
+            new_heights = self._sizes.refine(new_heights, shares, targets - answers)
+        heights = np.concatenate([self._heights, new_heights])
         changed = answers[:, None] + (shares[:, None, None] @ heights[earlier])[:, :, 0]
         # The filters get what the changes leave with the row. Otherwise both would follow it.
-        explained = answers + (shares[:, None] @ heights[HORIZONS[-1] :])[:, 0]
+        explained = answers + (shares[:, None] @ new_heights)[:, 0]
         learnt = self._filters.learn(values, explained, targets)
         weights = np.concatenate([self._weights, learnt])
         self._heights = heights[count:]

@@ -106,7 +106,7 @@ class Outlook:
         return weigh(self._losses(stage), has_model=self.has_model)
 
     def _losses(self, stage: int) -> Exact:
-        return log_losses(self.said[:, stage], self.lessons.targets, has_classes=self.has_classes)
+        return log_losses(self.said, stage, self.lessons.targets, has_classes=self.has_classes)
 
 
 class QuickLayer:

@@ -34,13 +34,15 @@ BLOCK_ROWS: Final = 8
 BLOCK_LOSS_MAX: Final = 1.5
 
 
-def log_losses(said: Exact, targets: Exact, *, has_classes: bool) -> Exact:
-    """f64[n, candidates, lanes], for said f64[n, candidates, outputs]."""
+def log_losses(said: Exact, horizon: int, targets: Exact, *, has_classes: bool) -> Exact:
+    """f64[n, candidates, lanes], at one horizon of f64[n, horizons, candidates, outputs]."""
     if has_classes:
-        right = (softmax(said) * targets[:, None]).sum(2, keepdims=True)
+        right = (softmax(said[:, horizon]) * targets[:, None]).sum(2, keepdims=True)
         return np.asarray(-np.log((1 - SLIPS) * right + SLIPS / targets.shape[1]))
-    squares = np.square(said - targets[:, None])
-    newest = np.sort(squares[-USUAL_ROWS:], axis=0)
+    squares = np.square(said[:, horizon] - targets[:, None])
+    # At longer horizons, each change causes so many large errors that all candidates seem alike.
+    fresh = said[-USUAL_ROWS:, 0] - targets[-USUAL_ROWS:, None]
+    newest = np.sort(np.square(fresh), axis=0)
     # Student's t with 4 degrees of freedom. A constant target would have a median of 0.
     usual = 2.2 * newest[len(newest) // 2].min(0) + 1e-6 * newest[-1].min(0) + 1e-30
     # With exact targets, a trace of a change at other rows would outweigh all that it gains.

@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+from gossipfl.learning.quick.candidates import CHANGES
 from gossipfl.learning.quick.correction import Correction
 from gossipfl.learning.quick.layer import LASTING, WINDOW, QuickLayer, stage_of
 from gossipfl.learning.quick.lessons import Lessons, find_repeated
@@ -237,3 +238,34 @@ def test_a_change_and_a_filter_do_not_both_follow_an_override() -> None:
     for moment in range(300, 304):
         layer.learn(Lessons.of(np.array([moment], np.float64), noon, np.array([[3.0]])))
         assert 0 < added(layer, noon).item() < 3.2
+
+
+@pytest.mark.parametrize("size", [15, 17, 19, 21, 23])
+def test_a_change_has_its_size_without_any_filter(size: float) -> None:
+    rng = np.random.default_rng(0)
+    readings = rng.uniform(0, 80, (300, 1)).astype(np.float32)
+    targets = readings + rng.normal(size=(300, 1))
+    targets[250:] += size
+    lessons = Lessons.of(np.arange(300.0), readings, targets)
+    layer = QuickLayer(lambda x: x.astype(np.float64), has_classes=False)
+    layer.learn(lessons.take(slice(250)))
+    layer.learn(lessons.take(slice(250, None)))
+    followed = layer.outlook.said[-10:, 0, CHANGES] - readings[-10:]
+    assert followed.mean() == pytest.approx(size, abs=0.5)
+
+
+@pytest.mark.parametrize("count", range(100, 108))
+def test_one_slip_flips_no_class_of_a_model_that_is_right_but_unsure(count: int) -> None:
+    def model(readings: np.ndarray) -> np.ndarray:
+        return 2.5 * np.eye(4)[readings[:, 0].astype(int) // 2]
+
+    rng = np.random.default_rng(count)
+    readings = np.c_[np.arange(count) % 8, rng.normal(size=count)].astype(np.float32)
+    classes = model(readings).argmax(1)
+    targets = np.eye(4)[classes]
+    targets[-1] = np.roll(targets[-1], 1)
+    lessons = Lessons.of(np.arange(float(count)), readings, targets)
+    layer = QuickLayer(model, has_classes=True)
+    layer.learn(lessons.take(slice(-1)))
+    layer.learn(lessons.take(slice(-1, None)))
+    assert ((model(readings) + added(layer, readings)).argmax(1) == classes).all()
