@@ -138,6 +138,19 @@ FOR_TABLE_VALUES: Final = attrs.evolve(
     ),
     doubts_learnt=True,
 )
+# With more rows, the lone networks take the place of the line in these means. They contain it.
+LONG_ROWS: Final = 200
+FOR_LONG_TABLE_VALUES: Final = attrs.evolve(
+    FOR_TABLE_VALUES,
+    mixes=(
+        Mix(1, 0, 1, prior=1.0),
+        Mix(0.5, 0.5, 1, prior=0.2),
+        Mix(0.5, 0.5, 0.5, prior=0.2),
+        Mix(0, 1, 1, prior=0.02),
+        Mix(0, 1, 0.5, prior=0.03),
+        Mix(0, 0, 0, line=1, prior=0.05),
+    ),
+)
 FOR_TABLE_CLASSES: Final = attrs.evolve(
     FOR_CLASSES,
     mixes=(*FOR_CLASSES.mixes[:2], Mix(0, 0.2, 1, prior=0.2), *FOR_CLASSES.mixes[2:]),
@@ -163,18 +176,28 @@ FOR_LINEAR_CLASSES: Final = attrs.evolve(FOR_RIDGE_CLASSES, votes=True)
 
 
 def candidates_for(
-    spec: Sequential, recipe: Recipe, *, has_shared: bool = True, has_company: bool = True
+    spec: Sequential,
+    recipe: Recipe,
+    *,
+    rows: int = 0,
+    has_shared: bool = True,
+    has_company: bool = True,
 ) -> Candidates:
-    """has_company: whether other devices have taught the shared model."""
+    """rows: of the device.  has_company: whether other devices have taught the shared model."""
     has_values = spec.loss in VALUE_LOSSES
     if recipe.settings.is_implicit and not has_values:
         return FOR_RIDGE_CLASSES
     if is_linear(spec):
         return FOR_LINEAR_VALUES if has_values else FOR_LINEAR_CLASSES
     if recipe.has_base(spec):
-        candidates = FOR_TABLE_VALUES if has_values else FOR_TABLE_CLASSES
+        is_long = has_values and rows > LONG_ROWS
+        for_values = FOR_LONG_TABLE_VALUES if is_long else FOR_TABLE_VALUES
+        candidates = for_values if has_values else FOR_TABLE_CLASSES
         if not (has_shared and has_company):
             candidates = candidates.with_odds(ALONE_ODDS if has_shared else 0.0)
+        elif is_long and recipe.has_noised_summaries:
+            # A private model is coarse, so the device's own rows soon know their conditions better.
+            candidates = candidates.with_odds(max((LONG_ROWS / rows) ** 2, ALONE_ODDS))
     else:
         candidates = FOR_VALUES if has_values else FOR_CLASSES
     if not has_values and recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX:

@@ -179,7 +179,7 @@ class _Fit:
         self._has_base = recipe.has_base(spec)
         self.operations = TABLE_OPERATIONS if self._has_base else 0
         self._candidates = candidates_for(
-            spec, recipe, has_shared=self.trusts_shared, has_company=has_company
+            spec, recipe, rows=len(history), has_shared=self.trusts_shared, has_company=has_company
         )
         self._basis = Basis.measure(
             self.sample.features, self._wanted, recipe, extrapolates=self._has_values

@@ -16,7 +16,7 @@ from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.history import PARTS, History
-from gossipfl.learning.own.networks import train_network
+from gossipfl.learning.own.networks import PATIENCE, train_network
 from gossipfl.learning.own.own_model import Term, with_layers
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import regress
@@ -30,6 +30,8 @@ SETTINGS: Final = TrainingSettings(
 DECAY_ROWS: Final = 0.1  # the weight decay is this number divided by the rows
 FIRST_SCALE: Final = 0.5
 PASSES: Final = 4
+# The errors of a line begin with a plateau, so a network waits this many epochs for progress.
+PATIENT_EPOCHS: Final = 10
 # Pieces count less than their columns, which prefers smooth laws.
 PIECES_FACTOR: Final = 0.5
 # Beside a line, they count this share of that.
@@ -54,9 +56,12 @@ def train_lone_networks(
     if lines:
         frame = Frame.beside(lines[0], sample, recipe)
         histories = [history.encoded(partial(_less, line)) for line in lines]
+        trained = len(history) * (PARTS - 1) // PARTS
+        patience = max(PATIENCE, PATIENT_EPOCHS * trained // SETTINGS.batch_size)
     else:
         frame = Frame.measure(sample, recipe)
         histories = [history] * PARTS
+        patience = PATIENCE
     spec = frame.spec
     rate = SETTINGS.learning_rate
     settings = attrs.evolve(SETTINGS, weight_decay=min(DECAY_ROWS / len(history), rate))
@@ -68,6 +73,7 @@ def train_lone_networks(
             is_left_out=history.parts == part,
             seed=part,
             passes=PASSES,
+            patience=patience,
         )
         for part in range(PARTS)
     ]

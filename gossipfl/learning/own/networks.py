@@ -67,6 +67,7 @@ def train_network(
     seed: int = 0,
     steps_max: int = STEPS,
     passes: int = 1,
+    patience: int = PATIENCE,
 ) -> Network:
     """Train the model f32[d]. The result depends only on the arguments.
 
@@ -86,7 +87,7 @@ def train_network(
     made = best_at = 0
     can_be_solved = is_left_out is not None and _shows_each_class(judge, history)
     solved = SOLVED_LOSS / max(len(judge), SOLVED_ROWS) if can_be_solved else -math.inf
-    while made < min(steps_max, 2 * best_at + PATIENCE):
+    while made < min(steps_max, 2 * best_at + patience):
         if run.operations > operations:
             return Network(best, run.operations, is_cut_short=made < STEPS)
         steps = min(max(int(GROWTH * made), CHECK_STEPS_MIN), CHECK_STEPS_MAX)

@@ -54,6 +54,15 @@ def test_a_lone_device_with_40_rows_takes_the_line():
     assert np.mean(errors) < 0.125
 
 
+@pytest.mark.parametrize(("count", "uses_shared"), [(100, True), (3000, False)])
+def test_many_rows_outweigh_a_private_model_that_is_no_better(count, uses_shared):
+    history = History(values(count, 1, straight, 0.5))
+    shared = learnt(values(3000, 0, straight))
+    private = attrs.evolve(TABLE, has_noised_summaries=True)
+    assert fitting.fit_own(history, shared, TABLE).uses_shared
+    assert fitting.fit_own(history, shared, private).uses_shared == uses_shared
+
+
 def test_a_lone_device_builds_on_a_released_model():
     rows = values(12, 1, straight)
     own = OwnTraining(lambda: (rows, None), Terms(recipe=TABLE))
