@@ -50,6 +50,7 @@ class JobStatus:
     basis: Basis = "validation"
     growth: Growth | None = None
     constant_loss: float | None = None
+    beats_largest_class: bool = False
     metrics: dict[str, float] = field(factory=dict)  # of an app; they never go to peers
     metric_rows: dict[str, int] = field(factory=dict)  # on which each was measured
     metrics_left_out: list[str] = field(factory=list)
@@ -73,7 +74,8 @@ class JobStatus:
 
     @property
     def is_useless(self) -> bool:
-        return is_useless(self.validation_loss, self.constant_loss, self.rounds)
+        has_high_loss = is_useless(self.validation_loss, self.constant_loss, self.rounds)
+        return has_high_loss and not self.beats_largest_class
 
 
 @frozen(kw_only=True)

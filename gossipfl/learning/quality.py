@@ -1,6 +1,7 @@
 """Says what a result on validation rows shows, and when there are too few rows to say."""
 
-from collections.abc import Iterable, Mapping
+import math
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Literal
 
 from gossipfl.common.listing import first_names
@@ -37,6 +38,16 @@ def is_useless(loss: float | None, constant_loss: float | None, rounds: int) -> 
     if loss is None or constant_loss is None or rounds < USEFUL_ROUNDS:
         return False
     return 0 < constant_loss <= loss  # a loss of 0 for constants: the target never varies
+
+
+def beats_largest_class(hits: Sequence[tuple[int, int]]) -> bool:
+    """Whether a model is right more often, by two standard deviations.  hits: see `Hits`.
+
+    It is then useful, even if it is so sure of its wrong answers that `is_useless` holds.
+    """
+    right = sum(count for count, _ in hits)
+    sizes = [size for _, size in hits]
+    return right > max(sizes, default=0) + math.sqrt(sum(sizes))
 
 
 def name_rows(rows: int, basis: Basis) -> str:

@@ -32,6 +32,7 @@ from gossipfl.jobs.dropped_report import report_dropped
 from gossipfl.jobs.privacy_report import report_privacy
 from gossipfl.jobs.running import RunningJob
 from gossipfl.kernels import engine
+from gossipfl.learning.quality import beats_largest_class
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.report import report_machines
 from gossipfl.protocol.wire.releases import MODEL, SETTINGS
@@ -216,6 +217,7 @@ def _job(job: RunningJob) -> JobStatus:
         metric_rows={name: metric.rows for name, metric in progress.metrics.items()},
         metrics_left_out=list(progress.metrics_left_out),
         constant_loss=progress.constant_loss,
+        beats_largest_class=beats_largest_class(progress.hits),
         group=progress.group,
         untaught=progress.is_untaught,
         is_held=not model.training.inputs.teaches and context.concerns.holds,

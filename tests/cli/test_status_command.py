@@ -211,6 +211,11 @@ MEASURED = {"accuracy": None, "error": 41.23, "validation_loss": 0.08} | LATER
             "accuracy 50.0 % on validation rows, no better than a fixed answer",
         ),
         (
+            LATER
+            | {"accuracy": 0.7, "error": None, "validation_loss": 1.2, "beats_largest_class": True},
+            "accuracy 70.0 % on validation rows",
+        ),
+        (
             LATER | {"accuracy": 0.5, "error": None, "validation_loss": 1.2, "rounds": 3},
             "accuracy 50.0 % on validation rows",
         ),

@@ -5,6 +5,7 @@ import pytest
 
 from gossipfl.learning.evaluation import evaluate_outputs
 from gossipfl.learning.quality import (
+    beats_largest_class,
     count_validation_rows,
     describe_classes,
     doubt,
@@ -63,3 +64,17 @@ def test_enough_rows_cause_no_doubt():
 )
 def test_few_validation_rows_are_called_too_few(rows: int | None, text: str):
     assert count_validation_rows(rows) == text
+
+
+@pytest.mark.parametrize(
+    ("hits", "is_useful"),
+    [
+        (((140, 200), (130, 200)), True),
+        (((108, 200), (102, 200)), False),
+        (((360, 360), (0, 40)), False),
+        ((), False),
+    ],
+    ids=["better", "lucky", "always the largest class", "values"],
+)
+def test_a_classifier_is_useful_if_it_clearly_beats_its_largest_class(hits, is_useful):
+    assert beats_largest_class(hits) == is_useful

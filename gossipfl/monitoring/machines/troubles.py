@@ -7,7 +7,7 @@ from gossipfl.fleet.view import Silent
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.divergence import USELESS
-from gossipfl.learning.quality import CLASS_ROWS_MIN, is_useless
+from gossipfl.learning.quality import CLASS_ROWS_MIN, beats_largest_class, is_useless
 
 # Problems that only follow from another one, and whose advice would mislead.
 _EFFECTS: Final = {
@@ -25,7 +25,8 @@ def find_troubles(context: JobContext, rounds: int) -> Trouble:
     counts = context.observer.counts
     silent = {each.source for each in progress.silences}
     has_rows = (progress.validation_rows or CLASS_ROWS_MIN) >= CLASS_ROWS_MIN
-    is_at_chance = is_useless(progress.validation_loss, progress.constant_loss, rounds)
+    has_high_loss = is_useless(progress.validation_loss, progress.constant_loss, rounds)
+    is_at_chance = has_high_loss and not beats_largest_class(progress.hits)
     found = {
         Trouble.TWIN: "" in progress.present_twins(),
         Trouble.SOURCE: bool(progress.source_problems),
