@@ -128,7 +128,7 @@ def _found(cluster: Drafted, log: Log, folder: Path, **changes) -> None:
         key: changes.pop(key) for key in ("privacy", "secure_aggregation") if key in changes
     }
     data = log.write(folder / "first.csv", rows=800, salt=1, **changes)
-    cluster.found_by("first", data=data, target="power", interval_s=5.0, **protection)
+    cluster.found_by("first", data=data, target="power", interval_s=None, **protection)
 
 
 def _unreachable(cluster: Drafted, log: Log, folder: Path) -> None:
@@ -137,7 +137,7 @@ def _unreachable(cluster: Drafted, log: Log, folder: Path) -> None:
 
 
 def _undefined(cluster: Drafted, log: Log, folder: Path) -> None:
-    cluster.found_by("first", target="power", data=f"{folder}/empty.csv", interval_s=5.0)
+    cluster.found_by("first", target="power", data=f"{folder}/empty.csv", interval_s=None)
 
 
 def _with_neighbour(**changes) -> Callable[[Drafted, Log, Path], None]:
@@ -145,7 +145,7 @@ def _with_neighbour(**changes) -> Callable[[Drafted, Log, Path], None]:
         _found(cluster, log, folder, **changes)
         own = {key: changes[key] for key in changes.keys() & {"law", "change"}}
         data = log.write(folder / "other.csv", rows=800, salt=2, **own)
-        cluster.admit("other", data=data, interval_s=5.0)
+        cluster.admit("other", data=data, interval_s=None)
 
     return prepare
 

@@ -37,7 +37,7 @@ async def test_no_cluster_delays_or_spoils_the_answers_of_a_device(
         monkeypatch.setenv("HOME", str(folder))
         (folder / "empty.csv").write_text("time,flow,pressure,power\n")
         log = Log.draw(SEED + 100 * draw + KINDS.index(kind))
-        own = {"data": log.write(folder / "device.csv"), "interval_s": 5.0}
+        own = {"data": log.write(folder / "device.csv"), "interval_s": None}
         if kind == UNADMITTED:
             cluster = Site(folder, monkeypatch)
             device = cluster.newcomer(target="power", **own)
@@ -48,7 +48,7 @@ async def test_no_cluster_delays_or_spoils_the_answers_of_a_device(
             device = cluster.admit("device", **own)
             joining = nullcontext()
         data = log.write(folder / "lone.csv")
-        lone = cluster.found_by("lone", data=data, target="power", interval_s=5.0)
+        lone = cluster.found_by("lone", data=data, target="power", interval_s=None)
         first_s = {}
 
         async def note(machine, log=log, first_s=first_s):
