@@ -25,7 +25,7 @@ from gossipfl.common.options import keywords_in_errors
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
-from gossipfl.errors import ConfigError, GossipFLError, StateError
+from gossipfl.errors import ConfigError, GossipFLError, StateError, Unreachable
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
@@ -143,10 +143,14 @@ class Node:
         `nursery.start(node.run)` returns the node's address when peers can connect.
         Raises ConfigError, DataError or StateError.
         """
-        await self._run(waits=True, task_status=task_status)
+        await self._run(self._make_joiner(goes_on=False), task_status=task_status)
 
-    async def _run(self, *, waits: bool, task_status: trio.TaskStatus[str]) -> None:
-        """waits: see `start`."""
+    def _make_joiner(self, *, goes_on: bool) -> Joiner | None:
+        if self._join is None:
+            return None
+        return Joiner(self._config, self._join, _log_joining, goes_on=goes_on)
+
+    async def _run(self, joiner: Joiner | None, *, task_status: trio.TaskStatus[str]) -> None:
         is_ready = False
 
         def start(address: str = "") -> None:
@@ -167,9 +171,7 @@ class Node:
         self._token = trio.lowlevel.current_trio_token()
         self._pid = os.getpid()
         self._event_error = None
-        joiner = None
-        if self._join is not None:
-            joiner = Joiner(self._config, self._join, _log_joining, goes_on=not waits)
+        waits = joiner is None or not joiner.goes_on
         try:
             if joiner is None or await joiner.try_first(FIRST_S if waits else FIRST_UNWAITED_S):
                 await self._run_member(report)
@@ -246,18 +248,24 @@ class Node:
         """Run in a thread. Returns when peers can connect, and raises the same errors as `run`.
 
         The end of the program also stops the node.
+        After an early `stop`, it raises Unreachable if `join` had no answer, or else StateError.
         wait: False returns also without the admission of `join`. The node then works by itself,
             and keeps asking. `status` shows what it waits for, and a refusal as a problem.
         """
         if self._thread is not None and self._thread.is_alive():
             raise StateError("this node runs already: stop it first")
-        self._thread = NodeThread(partial(self._run, waits=wait))
+        joiner = self._make_joiner(goes_on=not wait)
+        thread = self._thread = NodeThread(partial(self._run, joiner))
         try:
-            self._thread.start_and_wait()
+            is_ready = thread.start_and_wait()
         except BaseException:
             self.stop()
             raise
-        return self
+        if is_ready:
+            return self
+        if joiner is not None and not joiner.is_answered:
+            raise Unreachable(f"this node was stopped while it was {joiner.describe_wait()}")
+        raise StateError("this node was stopped before it was ready")
 
     def stop(self) -> None:
         """Store the model and end the thread. Raises the error that ended the node, if any."""

@@ -23,16 +23,21 @@ class NodeThread(threading.Thread):
         self._service = service
         self._begun = threading.Event()
         self._ready = threading.Event()
+        self._was_ready = False
         self._scope = trio.CancelScope()
         self._token: trio.lowlevel.TrioToken | None = None
         self._error: BaseException | None = None
 
-    def start_and_wait(self) -> None:
-        """Returns when the service is ready. Raises the error that ended it before, if any."""
+    def start_and_wait(self) -> bool:
+        """Returns True when the service is ready, or False if it was stopped before.
+
+        Raises the error that ended it before, if any.
+        """
         _AT_EXIT.add(self)
         self.start()
         self._ready.wait()
         self._raise()
+        return self._was_ready
 
     def stop(self) -> None:
         """Cancel the service and wait for its end. Raises the error that ended it, if any."""
@@ -62,6 +67,7 @@ class NodeThread(threading.Thread):
         with self._scope:
             async with trio.open_nursery() as nursery:
                 await nursery.start(self._service)
+                self._was_ready = True
                 self._ready.set()
 
     def _raise(self) -> None:

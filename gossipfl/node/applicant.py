@@ -57,7 +57,7 @@ class Applicant:
 
         If the joiner goes on for good, these errors become problems of the running node.
         """
-        if not self._is_answered:
+        if not self._joiner.is_answered:
             self._wait.awaited = self._joiner.describe_wait()
             await self._work_during(self._obtain)
         pause_s = RETRY_S
@@ -72,10 +72,6 @@ class Applicant:
                 pause_s = min(2 * pause_s, RETRY_MAX_S)
             else:
                 return member
-
-    @property
-    def _is_answered(self) -> bool:
-        return self._joiner.join is not None and self._joiner.join.invitation is None
 
     def _open_member(self) -> Device:
         assert self._joiner.join is not None
@@ -95,10 +91,10 @@ class Applicant:
         joiner = self._joiner
         if not joiner.goes_on or self.device is None:
             await self._ask()
-        while not self._is_answered:
+        while not joiner.is_answered:
             known = await self._run_blocking(_read_given, joiner.given)
             await wait_for_any(self._ask_or_stay, partial(self._await_change, known))
-            if not self._is_answered:
+            if not joiner.is_answered:
                 joiner.join = None
                 joiner.waited_s = 0.0
 

@@ -28,7 +28,7 @@ from gossipfl.jobs.opening import JobOpener, open_job, open_unread, open_without
 from gossipfl.learning.models.sizes import PARAMETERS_ADVISED
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
 from gossipfl.protocol.security.authority import cluster_id_of
-from gossipfl.protocol.security.identity import encode_public
+from gossipfl.protocol.security.identity import DeviceKey, encode_public
 from gossipfl.protocol.security.signed import SIGNED_MAX
 from gossipfl.runtime.clock import DeviceClock
 from gossipfl.runtime.credentials import READMIT, DeviceCredentials
@@ -171,7 +171,7 @@ class OpenedDevice:
         self.home.unlock()
 
     def _open(self) -> None:
-        self.key = self.home.device_key()
+        self.key = self._open_key()
         if self._may_move:  # the others belong to a gateway, which warns once for all
             warn_if_volatile(self.home.path, self.observer)
         finish_move(self.home)
@@ -464,6 +464,13 @@ class OpenedDevice:
             f"{certificate.name} was admitted as no seed: the operator revokes it, and admits this "
             "device under another name with --role seed"
         )
+
+    def _open_key(self) -> DeviceKey:
+        if self.has_cluster:
+            return self.home.device_key()
+        from gossipfl.node.joining.provisional import provisional_key
+
+        return provisional_key(self.home)
 
     def _admission(self) -> Admission:
         if not self.has_cluster:

@@ -3,13 +3,16 @@
 import signal
 import subprocess
 import sys
+import threading
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import trio
 
 import gossipfl
 from gossipfl.api.model import Model
+from gossipfl.errors import StateError, Unreachable
 from gossipfl.node.model_loading import find_model
 from tests.equipment.mosquitto import free_port
 from tests.loopback.computers import DEADLINE_S, LOCAL, Computer, until
@@ -67,9 +70,57 @@ def test_start_waits_while_the_node_works_and_stop_ends_that(tmp_path, first):
             assert not starting.done()
         finally:
             node.stop()
-        starting.result(DEADLINE_S)
+        with pytest.raises(Unreachable, match="stopped while it was waiting for the inviting"):
+            starting.result(DEADLINE_S)
     stored = Model(find_model(None, tmp_path / "pi"))
     assert stored.ask(COLD)["value"] == pytest.approx(23, abs=0.3)
+
+
+def test_a_start_that_is_stopped_while_it_loads_fails(tmp_path, monkeypatch):
+    loads = threading.Event()
+
+    async def load(*_):
+        loads.set()
+        await trio.sleep_forever()
+
+    monkeypatch.setattr(gossipfl.Node, "_run_member", load)
+    node = gossipfl.Node(tmp_path / "pi", target="setpoint", **OFFLINE)
+    with ThreadPoolExecutor() as pool:
+        starting = pool.submit(node.start)
+        loads.wait(DEADLINE_S)
+        node.stop()
+        with pytest.raises(StateError, match="before it was ready"):
+            starting.result(DEADLINE_S)
+
+
+def test_a_service_without_its_file_works_and_stores_no_key(tmp_path):
+    pi = Computer(tmp_path / "pi")
+    state = pi.home / ".gossipfl/node"
+    as_service = "sh", "-c", 'SYSTEMD_EXEC_PID=$$ exec "$@"', "sh"
+    arguments = "node", "--join", str(tmp_path / "missing"), "--target", "setpoint", *LOCAL
+    command = [*as_service, sys.executable, "-m", "gossipfl", *arguments]
+    for _ in range(2):
+        with subprocess.Popen(command, env=pi.variables, stderr=subprocess.PIPE) as process:
+            try:
+                assert any(b"join.awaited" in line for line in process.stderr)
+                teach(gossipfl.Node(state), 3)
+                assert "waiting for an invitation" in pi.run("status")
+            finally:
+                process.terminate()
+                process.communicate()
+        assert not (state / "device.key").exists()
+
+
+def test_labels_need_no_admission_and_make_no_key(tmp_path):
+    state = tmp_path / "pi"
+    node = gossipfl.Node(state, join=tmp_path / "missing", data="python://", **OFFLINE)
+    node.start(wait=False)
+    try:
+        node.label("defrost", since="2025-01-01T10:00Z", until="2025-01-01T11:00Z")
+    finally:
+        node.stop()
+    assert len(node.labels()) == 1
+    assert not (state / "device.key").exists()
 
 
 def test_a_command_becomes_a_member_and_only_then_saves_its_flags(tmp_path, first):

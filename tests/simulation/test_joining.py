@@ -1,5 +1,6 @@
 """A device works while its inviting device is away, and joins in the background."""
 
+import shutil
 import socket
 import time
 from contextlib import asynccontextmanager
@@ -291,6 +292,31 @@ async def test_a_service_waits_for_its_file(autojump_clock, site):
         await until(lambda: "mistyped" in problems(pi), within_s=10)
         file.write_text(str(site.invite()))
         await site.admit_waiting(pi)
+
+
+async def test_copies_of_a_card_that_has_run_without_an_invitation_are_different_members(
+    autojump_clock, site, rng
+):
+    master = site.newcomer(target="setpoint")
+    file = site.folder / "invitation"
+    names = []
+    async with site.open():
+        async with site.joining(master, file):
+            await teach(master, rooms(rng, 40))
+            await trio.sleep(10)
+        site.start(site.hall)
+        for folder in (site.folder / "a", site.folder / "b"):
+            shutil.copytree(master.home.path, folder)
+            copy = site.newcomer(target="setpoint", state=str(folder))
+            async with site.joining(copy, file):
+                await trio.sleep(1)
+                assert (await ask(copy))["value"] == pytest.approx(23, abs=0.3)
+                file.write_text(str(site.invite()))
+                await until(lambda copy=copy: copy.found("node.ready"), within_s=30)
+                assert not problems(copy)
+                names.append(copy.status()["name"])
+            file.unlink()
+    assert names == ["hall-2", "hall-3"]
 
 
 async def test_a_service_stays_out_of_a_cluster_that_lacks_a_required_protection(

@@ -29,7 +29,7 @@ from gossipfl.runtime.state.definition import (
     further_manifests,
     newest_definition,
 )
-from gossipfl.runtime.state.home import Home, is_locked
+from gossipfl.runtime.state.home import UNADMITTED, Home, is_locked
 from gossipfl.runtime.state.moving import ADMISSION, stored_admission
 from gossipfl.runtime.status_socket import Answer, answer_with, ask
 from gossipfl.tasks.registry import takes_labels, task_of
@@ -83,15 +83,16 @@ async def _ask(
 
 
 def _home(state: Path) -> Home:
-    if not (state / ADMISSION).exists():
+    if not ((state / ADMISSION).exists() or (state / UNADMITTED).exists()):
         raise StateError(f"no node has run in {state}: name its directory with --state")
     return Home(state)
 
 
 def _check_user(state: Path) -> None:
     """The node could not read labels that root has written, and would take them for damaged."""
+    key = state / "device.key"
     with suppress(OSError):
-        owner = system.owner_of(state / "device.key")
+        owner = system.owner_of(key if key.exists() else state / UNADMITTED)
         if owner not in (system.ADMINISTRATOR, system.user()):
             raise StateError(
                 f"the node in {state} is stopped, and belongs to another user: start it, or begin "
@@ -114,6 +115,9 @@ class _Stopped(Labeller):
         self._theirs = list[tuple[str, str]]()
         self._home = home
         self._renamed = renamed
+        self._admission = None
+        if not home.admission.exists():  # it may have no key yet, and must not get one here
+            return
         key = home.device_key()
         admission = self._admission = stored_admission(home.admission, key)
         if admission is None:

@@ -33,6 +33,10 @@ class Joiner:
         self.join: Join | None = None
         self.waited_s = 0.0
 
+    @property
+    def is_answered(self) -> bool:
+        return self.join is not None and self.join.invitation is None
+
     def prepare(self) -> Join:
         """Read the value again. It blocks, and raises like `prepare_join`."""
         patience = SERVICE if self.goes_on else COMMAND
@@ -67,8 +71,10 @@ class Joiner:
         return True
 
     def describe_wait(self) -> str:
-        if self.join is None:
+        """Never shows the invitation itself, which is a secret."""
+        if self.join is None and is_missing_file(self.given):
             return f"waiting for an invitation in the file {self.given}"
-        addresses = () if self.join.invitation is None else self.join.invitation.addresses
+        invitation = None if self.join is None else self.join.invitation
+        addresses = () if invitation is None else invitation.addresses
         place = f" at {addresses[0]}" if addresses else ""
         return f"waiting for the inviting device{place}"

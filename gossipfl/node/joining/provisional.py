@@ -19,6 +19,7 @@ from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.revocations import RevocationList
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.protections import expected_measures
+from gossipfl.runtime.state.written import begin_inventory
 from gossipfl.tasks.draft_options import UNEQUAL
 
 # Stands for the terms of a cluster that must have differential privacy. No budget is spent on it.
@@ -26,8 +27,20 @@ SOME_PRIVACY: Final = "epsilon=8,alone"
 TAG_BYTES: Final = 3
 
 
+def provisional_key(home: Home) -> DeviceKey:
+    """The stored key, or else one that is only in memory.
+
+    A card without an invitation can still become an image, whose copies must not share a key.
+    So only `prepare_join` stores one, when it has read an invitation.
+    """
+    if (home.path / "device.key").exists():
+        return home.device_key()
+    begin_inventory(home.path)
+    return DeviceKey.generate()
+
+
 def provisional_admission(config: NodeConfig, home: Home, key: DeviceKey) -> Admission:
-    """It is the same at each start with these settings, whatever the clock shows."""
+    """It is the same at each start with this key and these settings, whatever the clock shows."""
     seed = hashlib.blake2b(key.secret, digest_size=SEED_BYTES, person=b"gossipfl alone").digest()
     authority = Authority.from_seed(seed)
     # Copies of one image have one host name, and can use one MQTT broker.

@@ -23,8 +23,9 @@ def start_command(state: Path, words: str = "node") -> str:
 
 
 def describe_waiting(state: Path, program: str = "node") -> str:
-    """A clause for a device with a key and no admission, or "". Joining takes no lock."""
-    if not os.path.exists(state / "device.key") or os.path.exists(state / "admission.join"):
+    """A clause for a device that still lacks its admission, or "". Joining takes no lock."""
+    has_begun = os.path.exists(state / "device.key") or os.path.exists(state / UNADMITTED)
+    if not has_begun or os.path.exists(state / "admission.join"):
         return ""
     if os.path.exists(state / UNADMITTED) and not is_locked(state):
         return "this device is not admitted yet: start it again with --join"
