@@ -33,7 +33,6 @@ from gossipfl.node.model_loading import find_model
 from gossipfl.node.saved_settings.device_files import saved_machines
 from gossipfl.runtime.kernels import prepare_model
 from gossipfl.standalone.export import Form, export_model
-from gossipfl.standalone.export_sizes import describe_local_inputs
 from gossipfl.standalone.model_files import FOREIGN, write_model_file
 from gossipfl.standalone.reading_progress import reading_progress
 from gossipfl.tasks.anomaly_detection.answers import Judgement
@@ -278,9 +277,7 @@ class Model:
         Raises ConfigError for a model that the format cannot hold.
         """
         trained = self._to_write(own)
-        if trained.folded().manifest is self.trained.manifest:  # it is not the shared model
-            warn_caller(describe_local_inputs(self.trained))
-        export_model(trained.integers() if int8 else trained, Path(path), to)
+        export_model(trained.integers() if int8 else trained, Path(path), to, warn=warn_caller)
 
     def _to_write(self, own: bool) -> UsableModel:
         trained = self.trained

@@ -14,7 +14,7 @@ from gossipfl.api.column_order import check_order
 from gossipfl.api.data import is_frame, write_frame
 from gossipfl.api.recording import recorded
 from gossipfl.api.series import is_panel, stacked
-from gossipfl.cluster.trained import TrainedModel, UsableModel
+from gossipfl.cluster.trained import NO_POSITIONS, TrainedModel, UsableModel
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
@@ -42,7 +42,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import spread_over
 from gossipfl.data.table import Table, count_rows, number_column
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.errors import DataError
+from gossipfl.errors import DataError, StateError
 from gossipfl.tasks.reading import read_inputs
 from gossipfl.tasks.registry import task_of
 
@@ -52,20 +52,37 @@ UNIT_FACTOR: Final = 1000
 
 
 def with_local_inputs(readings: Any, model: UsableModel) -> Any:
-    """An array of the cluster's inputs as one of a local model. It lacks the further columns."""
-    if not (isinstance(model, TrainedModel) and model.is_local and model.stands_for is not None):
+    """An array of the cluster's inputs as one of a local model. It lacks the further columns.
+
+    Raises StateError for an array if the cluster has given the inputs no order yet.
+    """
+    if not (isinstance(model, TrainedModel) and model.is_local):
         return readings
-    base = model.stands_for.manifest.schema
+    base = model.cluster_schema
     local = model.manifest.schema
-    if is_frame(readings) or not {*base.names} < {*local.names}:
+    if base is not None and base.names == local.names:
         return readings
+    numbers = readings
+    if is_frame(readings):
+        columns = {*map(str, getattr(readings, "columns", ()))}
+        if base is None or not _has_only_features(columns, base, local):
+            return readings
+        numbers = readings[[*base.names]]
     from gossipfl.cluster.local.columns import widen  # few models are local
 
     try:
-        rows = np.asarray(readings, np.float32)
+        rows = np.asarray(numbers, np.float64)  # float32 would round counters before their offset
     except (TypeError, ValueError):  # a path, or readings by name
         return readings
+    if base is None:
+        raise StateError(f"{NO_POSITIONS}. Pass readings by name, or wait for the cluster's model")
     return widen(rows, base, local) if rows.shape[1:] == (base.width,) else readings
+
+
+def _has_only_features(columns: set[str], base: Schema, local: Schema) -> bool:
+    """Whether a frame has the cluster's features, such as mode=eco, but not all local ones."""
+    has_features = base.names != base.row_columns and columns.issuperset(base.names)
+    return has_features and not columns.issuperset(local.names)
 
 
 def read_readings(

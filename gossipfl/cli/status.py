@@ -297,7 +297,9 @@ def _details(status: NodeStatus) -> Lines:
 def _export(job: JobStatus) -> Lines:
     """What `gossipfl export` writes, if that is more than the shared model."""
     if job.own_model_bytes and job.learns_alone:
-        return [("export", f"would write that model, {job.own_model_bytes:,} bytes")]
+        return [
+            ("export", f"to NAME.local.h would write that model, {job.own_model_bytes:,} bytes")
+        ]
     if job.own_model_bytes:
         text = f"would write the model as fine-tuned on this device, {job.own_model_bytes:,} bytes"
         return [("export", f"{text}; with --shared, the cluster's")]

@@ -4,7 +4,8 @@ The file format is a mark, a checksum, and one msgpack list with manifest, param
 scale, and, if its data files had an unusual format, what is known about that. The fifth part
 is the state of its task, such as the normal profile of a device. The sixth is the shared model, if
 this is a device's own model. The experience is an entry of the fourth part, where earlier releases
-skip what they do not know. So is the whole file of the shared model, if this one is local.
+skip what they do not know. So is the whole file of the shared model, if this one is local,
+or else the manifest that it extends.
 """
 
 import hashlib
@@ -44,6 +45,11 @@ if TYPE_CHECKING:
 
 EXPERIENCE: Final = "experience"
 SHARED: Final = "shared"
+EXTENDS: Final = "extends"
+NO_POSITIONS: Final = (
+    "this device has learnt alone so far, and its cluster can still give the inputs and classes "
+    "another order"
+)
 NO_SHARED: Final = (
     "this device has learnt alone so far, and has no shared model yet. Without --shared, it gives "
     "its own model. With privacy, a file of that needs --own"
@@ -266,6 +272,7 @@ class TrainedModel(UsableModel):
     stands_for: the cluster's present model, if this one has another manifest or scale.
     is_local: whether the manifest is a device's local definition. Only then do files keep
         `stands_for`, and without that the device has no shared model.
+    extends: the cluster's manifest, if a local model is kept without `stands_for`.
     """
 
     MARK = b"gossipfl model 1\n"
@@ -280,6 +287,7 @@ class TrainedModel(UsableModel):
     stands_for: "TrainedModel | None" = None
     experience: Experience | None = None
     is_local: bool = False
+    extends: Manifest | None = None
 
     def __attrs_post_init__(self) -> None:
         _check("parameters", self.parameters, self.manifest.model().parameters)
@@ -299,10 +307,24 @@ class TrainedModel(UsableModel):
         )
 
     @property
+    def cluster_schema(self) -> Schema | None:
+        """The one that a local model extends. None if it stands alone, and for other models."""
+        cluster = self.stands_for.manifest if self.stands_for else self.extends
+        if cluster is None or not self.is_local:
+            return None
+        base = cluster.schema
+        own = self.manifest.schema
+        wanted = {*base.names}
+        has_inputs = tuple(name for name in own.names if name in wanted) == base.names
+        has_classes = own.classes[: len(base.classes)] == base.classes
+        return base if has_inputs and has_classes else None
+
+    @property
     def local_columns(self) -> tuple[str, ...]:
-        if not self.is_local or self.stands_for is None:
+        base = self.cluster_schema
+        if base is None:
             return ()
-        known = self.stands_for.manifest.schema.row_columns
+        known = base.row_columns
         return tuple(name for name in self.manifest.schema.optional if name not in known)
 
     @property
@@ -314,7 +336,7 @@ class TrainedModel(UsableModel):
         """The cluster's model on which this one is built, or else this one. Raises StateError."""
         if self.stands_for is not None:
             return attrs.evolve(self.stands_for, known=self.known, state=self.state)
-        if self.is_local:
+        if self.is_local and self.extends is None:
             raise StateError(NO_SHARED)
         if self.shared is None:
             return attrs.evolve(self, experience=None) if self.reveals_rows else self
@@ -342,8 +364,9 @@ class TrainedModel(UsableModel):
         if not self.reveals_rows:
             return self
         experience = self.experience and attrs.evolve(self.experience, is_private=False)
+        extends = self.stands_for.manifest if self.is_local and self.stands_for else None
         return attrs.evolve(
-            self, shared=None, stands_for=None, experience=experience, is_local=False
+            self, shared=None, stands_for=None, experience=experience, extends=extends
         )
 
     def folded(self) -> Self:
@@ -421,6 +444,8 @@ class TrainedModel(UsableModel):
         facts = super()._more_facts()
         if self.is_local and self.stands_for is not None:
             facts[SHARED] = self.stands_for.encode()
+        elif self.is_local:
+            facts[EXTENDS] = b"" if self.extends is None else self.extends.body
         return facts
 
     def _divided(self, by: np.float32) -> Self:
@@ -525,6 +550,8 @@ def decode_model_file(
             model = attrs.evolve(cast("TrainedModel", model), experience=experience)
         if not is_part and (packed := learnt_facts.get(SHARED)):
             model = _as_local(model, decode_model_file(packed, state_reader, is_part=True))
+        elif EXTENDS in learnt_facts:
+            model = _as_extending(model, learnt_facts[EXTENDS])
         return model if shared is None else _with_shared(model, shared)
     except PluginError:  # it says what to install
         raise
@@ -546,6 +573,14 @@ def _as_local(model: UsableModel, shared: UsableModel) -> TrainedModel:
     if not (isinstance(model, TrainedModel) and isinstance(shared, TrainedModel)):
         raise TypeError("only a model of floats is local")
     return attrs.evolve(model, stands_for=shared, is_local=True)
+
+
+def _as_extending(model: UsableModel, body: bytes) -> TrainedModel:
+    """body: of the cluster's manifest, or empty for a model that stands alone."""
+    extends = decode_manifest(body) if body else None
+    if not (isinstance(model, TrainedModel) and isinstance(extends, Manifest | None)):
+        raise TypeError("only a model of floats is local")
+    return attrs.evolve(model, is_local=True, extends=extends)
 
 
 def _with_shared(model: UsableModel, packed: bytes) -> TrainedModel:

@@ -1,6 +1,6 @@
 """Exports trained models to files for other programs."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final, Literal
 
@@ -14,7 +14,8 @@ from gossipfl.data.transforms.picture_inputs import PictureInputs
 from gossipfl.errors import ConfigError
 from gossipfl.standalone.c_names import subtractions
 from gossipfl.standalone.c_source import c_header, name_of
-from gossipfl.standalone.export_sizes import describe_local_inputs, offer_shared
+from gossipfl.standalone.export_positions import with_positions
+from gossipfl.standalone.export_sizes import offer_shared
 from gossipfl.standalone.formats.c_run import run_c
 from gossipfl.standalone.formats.numpy_file import numpy_file
 from gossipfl.standalone.formats.numpy_program import MARK, numpy_program
@@ -65,31 +66,44 @@ def export_model(
     name: str | None = None,
     *,
     own: bool = False,
+    warn: Callable[[Iterable[str]], None] = lambda notes: None,
 ) -> tuple[str, ...]:
     """Write the file. Returns lines for the user about its content.
 
     form: None derives it from the path's ending.  name: prefix of C identifiers.
     own: write a device's own model also if differential privacy covers only the shared one.
+    warn: also gets the lines about local inputs and classes.
     Raises ConfigError for a model that the format cannot hold, and StateError if the file cannot
     be written.
     """
+    form = _choose_form(path, form)
     if not (isinstance(model, TrainedModel) and model.reveals_rows):
-        lines = _export(model.folded(), path, form, name)
-        return *lines, *describe_local_inputs(model), *offer_shared(model)
-    if own:
-        lines = _export(model.unprotected().folded(), path, form, name)
-        return *lines, *describe_local_inputs(model), UNPROTECTED
-    return *_export(model.folded(), path, form, name), PROTECTED
+        origin = offer_shared(model)
+    elif own:
+        model = model.unprotected()
+        origin = [UNPROTECTED]
+    else:
+        origin = [PROTECTED]
+    model = model.folded()
+    notes: list[str] = []
+    if form != "model":  # which takes arrays of either width
+        model, notes = with_positions(model, path)
+    lines = _export(model, path, form, name)
+    warn(notes)
+    return *lines, *notes, *origin
 
 
-def _export(model: UsableModel, path: Path, form: Form | None, name: str | None) -> tuple[str, ...]:
+def _choose_form(path: Path, form: Form | None) -> Form:
     ending = path.suffix.lower()
     if form is None and ending in OTHERS:
         raise ConfigError(
             f"{path}: gossipfl writes no {ending} files: name a file with one of the endings "
             f"{', '.join(ENDINGS)} or .h, or choose the format with --to"
         )
-    form = form or ENDINGS.get(ending, "c")
+    return form or ENDINGS.get(ending, "c")
+
+
+def _export(model: UsableModel, path: Path, form: Form, name: str | None) -> tuple[str, ...]:
     schema = model.manifest.schema
     wrapper = None if form == "model" else wrapper_of(model)
     if schema.pictures and schema.pictures.is_pretrained and form not in ("onnx", "model"):

@@ -1,7 +1,6 @@
 """The size of what `gossipfl export` writes, by which an owner chooses a chip."""
 
 from gossipfl.cluster.trained import TrainedModel, UsableModel
-from gossipfl.common.listing import NAMES_MAX, first_names
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.sizes import DEVICE_PARAMETERS_MAX
 from gossipfl.standalone.c_source import c_header
@@ -19,23 +18,6 @@ def offer_shared(model: UsableModel) -> list[str]:
         return []
     size, form = _measure(shared)
     return [f"it is this device's own model; --shared writes the cluster's: {size:,} bytes {form}"]
-
-
-def describe_local_inputs(model: UsableModel) -> list[str]:
-    """A line for the export of a model that has other inputs or classes than the cluster's."""
-    if not (isinstance(model, TrainedModel) and model.is_local and model.stands_for is not None):
-        return []
-    from gossipfl.cluster.local.columns import additions_of  # few models are local
-
-    inputs, classes = additions_of(model.stands_for.manifest.schema, model.manifest.schema)
-    parts = []
-    if inputs:
-        parts.append(f"needs {first_names(inputs, NAMES_MAX)}")
-    if classes:
-        parts.append(f"can answer {first_names(classes, NAMES_MAX)}")
-    if not parts:
-        return []
-    return [f"it also {' and '.join(parts)}; --shared has only the cluster's inputs and classes"]
 
 
 def _shared_of(model: UsableModel) -> TrainedModel | None:

@@ -8,6 +8,9 @@ import pytest
 
 import gossipfl
 from gossipfl.errors import DataError, StateError
+from gossipfl.operator.directory import Operator
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.moving import take_admission
 from tests.compatibility import ninth_release as ninth
 from tests.compatibility.fifth_release import first_event, status_when
 from tests.compatibility.nodes import HERE, LOCAL, call, running
@@ -33,6 +36,14 @@ def when_started(node, method, *arguments, **options):
             return method(*arguments, **options)
 
     return node.until(attempt)
+
+
+def extract_release(folder):
+    command = "git", "archive", NINTH, "gossipfl"
+    archive = subprocess.run(command, cwd=HERE.parents[1], capture_output=True, check=False)
+    if archive.returncode:
+        pytest.skip(f"needs a clone with the commit {NINTH}")
+    extract(archive.stdout, folder)  # `python -m` prefers the package in the working directory
 
 
 def losses_of(node):
@@ -94,11 +105,7 @@ def test_the_rows_of_a_private_batch_stay_used(stored):
 def test_a_node_of_the_release_joins_and_its_viewer_shows_a_version_with_two_digits(
     stored, tmp_path, monkeypatch
 ):
-    command = "git", "archive", NINTH, "gossipfl"
-    archive = subprocess.run(command, cwd=HERE.parents[1], capture_output=True, check=False)
-    if archive.returncode:
-        pytest.skip(f"needs a clone with the commit {NINTH}")
-    extract(archive.stdout, tmp_path)  # `python -m` prefers the package in the working directory
+    extract_release(tmp_path)
     home = stored / "dryer"
     monkeypatch.setenv("HOME", str(home))
     with running(home, "node", *LOCAL) as first:
@@ -113,9 +120,39 @@ def test_a_node_of_the_release_joins_and_its_viewer_shows_a_version_with_two_dig
         first.until(lambda: gossipfl.__version__ in shown_versions(tmp_path, *peer))
 
 
+@pytest.mark.long
+def test_a_viewer_of_the_release_shows_a_local_class_as_unknown(tmp_path_factory, monkeypatch):
+    release = tmp_path_factory.mktemp("r")
+    extract_release(release)
+    home = tmp_path_factory.mktemp("h")
+    monkeypatch.setenv("HOME", str(home))
+    rows = home / "rows.csv"
+    lines = [f"{i * 7 % 100 / 10},{'ok' if i * 7 % 100 < 50 else 'worn'}\n" for i in range(200)]
+    rows.write_text("".join(["flow,state\n", *lines]))
+    like = "--like", "rows.csv", "--target", "state"
+    call(home, "cluster", "create", "hall", *like, "--show-predictions")
+    operator = Operator(home / ".gossipfl/clusters/hall")
+    for folder, role in ((home, "peer"), (release, "viewer")):
+        state = Home(folder / STATE)
+        take_admission(state, operator.admit(role, state.device_key().public, (role,)))
+    with rows.open("a") as file:
+        file.writelines(f"{12 + i / 10},flooded\n" for i in range(40))
+    with running(home, "node", "--data", "rows.csv", "--listen", "127.0.0.1:0", *LOCAL) as node:
+        viewer = "--state", str(STATE), "--peer", first_event(node, "node.ready")["address"]
+        status_when(node, home / STATE, lambda status: "flooded" in str(status["predictions"]))
+        shown = node.until(lambda: [x for x in shown_devices(release, *viewer) if x["predictions"]])
+    ((prediction,),) = [device["predictions"] for device in shown]
+    assert prediction["label"] is None
+    assert "flooded" not in str(shown)
+
+
 def shown_versions(folder, *options):
     """A device that answers too late for the viewer has none."""
-    with running(folder, "watch", "--join", "viewer", "--json", "--no-mdns", *options) as viewer:
+    return [device["version"] for device in shown_devices(folder, "--join", "viewer", *options)]
+
+
+def shown_devices(folder, *options):
+    with running(folder, "watch", "--json", "--no-mdns", *options) as viewer:
         viewer.process.wait()
     output = viewer.log.read_text()
-    return [device["version"] for device in json.loads(output[output.index("{") :])["devices"]]
+    return json.loads(output[output.index("{") :])["devices"]

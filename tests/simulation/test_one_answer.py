@@ -79,9 +79,9 @@ async def test_a_local_column_gives_one_answer_everywhere(autojump_clock, cluste
     assert loaded.inputs[:2] == ("flow", "pressure")
     assert gossipfl.load(tmp_path / "own.model", shared=True).inputs == ("flow", "pressure")
 
-    lines = export_model(running, tmp_path / "own.onnx")
-    assert any("also needs mode; --shared has only the cluster's inputs" in x for x in lines)
-    session = onnxruntime.InferenceSession(tmp_path / "own.onnx")
+    lines = export_model(running, tmp_path / "own.local.onnx")
+    assert any("it also has mode" in x for x in lines)
+    session = onnxruntime.InferenceSession(tmp_path / "own.local.onnx")
     features = loaded._inputs(readings(VALUES)).values
     assert session.run(None, {session.get_inputs()[0].name: features})[0].ravel() == same
 
@@ -175,6 +175,13 @@ async def test_a_device_that_stands_alone_has_no_shared_model(autojump_clock, cl
         assert Model(model_of(device)).predict(readings(VALUES)) == same
         with pytest.raises(StateError, match="has learnt alone so far"):
             model_of(device, shared=True)
+        Model(model_of(device)).save(cluster.folder / "alone.model")
+        for alone in (Model(model_of(device)), gossipfl.load(cluster.folder / "alone.model")):
+            with pytest.raises(StateError, match="Pass readings by name"):
+                alone.predict(np.ones((1, len(alone.inputs))))
+            with pytest.raises(StateError, match=r"export to alone\.local\.py"):
+                alone.export(cluster.folder / "alone.py")
+            alone.export(cluster.folder / "alone.local.py")
         await cluster.stop(device)
         assert gossipfl.load(state=device.config.state).predict(readings(VALUES)) == same
 
@@ -185,6 +192,15 @@ async def test_a_device_that_stands_alone_has_no_shared_model(autojump_clock, cl
             assert VALUES.error(await call(device, "predict", VALUES.requests())) < 1.5
             await trio.sleep(3)
         await until(lambda: model_of(device).has_shared, within_s=60)
+
+
+async def test_a_first_device_without_rows_says_what_it_waits_for(autojump_clock, cluster):
+    first = cluster.found_by("first", target="power", **only_calls(cluster, "first"))
+    device = cluster.admit("device", data=VALUES.write(cluster.folder / "own.csv"))
+    async with cluster.open():
+        await trio.sleep(60)
+        assert "waits for the first lessons" in first.status()["definition"]["next"]
+        assert device.status()["learns_alone"]
 
 
 async def test_a_local_class_raises_its_alarm_and_is_unknown_to_viewers(

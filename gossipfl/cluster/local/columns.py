@@ -1,17 +1,20 @@
 """Adds a device's own columns, texts and classes to the schema of its cluster, after the others."""
 
 from collections.abc import Collection
+from typing import TypeVar
 
 import numpy as np
 from attrs import evolve
+from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Floats
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import CLASSES_MAX, Schema
+
+Float = TypeVar("Float", np.float32, np.float64)
 
 
 def as_read(schema: Schema) -> Schema:
@@ -97,14 +100,14 @@ def additions_of(base: Schema, local: Schema) -> tuple[list[str], list[str]]:
     return inputs, [name for name in local.classes if name not in base.classes]
 
 
-def widen(features: Floats, base: Schema, local: Schema) -> Floats:
-    """Rows f32[n, inputs] of `base` as those of a schema that extends it.
+def widen(features: NDArray[Float], base: Schema, local: Schema) -> NDArray[Float]:
+    """Rows [n, inputs] of `base` as those of a schema that extends it.
 
     A further column is missing in them, which is NaN. They have none of the further texts.
     """
     if base.names == local.names:
         return features
-    widened = np.full((len(features), local.width), np.nan, np.float32)
+    widened = np.full((len(features), local.width), np.nan, features.dtype)
     places = {name: place for place, name in enumerate(base.row_names)}
     for (column, rule), lane in zip(local.named_rules.items(), local.places, strict=True):
         if column in base.row_columns:

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+from gossipfl.api.readings import with_local_inputs
 from gossipfl.cluster.local.columns import additions_of, extend, widen
 from gossipfl.cluster.local.definition import Encoding, local_manifest, measure
 from gossipfl.cluster.local.translation import Translation
@@ -48,6 +49,13 @@ def test_a_row_of_the_cluster_lacks_further_columns_and_has_no_further_text():
     assert [widened[name] for name in BASE.row_names] == row[0].tolist()
     assert widened["mode=boost"] == 0
     assert np.isnan(widened["noise"])
+
+
+def test_an_array_of_the_former_width_keeps_the_digits_of_a_counter():
+    cluster = Manifest(cluster="hall", schema=BASE, standardise="none")
+    local = evolve(cluster, schema=extend(BASE, OWN, ["noise"], ()))
+    model = TrainedModel(local, local.initial_model(), None, is_local=True, extends=cluster)
+    assert float(with_local_inputs([[1e10 + 1, 1, 0, 0]], model)[0, 0]) == 1e10 + 1
 
 
 def readings(rng, low, high, columns):
