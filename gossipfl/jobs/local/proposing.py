@@ -14,7 +14,8 @@ from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import Finding, names_row_number
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.preprocessing.labels import label_key, labels_of
+from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.recipe import CLASS_ROWS_MIN, ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
@@ -71,6 +72,7 @@ def propose_beside(base: Schema, tables: Sequence[OwnTable], limits: Limits) -> 
     for own in tables:
         if _count_labelled(own.table, base.target) < CLASS_ROWS_MIN:
             continue
+        schema = _with_constant_texts(schema, own.table, limits.fixed)
         try:
             found = _propose(own, base.target, choices)
         except DataError:
@@ -79,6 +81,20 @@ def propose_beside(base: Schema, tables: Sequence[OwnTable], limits: Limits) -> 
         schema = extend(schema, _without_rare(found, base), added, limits.fixed)
         schema = _for_incomplete_lessons(schema, found.schema, own)
     return schema
+
+
+def _with_constant_texts(schema: Schema, table: Table, fixed: Collection[str]) -> Schema:
+    """A proposal drops a column with a single text, as in lessons that are all about a new mode."""
+    rules = schema.named_rules
+    for name, own_name in match_columns([*rules], table.names).found.items():
+        if rules[name].kind != "category" or find_name(name, fixed):
+            continue
+        column = table.column(own_name)
+        texts, places = labels_of(column)
+        used = places[~column.missing]
+        if len(used) >= CLASS_ROWS_MIN and np.ptp(used) == 0:
+            rules[name] = with_texts(rules[name], [texts[used[0]]])
+    return evolve(schema, recipe=rules.values()) if schema.recipe else schema
 
 
 def choices_of(schema: Schema) -> Choices:
