@@ -12,11 +12,10 @@ The quick layer corrects each of them but the release, see quick/.
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
 
 import numpy as np
 import trio
-from attrs import astuple, evolve
+from attrs import evolve
 
 from gossipfl.cluster.local.definition import is_separate
 from gossipfl.cluster.manifest import Manifest
@@ -35,13 +34,13 @@ from gossipfl.jobs.answering.encoding import read_experience
 from gossipfl.jobs.answering.handover import Handover, compare, sample_rows
 from gossipfl.jobs.answering.quick.keeper import QuickKeeper
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
+from gossipfl.jobs.answering.store_changes import StoreChanges
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.learner import NO_OFFSETS, Learner
-from gossipfl.learning.own.stored import OWN_TEMPERATURE
 from gossipfl.learning.own.training import OwnTraining
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.learning.quick.correction import Correction
@@ -49,9 +48,6 @@ from gossipfl.learning.trainer.training import Trainer
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.registry import task_of
-
-# The number of devices that were revoked with --forget, and the Unix time of --forget-before.
-NO_WITHDRAWALS: Final = 0, 0.0
 
 
 @frozen(eq=False)
@@ -84,7 +80,7 @@ class AnsweringModel:
         manifest = context.job.manifest
         kept = context.saved.kept
         self.teachers = stored.read_teachers(manifest, kept) if manifest else []
-        self._has_stored_teachers = bool(self.teachers)
+        self._changes = StoreChanges(context.agreement, kept, has_teachers=bool(self.teachers))
         self.own = _open_own(context, model.training.learner)
         self._adapts = self.own is not None and self.own.adapts
         may_be_local = self._adapts and can_learn_locally(context)
@@ -92,7 +88,7 @@ class AnsweringModel:
         self.local: LocalRows | None = None
         self.switching = trio.Lock()
         self.on_switch: Callable[[], None] = lambda: None
-        packed = self._stored_experience = kept.get(stored.EXPERIENCE)
+        packed = kept.get(stored.EXPERIENCE)
         self.experience = read_experience(manifest, packed) if manifest else None
         self._context = context
         self._manifest = manifest
@@ -105,13 +101,10 @@ class AnsweringModel:
         if self._uses_offsets:
             self._progress.offsets = np.array(kept.get(stored.OFFSETS, ()), np.float32)
         self._release = context.progress.release
-        self._stored_names = {name for name in stored.NAMES if kept.get(name)}
-        self._stored_base: TrainedModel | None = None
         self._fitted: FixedModel | None = None
         self._former = self._restore()
         self.quick = QuickKeeper(context, self._present_model, self._take_correction())
-        self._withdrawals = tuple(kept.get(stored.WITHDRAWALS) or NO_WITHDRAWALS)
-        self._stored_withdrawals = self._withdrawals
+        self._withdrawals = self._changes.withdrawals
         self._follow_withdrawals()
         self._awaits_local = self._former is not None and self._former.is_local
         # Local rows are read at once, and the cluster's summaries only with its next round.
@@ -128,12 +121,12 @@ class AnsweringModel:
             if former is not None and (self._manifest is not None or is_wanted(context, former)):
                 self.experience = experience
                 return former
-        if self._manifest is None or self._inputs is None or not self._stored_names:
+        if self._manifest is None or self._inputs is None or not self._changes.names:
             return None
         former = stored.read_of_cluster(self._manifest, context.saved).fixed
         if former is None or self._adapts:
             return former
-        if stored.HANDOVER not in self._stored_names:  # the owner has switched own models off
+        if stored.HANDOVER not in self._changes.names:  # the owner has switched own models off
             return None
         return former if context.config.own_offsets else FixedModel(former.base)
 
@@ -392,43 +385,17 @@ class AnsweringModel:
 
     def write(self) -> None:
         """Queue the models for the store."""
-        values = self._encode_changes() | self.quick.encode_changes()
+        fixed = self.fixed
+        handover = self._handover if self.is_former else None
+        experience = self._with_correction(self._experience_of(fixed))
+        values = self._changes.of_model(fixed, handover) | self.quick.encode_changes()
         if self._manifest is not None:  # otherwise the store can have them for a later start
             values[stored.TEMPERATURE] = self._progress.temperature
             values[stored.OFFSETS] = self._progress.offsets.tolist()
-        if self._has_stored_teachers and not self.teachers:
-            values[stored.TEACHERS] = None
-            self._has_stored_teachers = False
-        if self._withdrawals != self._stored_withdrawals:
-            values[stored.WITHDRAWALS] = self._stored_withdrawals = self._withdrawals
-        fixed = self.fixed
-        experience = self._with_correction(self._experience_of(fixed))
-        if fixed is not None and fixed.is_local:
-            values |= stored_local.encode_state(fixed, experience)
-        elif experience and (packed := experience.encode()) != self._stored_experience:
-            values[stored.EXPERIENCE] = self._stored_experience = packed
+        values |= self._changes.of_forgetting(self._withdrawals, has_teachers=bool(self.teachers))
+        values |= self._changes.of_experience(fixed, experience)
         for name, value in values.items():
             self._context.journal.put(Kept(name, value, can_wait=True))
-
-    def _encode_changes(self) -> dict[str, Any]:
-        """The vectors are large and seldom change, so they are written only then."""
-        fixed = self.fixed
-        if fixed is not None and fixed.base is self._stored_base:
-            if fixed.own is None or fixed.is_local:
-                return {}
-            return {OWN_TEMPERATURE: fixed.own.temperature}
-        values = {}
-        if fixed is not None:
-            encode = stored_local.encode_model if fixed.is_local else stored.encode_fixed
-            values = encode(fixed, self._context.agreement)
-            if self.is_former:
-                values[stored.HANDOVER] = astuple(self._handover)
-        removed = dict.fromkeys(sorted(self._stored_names))
-        self._stored_names = {*values}
-        if fixed is not None and fixed.is_local:
-            self._stored_names.update(stored_local.NAMES)
-        self._stored_base = None if fixed is None else fixed.base
-        return removed | values
 
 
 def can_learn_locally(context: JobContext) -> bool:
