@@ -248,7 +248,7 @@ class Node:
         """Run in a thread. Returns when peers can connect, and raises the same errors as `run`.
 
         The end of the program also stops the node.
-        After an early `stop`, it raises Unreachable if `join` had no answer, or else StateError.
+        After an early `stop`, it raises Unreachable if `join` had no answer.
         wait: False returns also without the admission of `join`. The node then works by itself,
             and keeps asking. `status` shows what it waits for, and a refusal as a problem.
         """
@@ -261,11 +261,9 @@ class Node:
         except BaseException:
             self.stop()
             raise
-        if is_ready:
-            return self
-        if joiner is not None and not joiner.is_answered:
+        if not is_ready and joiner is not None and not joiner.is_answered:
             raise Unreachable(f"this node was stopped while it was {joiner.describe_wait()}")
-        raise StateError("this node was stopped before it was ready")
+        return self
 
     def stop(self) -> None:
         """Store the model and end the thread. Raises the error that ended the node, if any."""

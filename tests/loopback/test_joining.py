@@ -12,7 +12,7 @@ import trio
 
 import gossipfl
 from gossipfl.api.model import Model
-from gossipfl.errors import StateError, Unreachable
+from gossipfl.errors import Unreachable
 from gossipfl.node.model_loading import find_model
 from tests.equipment.mosquitto import free_port
 from tests.loopback.computers import DEADLINE_S, LOCAL, Computer, until
@@ -76,7 +76,7 @@ def test_start_waits_while_the_node_works_and_stop_ends_that(tmp_path, first):
     assert stored.ask(COLD)["value"] == pytest.approx(23, abs=0.3)
 
 
-def test_a_start_that_is_stopped_while_it_loads_fails(tmp_path, monkeypatch):
+def test_a_start_that_is_stopped_while_it_loads_returns(tmp_path, monkeypatch):
     loads = threading.Event()
 
     async def load(*_):
@@ -89,8 +89,7 @@ def test_a_start_that_is_stopped_while_it_loads_fails(tmp_path, monkeypatch):
         starting = pool.submit(node.start)
         loads.wait(DEADLINE_S)
         node.stop()
-        with pytest.raises(StateError, match="before it was ready"):
-            starting.result(DEADLINE_S)
+        assert starting.result(DEADLINE_S) is node
 
 
 def test_a_service_without_its_file_works_and_stores_no_key(tmp_path):
