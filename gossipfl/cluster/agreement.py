@@ -185,7 +185,8 @@ class Agreement(ABC):
     @property
     def has_courses(self) -> bool:
         """Whether nodes share noise in courses. Without batches, they train only in these."""
-        return self.promises_privacy and not self.protection.privacy.alone
+        privacy = self.protection.privacy
+        return bool(privacy) and not (privacy.alone or privacy.has_days)
 
     @property
     def first_releases(self) -> dict[int, str]:

@@ -441,6 +441,7 @@ WRITER.optional[Manifest] = {
     "continual",
     "codec",
 }
+WRITER.optional[Privacy] = {"per"}
 WRITER.optional[ArraySpec] = {"is_frozen"}
 WRITER.optional[ForeignManifest] = {"has_frozen", "pieces", "start", "codec"}
 WRITER.optional[Draft] = {"start", "protected", "codec"}

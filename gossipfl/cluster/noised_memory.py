@@ -8,6 +8,7 @@ from gossipfl.cluster.batch_rehearsal import cells_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.batches.noised_sums import noised_sums
 from gossipfl.cluster.privacy.noise import RandomBytes
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.rehearsal.encoding import SummaryCodec, key_of
@@ -40,12 +41,21 @@ class NoisedMemory:
             self.shares = np.array(shares) if shares else None
             self.distils = distils
 
-    def add(self, rows: Dataset, cost: float, random_bytes: RandomBytes) -> None:
-        """Call it once for a batch, after it has paid this cost."""
+    def add(
+        self,
+        rows: Dataset | None,
+        cost: float,
+        random_bytes: RandomBytes,
+        units: Units | None = None,
+    ) -> None:
+        """Call it once for a batch, after it has paid this cost. See `noised_sums`."""
+        units = units or Units.rows(len(rows or ()))
         self.distils = self._cells.has_values and self.shares is not None
-        sums, counts = noised_sums(self._cells, rows, cost, random_bytes, distils=self.distils)
+        sums, counts = noised_sums(
+            self._cells, rows, cost, random_bytes, units=units, distils=self.distils
+        )
         self._sums += sums
-        self.shares = counts / len(rows)
+        self.shares = counts / units.count
 
     def summaries(self) -> list[Summary]:
         return [*self._cells.summarise(self._sums), *self._earlier][: self._codec.capacity]

@@ -11,6 +11,7 @@ from gossipfl.cluster.privacy.ledger import Book, Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.noise import Vector as Sums
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Flags, Vector, pack_floats, unpack_floats
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
@@ -28,6 +29,8 @@ COURSE_VERSION: Final = 2
 # Largest length of a row's gradient. It is slightly below 1, so that one row changes the sum by at
 # most 1 although float32 sums are rounded: 64 gradients of length 1 have an error below 2^-12.
 LENGTH_MAX: Final = 1 - 2.0**-10
+ROW_LENGTH_MAX: Final = 1.0
+UNIT_LENGTH: Final = 1.0
 
 # Learning rate for values, as a share of that for classes. Larger steps overshoot, because errors
 # of values have no upper limit.
@@ -52,6 +55,19 @@ def braked(velocity: Vector, noisy: Sums, limit: float) -> Vector:
     if along >= -limit * float(np.linalg.norm(velocity)):
         return velocity
     return (velocity - along / float(noisy @ noisy) * noisy).astype(np.float32)
+
+
+def add_unit_gradients(rows: ModelRows, units: Units, parameters: Vector) -> tuple[Sums, float]:
+    """The sum f64[d] of each unit's clipped mean gradient, and the mean loss of the rows."""
+    total = np.zeros(len(parameters))
+    losses = 0.0
+    for places in units.members:
+        data = rows.features[places], rows.targets[places]
+        gradient, loss = add_clipped(rows.spec, parameters, data, ROW_LENGTH_MAX)
+        mean = gradient / len(places)
+        total += mean * LENGTH_MAX / max(float(np.linalg.norm(mean)), UNIT_LENGTH)
+        losses += loss * len(places)
+    return total, losses / len(rows)
 
 
 class Noise(Protocol):
@@ -81,6 +97,7 @@ class PrivateLearner:
 
     budget: of the current course or batch. None before the first one, and then there are no steps.
     is_paused: whether to make no steps for now.
+    public_count: of all units of the device, if that is not the number of its training rows.
     constant_loss: that of the best constant output on the validation rows; None without any.
     """
 
@@ -90,12 +107,14 @@ class PrivateLearner:
         """Raises DataError."""
         self.budget: Budget | None = None
         self.is_paused = False
+        self.public_count: int | None = None
         self._spec = spec
         self._terms = terms
         self._pace = VALUE_RATE if spec.loss in VALUE_LOSSES else 1.0
         self._noise: Noise | None = None
         self._has_fixed_rows = False
         self._batch: BatchBudget | None = None
+        self._units: Units | None = None
         self._rehearsed: tuple[ModelRows, float] | None = None
         self._must_distil = False
         self._drawn: ModelRows | None = None
@@ -111,7 +130,7 @@ class PrivateLearner:
         self.budget = budget
         self._noise = noise
         self._has_fixed_rows = False
-        self._batch = None
+        self._batch = self._units = None
         self._velocity = np.zeros_like(self._velocity)
         self._resume(budget)
 
@@ -125,10 +144,17 @@ class PrivateLearner:
         self._rows = rows
         self._has_fixed_rows = True
 
-    def begin_batch(self, budget: BatchBudget, noise: Noise, train: Dataset) -> None:
-        """Like `begin_course`, for rows that the device protects alone."""
+    def begin_batch(
+        self, budget: BatchBudget, noise: Noise, train: Dataset | None, units: Units | None = None
+    ) -> None:
+        """Like `begin_course`, for rows that the device protects alone.
+
+        train: None if all units are blank.  units: without them, each row is one.
+        """
+        assert units is not None or not self._terms.has_days
         self.begin_course(budget, noise, train)
         self._batch = budget
+        self._units = units or Units.rows(len(self._rows))
 
     def end(self) -> None:
         """Make no more steps of a course, until the next one begins."""
@@ -164,8 +190,8 @@ class PrivateLearner:
 
     @property
     def rows(self) -> int:
-        """Number of rows that the steps use."""
-        return len(self._rows)
+        """The public number of the units that the steps use."""
+        return len(self._rows) if self._units is None else self._units.count
 
     @property
     def steps_left(self) -> Steps:
@@ -213,7 +239,9 @@ class PrivateLearner:
 
     @property
     def samples(self) -> int:
-        """Number of training rows. It is public."""
+        """The public number of training rows, or of days."""
+        if self.public_count is not None and not self.is_in_course:
+            return self.public_count or UNLABELLED
         return len(self._rows if self._batch is None else self._present) or UNLABELLED
 
     @property
@@ -237,7 +265,7 @@ class PrivateLearner:
         noise = self._noise
         agreed = self._agreed
         is_due = self._waited % ROUNDS_A_STEP == 0 and (agreed is None or agreed.total > 0)
-        rests = not is_due or self.is_paused or (self._terms.alone and not len(self._rows))
+        rests = not is_due or self.is_paused or (self._terms.alone and not self.rows)
         uses_rows = agreed is None or agreed.with_rows > 0
         step = None
         if not rests and budget is not None:
@@ -257,9 +285,9 @@ class PrivateLearner:
         rate = self._pace * self._terms.rate(step, budget.steps_max or STEPS)
         if self._batch is not None:
             noisy, share = self._with_rehearsed(parameters, noisy)
-            rate *= self._batch.pace(len(self._rows), len(self._present), share)
+            rate *= self._batch.pace(self.rows, self.samples, share)
         kept = braked(self._velocity, noisy, OVERSHOOT * (self._batch or self._terms).sigma)
-        mean = noisy / (len(self._rows) or UNLABELLED)
+        mean = noisy / (self.rows or UNLABELLED)
         self._velocity = (MOMENTUM * kept + mean).astype(np.float32)
         moved = np.float32(rate) * self._velocity
         return Fit(parameters=parameters - moved, loss=self._loss, steps=1)
@@ -275,7 +303,7 @@ class PrivateLearner:
             return noisy, 0.0
         rows, share = self._rehearsed
         drawn, _ = add_clipped(self._spec, parameters, (rows.features, rows.targets), LENGTH_MAX)
-        return (1 - share) * noisy + share * len(self._rows) / len(rows) * drawn, share
+        return (1 - share) * noisy + share * self.rows / len(rows) * drawn, share
 
     def _add_gradients(self, parameters: Vector, chosen: Flags | None) -> Sums:
         """The sum of the clipped gradients of the rows that have paid for the step."""
@@ -284,6 +312,10 @@ class PrivateLearner:
             rows = rows.take(np.flatnonzero(chosen))
         if not len(rows):  # the noise is still needed, because partners add the opposite
             return np.zeros(self.size)
+        if self._terms.has_days:
+            assert self._units is not None
+            total, self._loss = add_unit_gradients(rows, self._units, parameters)
+            return total
         data = rows.features, rows.targets
         total, self._loss = add_clipped(self._spec, parameters, data, LENGTH_MAX)
         return total

@@ -1,7 +1,7 @@
 """The mean and the deviation of columns whose ranges are unknown, by Gaussian mechanisms.
 
 Histograms find the magnitude of a column, its spread and its place (Karwa and Vadhan 2017,
-arXiv:1711.03908). Sums of clipped readings then refine these. A row changes each mechanism by a
+arXiv:1711.03908). Sums of clipped readings then refine these. A unit changes each mechanism by a
 vector of length 1 at most. In doubt a scale comes out too wide, which loses no reading.
 """
 
@@ -11,7 +11,8 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
-from gossipfl.common.arrays import Exact
+from gossipfl.cluster.privacy.units import Units
+from gossipfl.common.arrays import Exact, Indices
 
 # Of each column. All have the same noise.
 MECHANISMS: Final = 5
@@ -26,6 +27,8 @@ NARROWER_MAX: Final = 5
 # A count stands out from this multiple of the noise. An unusual bin needs more for each power.
 THRESHOLD: Final = 2.5
 PER_POWER: Final = 0.3
+# Units whose numbers differ by this power of two show the spread.
+PAIRED: Final = 4
 # Readings are clipped at this many of the deviations that are known so far.
 REACH: Final = 2.0
 # The deviation of a normal distribution, for a mean absolute deviation of 1.
@@ -43,20 +46,44 @@ def rows_for_scales(columns: int, budget: float) -> int:
 
 
 def noised_scales(
-    readings: Exact, cost: float, random_bytes: RandomBytes
+    readings: Exact, cost: float, random_bytes: RandomBytes, units: Units | None = None
 ) -> list[tuple[float, float]]:
-    """The mean and the deviation of each column of f64[n, columns]. NaN is a missing reading."""
+    """The mean and the deviation of each column of f64[n, columns]. NaN is a missing reading.
+
+    units: of successive numbers, such as days. Without them, each row is one.
+    """
     sigma = math.sqrt(MECHANISMS * readings.shape[1] / cost)
-    # Neighbours in time are too much alike to show a spread.
-    order = np.random.default_rng(0).permutation(len(readings))
-    return [_Column(column[order], sigma, random_bytes).scale() for column in readings.T]
+    pairs = _pair_rows(len(readings)) if units is None else _pair_units(units)
+    units = units or Units.rows(len(readings))
+    return [_Column(column, units, pairs, sigma, random_bytes).scale() for column in readings.T]
+
+
+def _pair_rows(count: int) -> Indices:
+    """i64[2, pairs]. Neighbours in time are too much alike to show a spread."""
+    order = np.random.default_rng(0).permutation(count)
+    return order[: count - count % 2].reshape(2, -1)
+
+
+def _pair_units(units: Units) -> Indices:
+    """One row of each. Their numbers decide the pairs, so a blank unit changes only its own."""
+    chosen = {}
+    for places in units.members:
+        number = int(units.of_rows[places[0]])
+        chosen[number] = np.random.default_rng(abs(number)).choice(places)
+    firsts = [number for number in chosen if not number & PAIRED and number + PAIRED in chosen]
+    pairs = [(chosen[number], chosen[number + PAIRED]) for number in firsts]
+    return np.array(pairs, np.int64).reshape(-1, 2).T
 
 
 class _Column:
     """Only `_histogram` and `_refine` turn readings into results, each by one mechanism."""
 
-    def __init__(self, readings: Exact, sigma: float, random_bytes: RandomBytes) -> None:
+    def __init__(
+        self, readings: Exact, units: Units, pairs: Indices, sigma: float, random_bytes: RandomBytes
+    ) -> None:
         self._readings = readings
+        self._units = units
+        self._pairs = pairs
         self._sigma = sigma
         self._random_bytes = random_bytes
         self._left = MECHANISMS
@@ -71,52 +98,55 @@ class _Column:
             deviation = spread
         while self._left:
             mean, deviation = self._refine(mean, deviation)
-        return mean, deviation * (1 + THRESHOLD * self._sigma / len(self._readings))
+        return mean, deviation * (1 + THRESHOLD * self._sigma / self._units.count)
 
     def _blur(self, sums: Exact) -> Exact:
         self._left -= 1
         return blurred(sums, self._sigma, self._random_bytes)
 
-    def _histogram(self, numbers: Exact, edges: Exact) -> Exact:
+    def _histogram(self, numbers: Exact, weights: Exact, edges: Exact) -> Exact:
         """The counts, in multiples of their noise."""
-        counts, _ = np.histogram(numbers[np.isfinite(numbers)], edges)
+        is_present = np.isfinite(numbers)
+        counts, _ = np.histogram(numbers[is_present], edges, weights=weights[is_present])
         return self._blur(counts.astype(np.float64)) / self._sigma
 
     def _find_bound(self) -> float:
         """A power above the usual magnitude. Zeros have none."""
-        counts = self._histogram(np.abs(self._readings), np.power(BASE, EXPONENTS))
+        edges = np.power(BASE, EXPONENTS)
+        counts = self._histogram(np.abs(self._readings), self._units.weights, edges)
         upper = EXPONENTS[1:]
         scores = counts - PER_POWER * np.abs(upper - 2)
         return float(BASE ** upper[_highest(scores)]) if scores.max() > THRESHOLD else BASE
 
     def _find_spread(self, bound: float) -> float | None:
         """A power above the usual difference of two rows, if it is clearly below the bound."""
-        pairs = len(self._readings) // 2
-        differences = np.abs(self._readings[:pairs] - self._readings[pairs : 2 * pairs])
+        first, second = self._readings[self._pairs]
+        differences = np.abs(first - second)
         powers = np.arange(-NARROWER_MAX - 1, 2)
-        scores = (
-            self._histogram(differences, bound * np.power(BASE, powers)) + PER_POWER * powers[1:]
-        )
+        edges = bound * np.power(BASE, powers)
+        counts = self._histogram(differences, np.ones(len(differences)), edges)
+        scores = counts + PER_POWER * powers[1:]
         power = powers[1 + _highest(scores)]
         return float(bound * BASE**power) if power < 0 and scores.max() > THRESHOLD / 2 else None
 
     def _find_place(self, bound: float, spread: float) -> float | None:
         """The middle of the bin with most readings, if it has about half of them."""
         edges = np.arange(-bound - 2 * spread, bound + 6 * spread, 4 * spread)
-        counts = self._histogram(self._readings, edges)
+        counts = self._histogram(self._readings, self._units.weights, edges)
         by_chance = math.sqrt(2 * math.log(len(counts))) + 1
-        if counts.max() < max(by_chance, 0.4 * len(self._readings) / self._sigma):
+        if counts.max() < max(by_chance, 0.4 * self._units.count / self._sigma):
             return None
         return float(edges[counts.argmax()] + 2 * spread)
 
     def _refine(self, mean: float, deviation: float) -> tuple[float, float]:
         reach = REACH * deviation
-        present = self._readings[np.isfinite(self._readings)]
-        scores = np.clip((present - mean) / reach, -1, 1)
+        is_present = np.isfinite(self._readings)
+        scores = np.clip((self._readings[is_present] - mean) / reach, -1, 1)
         # Both terms are from -1 to 1. A missing reading adds 0 to each.
-        sums = np.array([scores.sum(), (2 * np.abs(scores) - 1).sum()]) / math.sqrt(2)
-        shift, excess = self._blur(sums) * math.sqrt(2) / len(self._readings)
-        noise = self._sigma / len(self._readings)
+        terms = np.stack([scores, 2 * np.abs(scores) - 1])
+        sums = terms @ self._units.weights[is_present] / math.sqrt(2)
+        shift, excess = self._blur(sums) * math.sqrt(2) / self._units.count
+        noise = self._sigma / self._units.count
         distance = max((excess + 1) / 2, 2 * noise)
         # The shift explains a part of the distance, unless clipping has hidden how large it is.
         explained = min(shift**2, 0.75 * distance**2) * max(0, 1 - distance**2)

@@ -22,7 +22,9 @@ MIXING_ROUNDS: Final = 60
 # Share of wrong suspicions for which the promise is described.
 FALSE_ALARMS: Final = 0.01
 
-HELP: Final = "write --privacy epsilon=3, or epsilon=8,alone"
+HELP: Final = "write --privacy epsilon=3, or epsilon=8,alone; add ,per=day to protect whole days"
+ROW: Final = "row"
+DAY: Final = "day"
 
 
 def _check_epsilon(_: object, __: object, value: float) -> None:
@@ -36,28 +38,39 @@ def _check_epsilon(_: object, __: object, value: float) -> None:
 
 @frozen(kw_only=True)
 class Privacy:
-    """The promise of a cluster to each row.
+    """The promise of a cluster to each unit of rows.
 
-    epsilon: limit of what others can learn about one row, with a delta of 1e-5. 0: no promise.
+    epsilon: limit of what others can learn about one unit, with a delta of 1e-5. 0: no promise.
     alone: whether each node adds all the noise that its rows need, so that it trusts no other.
         Otherwise members share most of their noise, see `Course`.
+    per: the unit, which is one row, or all rows that a device has of one day.
     Raises ConfigError.
     """
 
     epsilon: float = attrs.field(default=0.0, converter=float, validator=_check_epsilon)
     alone: bool = attrs.field(default=False, validator=attrs.validators.instance_of(bool))
+    per: str = attrs.field(default=ROW, validator=attrs.validators.in_((ROW, DAY)))
 
     def __bool__(self) -> bool:
         return self.epsilon > 0
 
     @property
+    def has_days(self) -> bool:
+        return self.per == DAY
+
+    @property
     def text(self) -> str:
         """What `parse_privacy` reads, or "" without a promise."""
-        return f"epsilon={self.epsilon:g}{',alone' * self.alone}" if self else ""
+        parts = [f"epsilon={self.epsilon:g}"]
+        if self.alone:
+            parts.append("alone")
+        if self.has_days:
+            parts.append(f"per={DAY}")
+        return ",".join(parts) if self else ""
 
     @property
     def budget(self) -> float:
-        """The budget of a row, as mu squared."""
+        """The budget of a unit, as mu squared."""
         return mu_of(self.epsilon) ** 2
 
     @property
@@ -74,10 +87,11 @@ class Privacy:
     def describe(self) -> str:
         """One line about what the promise means."""
         found = 100 * best_attack(mu_of(self.epsilon), FALSE_ALARMS)
-        trust = "" if self.alone else "; most devices must not help an attacker"
+        is_trusting = not (self.alone or self.has_days)
+        trust = "; most devices must not help an attacker" if is_trusting else ""
         return (
-            f"epsilon {self.epsilon:g}: of 100 rows that a device has, others can find at most "
-            f"{found:.0f}, if 1 of 100 suspicions may be wrong{trust}"
+            f"epsilon {self.epsilon:g}: of 100 {self.per}s that a device has, others can find at "
+            f"most {found:.0f}, if 1 of 100 suspicions may be wrong{trust}"
         )
 
     def open_budget(self, book: Book, course: str) -> Budget:
@@ -94,13 +108,16 @@ class Privacy:
 
 
 def parse_privacy(text: str) -> Privacy:
-    """The promise in "epsilon=8,alone". Raises ConfigError."""
+    """The promise in "epsilon=8,alone,per=day". Raises ConfigError."""
     first, *others = text.replace(" ", "").split(",")
     name, _, number = first.partition("=")
     try:
         epsilon = float(number)
     except ValueError:
         epsilon = math.nan
-    if name != "epsilon" or not epsilon > 0 or others not in ([], ["alone"]):
+    alone = "alone" in others
+    if alone:
+        others.remove("alone")
+    if name != "epsilon" or not epsilon > 0 or others not in ([], [f"per={ROW}"], [f"per={DAY}"]):
         raise ConfigError(f"{HELP}, not {text[:60]!r}")
-    return Privacy(epsilon=epsilon, alone=bool(others))
+    return Privacy(epsilon=epsilon, alone=alone, per=DAY if f"per={DAY}" in others else ROW)

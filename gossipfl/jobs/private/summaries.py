@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from gossipfl.cluster.batch_rehearsal import rehearse_batch
 from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import share_of_sums
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.data.dataset import Dataset
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing
@@ -50,10 +51,10 @@ class NoisedSummaries(Rehearsing):
             return 0.0
         return share_of_sums(rows, has_classes=bool(self._manifest.schema.classes))
 
-    def add(self, rows: Dataset, cost: float) -> None:
+    def add(self, rows: Dataset | None, cost: float, units: Units | None = None) -> None:
         """See `NoisedMemory`. It blocks."""
         assert self._memory is not None
-        self._memory.add(rows, cost, self._context.environment.random_bytes)
+        self._memory.add(rows, cost, self._context.environment.random_bytes, units)
         self._has_new_sums = True
 
     async def refresh(self) -> None:

@@ -60,12 +60,17 @@ class Cells:
 
     def divide(self, rows: Dataset) -> list[Exact]:
         """For each cell, the inputs and values f64[n, width] of its rows, in deviations."""
+        scores, cells = self.locate(rows)
+        return [scores[cells == cell] for cell in range(self.shape[0])]
+
+    def locate(self, rows: Dataset) -> tuple[Exact, Indices]:
+        """The inputs and values f64[n, width] in deviations, and the cell i64[n] of each row."""
         numbers = np.hstack([rows.features, rows.targets]) if self.has_values else rows.features
         scores = np.clip((numbers - self._mean) / self._deviation, -SCORE_MAX, SCORE_MAX)
         cells = rows.targets
         if self.has_values:
             cells = np.searchsorted(EDGES[1:-1], scores[:, self.inputs]).astype(np.int64)
-        return [scores[cells == cell] for cell in range(self.shape[0])]
+        return scores, np.asarray(cells, np.int64)
 
     def cell_of(self, summary: Summary) -> int:
         if not self.has_values:

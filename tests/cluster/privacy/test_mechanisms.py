@@ -9,6 +9,7 @@ from gossipfl.cluster.privacy import scales
 from gossipfl.cluster.privacy.batches import noised_sums
 from gossipfl.cluster.privacy.noise import blurred
 from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.sums import Cells
@@ -94,3 +95,34 @@ def test_scales_suit_columns_of_any_size(rng):
     means, deviations = np.transpose(scales.noised_scales(readings, cost, rng.bytes))
     assert (np.abs(means - MEANS) < DEVIATIONS).all()
     assert (np.abs(np.log(deviations / DEVIATIONS)) < math.log(2)).all()
+
+
+# 400 days, of which the first has 300 rows and each other one 3.
+DAYS = np.repeat(np.arange(400), [300, *[3] * 399])
+
+
+@pytest.mark.parametrize("schema", [CLASSES, VALUES], ids=["classes", "values"])
+def test_an_extreme_day_costs_exactly_what_sums_have_paid(monkeypatch, rng, schema):
+    rows = rows_for(schema, rng, len(DAYS))
+    rows.features[DAYS == 0] = 1e30
+    rows.targets[DAYS == 0] = 0
+
+    def add_up(first):
+        places = np.flatnonzero(first <= DAYS)
+        given = cells_for(schema), rows.take(places), BUDGET, rng.bytes
+        return lambda: noised_sums.noised_sums(*given, units=Units(DAYS[places], 400))
+
+    assert loss_between(monkeypatch, noised_sums, add_up(0), add_up(1)) == pytest.approx(BUDGET)
+
+
+@pytest.mark.parametrize("distance", [0, 4, 1e30])
+def test_no_day_costs_more_than_scales_have_paid(monkeypatch, rng, distance):
+    readings = rng.normal(MEANS, DEVIATIONS, (len(DAYS), 5))
+    readings[DAYS == 0] = MEANS + distance * DEVIATIONS
+
+    def measure(first):
+        units = Units(DAYS[first <= DAYS], 400)
+        return lambda: scales.noised_scales(readings[first <= DAYS], BUDGET, rng.bytes, units)
+
+    loss = loss_between(monkeypatch, scales, measure(0), measure(1))
+    assert 0.4 * BUDGET < loss <= BUDGET * (1 + 1e-9)

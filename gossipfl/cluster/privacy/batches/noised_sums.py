@@ -1,7 +1,8 @@
 """The counts, sums and products of a batch, by three Gaussian mechanisms.
 
-A row is in one cell, and adds a vector of length 1 at most to each mechanism. So all cells together
-cost as much as one. Each mechanism uses the results of those before it, which costs nothing.
+A row is in one cell, and adds a vector of length 1 at most to each mechanism. The rows of a unit
+share a weight of 1. So all cells together cost as much as one.
+Each mechanism uses the results of those before it, which costs nothing.
 """
 
 import math
@@ -10,6 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.rehearsal.sums import EDGES, Cells
@@ -31,40 +33,58 @@ LENGTHS_MAX: Final = 5.0
 USUAL_VARIANCE: Final = 0.4
 
 
-def add_unit_vectors(vectors: Exact) -> Exact:
-    """The sum of f64[n, d], each clipped to length 1. All three mechanisms read rows by it."""
+def add_unit_vectors(vectors: Exact, weights: Exact) -> Exact:
+    """The weighted sum of f64[n, d], each clipped to length 1. All mechanisms read rows by it."""
     lengths = np.linalg.norm(vectors, axis=1, keepdims=True)
-    return np.asarray((vectors / np.maximum(lengths, 1)).sum(0))
+    return np.asarray(weights @ (vectors / np.maximum(lengths, 1)))
 
 
 def noised_sums(
-    cells: Cells, rows: Dataset, cost: float, random_bytes: RandomBytes, *, distils: bool = False
+    cells: Cells,
+    rows: Dataset | None,
+    cost: float,
+    random_bytes: RandomBytes,
+    *,
+    units: Units | None = None,
+    distils: bool = False,
 ) -> tuple[Exact, Exact]:
-    """Estimates `Cells.add_up` for this cost of each row, as mu squared.
+    """Estimates `Cells.add_up` for this cost of each unit, as mu squared.
 
     The second result f64[cells] has the counts, also those that are too small for sums.
+    rows, units: see `PrivateLearner.begin_batch`.
     distils: whether the batch rehearses the model's values instead of drawn ones.
     """
     sums = np.zeros(cells.shape)
     sigma = 1 / math.sqrt(COUNT_SHARE * cost)
     threshold = RANGE_THRESHOLD if cells.has_values else CLASS_THRESHOLD
-    parts = cells.divide(rows)
-    exact = np.hstack([add_unit_vectors(np.ones((len(scores), 1))) for scores in parts])
+    parts = _divide(cells, rows, units)
+    exact = np.hstack([add_unit_vectors(np.ones((len(x), 1)), weights) for x, weights in parts])
     counts = blurred(exact, sigma, random_bytes)
-    for cell, (scores, count) in enumerate(zip(parts, counts, strict=True)):
+    for cell, ((scores, weights), count) in enumerate(zip(parts, counts, strict=True)):
         if count < threshold * sigma:
             continue
         middle, unit = _frame_of(cells, cell)
         framed = (scores - middle) / unit
-        mean, _ = _noised_mean(framed, count, SUM_SHARE * cost, random_bytes)
+        mean, _ = _noised_mean(framed, weights, count, SUM_SHARE * cost, random_bytes)
         products = cells.products(framed - mean)
-        covariances, noise = _noised_mean(products, count, PRODUCT_SHARE * cost, random_bytes)
+        covariances, noise = _noised_mean(
+            products, weights, count, PRODUCT_SHARE * cost, random_bytes
+        )
         covariances = _plausible(cells, covariances, noise) * cells.products(unit)
         centre = middle + unit * mean
         sums[cell] = count * np.hstack([1, centre, covariances + cells.products(centre)])
     # Drawn values are coarse, so a small batch should rather not seem to lack a range.
     unseen = sigma if cells.has_values and not distils else 0.0
     return sums, np.where(counts > COUNT_THRESHOLD * sigma, counts, unseen)
+
+
+def _divide(cells: Cells, rows: Dataset | None, units: Units | None) -> list[tuple[Exact, Exact]]:
+    """For each cell, the scores f64[n, width] and the weights f64[n] of its rows."""
+    if rows is None:
+        return [(np.zeros((0, cells.width)), np.zeros(0))] * cells.shape[0]
+    scores, places = cells.locate(rows)
+    weights = (units or Units.rows(len(rows))).weights
+    return [(scores[places == cell], weights[places == cell]) for cell in range(cells.shape[0])]
 
 
 def _frame_of(cells: Cells, cell: int) -> tuple[Exact, Exact]:
@@ -79,14 +99,14 @@ def _frame_of(cells: Cells, cell: int) -> tuple[Exact, Exact]:
 
 
 def _noised_mean(
-    vectors: Exact, count: float, cost: float, random_bytes: RandomBytes
+    vectors: Exact, weights: Exact, count: float, cost: float, random_bytes: RandomBytes
 ) -> tuple[Exact, float]:
-    """The mean of f64[n, d], and the deviation of its noise.  count: the noised n."""
+    """The mean of f64[n, d], and the deviation of its noise.  count: the noised total weight."""
     sigma = 1 / math.sqrt(cost)
     usual = math.sqrt(vectors.shape[1])
     lengths = math.sqrt(USUAL_NOISE * count / (sigma * usual))
     limit = usual * min(max(lengths, 1), LENGTHS_MAX)
-    total = blurred(add_unit_vectors(vectors / limit), sigma, random_bytes)
+    total = blurred(add_unit_vectors(vectors / limit, weights), sigma, random_bytes)
     return total * limit / count, sigma * limit / count
 
 
