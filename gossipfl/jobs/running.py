@@ -137,11 +137,11 @@ class RunningJob:
     def _open_batches(self, peers: Peers) -> "Batches | None":
         if self.training.private is None or not self.context.agreement.has_batches:
             return None
-        from gossipfl.jobs.private.batches import Batches
+        from gossipfl.jobs.private.batches import RowBatches
         from gossipfl.jobs.private.summaries import NoisedSummaries
 
         summaries = self.rehearsing if isinstance(self.rehearsing, NoisedSummaries) else None
-        return Batches(self.context, peers, model=self.model, summaries=summaries)
+        return RowBatches(self.context, peers, model=self.model, summaries=summaries)
 
     def late_results_of(self, machine: str) -> "LateResults | None":
         """None if the job has no machine with this name, or its model takes no results."""

@@ -79,8 +79,8 @@ def find_changes(
     is_short = 2 * len(present) < len(former)
     if now.min() > before.max() or (rewrite == "replaced" and is_short and not shares_times):
         return None
-    former_keys = _keys(former)
-    present_keys = _keys(present)
+    former_keys = example_keys(former)
+    present_keys = example_keys(present)
     is_rotated = (before < now.min()) & (now.max() > before.max())
     is_gone = ~np.isin(former_keys, present_keys) & ~is_rotated
     is_back = ~np.isin(present_keys, former_keys)
@@ -91,12 +91,12 @@ def find_changes(
 
 def are_among(rows: Dataset, parts: Iterable[Dataset]) -> Flags:
     """bool[n]: the rows that these parts have too, with the same moment."""
-    keys = _keys(rows)
+    keys = example_keys(rows)
     found = np.zeros(len(rows), np.bool_)
     for part in parts:
         near = np.flatnonzero(np.isin(moments_of_rows(part), moments_of_rows(rows)))
         if near.size:
-            found |= np.isin(keys, _keys(part.take(near)))
+            found |= np.isin(keys, example_keys(part.take(near)))
     return found
 
 
@@ -146,7 +146,7 @@ def _targets(rows: Dataset) -> Floats:
     return rows.targets.reshape(len(rows), -1).astype(np.float32)
 
 
-def _keys(rows: Dataset) -> Keys:
+def example_keys(rows: Dataset) -> Keys:
     """u64[n]: equal for examples with the same moment, inputs and targets."""
     return mixed(_content_keys(rows) ^ moments_of_rows(rows).copy().view(np.uint64))
 

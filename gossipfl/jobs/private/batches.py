@@ -1,6 +1,7 @@
 """Begins a batch whenever enough new rows wait, between two fits."""
 
 import math
+from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -10,6 +11,7 @@ from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present, batch_re
 from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.cluster.privacy.learner import OwnNoise
 from gossipfl.cluster.privacy.ledger import LINES_MAX, ROUNDING
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Flags
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.transforms.pipeline import prepare
@@ -33,8 +35,8 @@ COURSE_ROUNDS: Final = 300
 JOINED: Final = "last joined"
 
 
-class Batches:
-    """The batches of one task. Numbers of new rows, members and rounds decide when one begins."""
+class Batches(ABC):
+    """The batches of one task. A subclass decides which units are due."""
 
     def __init__(
         self,
@@ -58,17 +60,10 @@ class Batches:
         self._learner = training.private
         self._inputs = training.inputs
         self._summaries = summaries
-        reader = batch_reader(manifest.schema, is_defined=context.begins_early)
-        tasks = len(context.manifests)
-        self._new_rows = NewRows(self._records, reader, manifest.privacy.budget, tasks)
         self._joined: tuple[int, int] = context.saved.kept.get(JOINED) or (1, 0)
         self._budget: BatchBudget | None = None
         self._problem = ""
         self._has_run = False
-        # What the last look at the rows has found.
-        self._removed: int | None = None
-        self._seen = self._used = self._unused = 0
-        self._is_dated = True
         self._learner.check_ledger(self._records.book)
         self._inputs.after_refresh = self._refresh
 
@@ -77,9 +72,7 @@ class Batches:
         # A stored course opens at the end of the first round.
         may_begin = self._has_run and not self._why_held()
         self._has_run = True
-        is_due = may_begin and self._waiting >= rows_needed(self._used)
-        is_outdated = self._removed != self._inputs.removed
-        if self._inputs.has_labels and (is_due or is_outdated):
+        if self._must_look(may_begin=may_begin):
             try:
                 await self._inputs.hold(lambda: self._look(may_begin=may_begin))
                 self._problem = ""
@@ -107,15 +100,6 @@ class Batches:
         return environment.own_knocks.awaits_devices(environment.wall_clock())
 
     @property
-    def _seen_now(self) -> int:
-        return sum(rows.readings.seen_training for rows in self._inputs.machines.values())
-
-    @property
-    def _waiting(self) -> int:
-        """At most this many rows have a budget. A look at all rows would take long."""
-        return self._unused + max(0, self._seen_now - self._seen)
-
-    @property
     def _is_learning(self) -> bool:
         return self._learner.budget is not None and not self._learner.has_ended
 
@@ -141,6 +125,60 @@ class Batches:
         interval_s = self._context.progress.interval_s or self._context.config.usual_interval_s
         minutes = math.ceil(rounds_left * interval_s / 60)
         return f"round {last:,}, in case more devices join (about {minutes:,} min from now)"
+
+    def _begin(self, budget: BatchBudget, rows: Dataset | None, units: Units | None = None) -> None:
+        basis = self._manifest.input_basis()
+        inputs = rows and prepare(basis, rows, self._inputs.scale, is_copy=True)
+        noise = OwnNoise(budget.sigma, self._context.environment.random_bytes)
+        self._learner.begin_batch(budget, noise, inputs, units)
+        self._budget = budget
+
+    @abstractmethod
+    def _must_look(self, *, may_begin: bool) -> bool:
+        """Whether `_look` has work. It is asked in each round."""
+
+    @abstractmethod
+    def _look(self, *, may_begin: bool) -> None:
+        """Begin a batch if one is due, or resume one. It blocks, and can raise StateError."""
+
+    @abstractmethod
+    def status(self) -> "BatchStatus": ...
+
+
+class RowBatches(Batches):
+    """Each row is a unit. A batch is due when enough new rows wait."""
+
+    def __init__(
+        self,
+        context: JobContext,
+        peers: Peers,
+        *,
+        model: NodeModel,
+        summaries: NoisedSummaries | None,
+    ) -> None:
+        super().__init__(context, peers, model=model, summaries=summaries)
+        manifest = self._manifest
+        reader = batch_reader(manifest.schema, is_defined=context.begins_early)
+        tasks = len(context.manifests)
+        self._new_rows = NewRows(self._records, reader, manifest.privacy.budget, tasks)
+        # What the last look at the rows has found.
+        self._removed: int | None = None
+        self._seen = self._used = self._unused = 0
+        self._is_dated = True
+
+    @property
+    def _seen_now(self) -> int:
+        return sum(rows.readings.seen_training for rows in self._inputs.machines.values())
+
+    @property
+    def _waiting(self) -> int:
+        """At most this many rows have a budget. A look at all rows would take long."""
+        return self._unused + max(0, self._seen_now - self._seen)
+
+    def _must_look(self, *, may_begin: bool) -> bool:
+        is_due = may_begin and self._waiting >= rows_needed(self._used)
+        is_outdated = self._removed != self._inputs.removed
+        return self._inputs.has_labels and (is_due or is_outdated)
 
     def _look(self, *, may_begin: bool) -> None:
         """Count the rows that have a budget, and begin or resume a batch. It blocks."""
@@ -191,12 +229,6 @@ class Batches:
         budget = BatchBudget(self._records.book, line)
         budget.elsewhere = self._new_rows.spent_elsewhere(present, chosen)
         return budget
-
-    def _begin(self, budget: BatchBudget, rows: Dataset) -> None:
-        inputs = prepare(self._manifest.input_basis(), rows, self._inputs.scale, is_copy=True)
-        noise = OwnNoise(budget.sigma, self._context.environment.random_bytes)
-        self._learner.begin_batch(budget, noise, inputs)
-        self._budget = budget
 
     def status(self) -> "BatchStatus":
         from gossipfl.fleet.status import BatchStatus
