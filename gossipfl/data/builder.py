@@ -3,6 +3,7 @@
 import copy
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, Self
 
@@ -16,6 +17,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.preprocessing.arrays import Arrays, read_arrays
+from gossipfl.data.preprocessing.blanks import blank_targets
 from gossipfl.data.preprocessing.examples import (
     WHOLE_ROWS,
     Examples,
@@ -70,6 +72,8 @@ class ExampleBuilder:
     # Whether the row in which a meter restarts has no increase, see `with_increases`.
     exact_increases = False
     _scale: Scale | None = None
+    _keeps_blanks = False
+    _has_labels = False
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
@@ -115,6 +119,56 @@ class ExampleBuilder:
         needs_target: refuse rows that all lack a target. Otherwise their dataset is not labelled.
         first_row: examples that end before it are not needed, and may be left out.
         """
+        targets = given.own(self.schema.target, self.schema)
+        if not (self._keeps_blanks and all(map(timeline.table.find, targets))):
+            return self._usable_examples(timeline, given, needs_target, first_row)
+        usable = None
+        if self._has_labels:
+            with suppress(TooFewRows):
+                usable = self._usable_examples(timeline, given, True, first_row)
+        else:
+            usable = self._usable_examples(timeline, given, needs_target, first_row)
+            if not usable.dataset.is_labelled:
+                return usable
+        self._has_labels = True
+        return self._with_blanks(usable, timeline, given)
+
+    def keeping_blanks(self, *, has_labels: bool = False) -> Self:
+        """A builder for one source, whose examples include blank ones if the schema is private.
+
+        has_labels: otherwise that begins with the first table that has a usable row.
+        """
+        builder = copy.copy(self)
+        builder._keeps_blanks = self.schema.independent and not self.schema.is_signal
+        builder._has_labels = has_labels
+        return builder
+
+    def _with_blanks(
+        self, usable: Examples | None, timeline: Timeline, given: FileFormat
+    ) -> Examples:
+        """An example for each row or window. All but the usable ones are blank."""
+        schema = self.schema
+        table = timeline.table
+        if usable is not None and len(usable.rows) == len(table):
+            return usable
+        features = make_features(timeline, schema, given, self._scale).values
+        every = np.ones(len(table), np.bool_)
+        rows, values, _ = cut_windows(timeline, features, np.empty((len(table), 0)), every, schema)
+        targets = blank_targets(schema, len(rows))
+        if usable is None:
+            dataset = as_dataset(table, schema, values, targets, ())
+            dataset = attrs.evolve(dataset, unknown=self.unknown_labels(table, given))
+            return Examples(dataset, timeline, rows)
+        lasts = usable.rows
+        if schema.windowing == WHOLE_ROWS:  # its timeline has only the rows with a target
+            lasts = np.flatnonzero(self.targets(table, given)[1])[lasts]
+        targets[np.searchsorted(rows, lasts)] = usable.dataset.targets
+        dataset = attrs.evolve(usable.dataset, features=values, targets=targets)
+        return Examples(dataset, timeline, rows)
+
+    def _usable_examples(
+        self, timeline: Timeline, given: FileFormat, needs_target: bool, first_row: int
+    ) -> Examples:
         schema = self.schema
         check_columns(timeline.table, schema, given, needs_target=needs_target)
         changed = self.with_increases(timeline, given)

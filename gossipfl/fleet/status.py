@@ -222,6 +222,7 @@ class BatchStatus:
     used_rows: those whose budget is spent.  learning_rows: those of the present steps.
     until: what the waiting rows wait for, as words that follow "until".
     skipped_rows: those that count as used only because their log has changed since the last batch.
+    blank_rows: those of all these that teach nothing, such as repeated lessons.
     """
 
     task: str
@@ -230,11 +231,17 @@ class BatchStatus:
     waiting_rows: int
     until: str
     skipped_rows: int = 0
+    blank_rows: int = 0
 
     def describe(self) -> str:
         learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
         waiting = f"{self.waiting_rows:,} new ones" if self.waiting_rows else "new ones"
         text = f"{self.used_rows:,} rows are used up{learning}; {waiting} wait until {self.until}"
+        if self.blank_rows:
+            text += (
+                f"; {self.blank_rows:,} count as blank, because they repeat others and have no "
+                "budget, or have no usable label"
+            )
         if self.skipped_rows:
             text += (
                 f"; {self.skipped_rows:,} were skipped, because they could be changed old rows: "

@@ -142,7 +142,7 @@ class Folder:
         task = task_of(schema)
         self.schema = schema
         self._is_supervised = task.is_supervised
-        self._builder = task.builder
+        self._builder = task.builder.keeping_blanks()
         self._files: dict[str, _File] = {}
         self._read_bytes = 0  # of text files only
         self._loaded: dict[GrowingFile, None] = {}  # in the order of reading

@@ -9,6 +9,7 @@ from attrs import Factory
 from gossipfl.common.records import define
 
 if TYPE_CHECKING:
+    from gossipfl.data.results.marks import Mark
     from gossipfl.data.results.matching import Key, Result
 
 # The newest lessons of which the stated time is kept, at least.
@@ -32,11 +33,13 @@ class Taught:
 
     novel: number of lessons since then with a column or a text that the model lacks.
     stated: the Unix times that callers have stated for lessons, by the moments of their rows.
+    marks: of all lessons by these moments, only in private clusters.
     """
 
     called_s: float | None = None
     novel: int = 0
     stated: dict[float, float] = Factory(dict)
+    marks: "dict[float, Mark]" = Factory(dict)
     _lacks: "dict[Key, Lack]" = Factory(dict)  # of the lessons that wait for their class
     _counts: Counter[str] = Factory(Counter)
 
@@ -49,6 +52,11 @@ class Taught:
         self.stated |= {x.since_s: x.time_s for x in lessons if x.time_s is not None}
         if len(self.stated) > 2 * STATED_KEPT:
             self.stated = dict(sorted(self.stated.items())[-STATED_KEPT:])
+
+    def note_marks(self, lessons: "Iterable[Result]") -> None:
+        from gossipfl.data.results.marks import mark_of  # few clusters need it
+
+        self.marks.update({lesson.since_s: mark_of(lesson) for lesson in lessons})
 
     def note_waiting(self, changed: "Iterable[Key]", waiting: "Mapping[Key, Lack]") -> None:
         """Of the lessons that were stored or removed, these wait."""

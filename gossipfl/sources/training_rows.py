@@ -45,6 +45,7 @@ from gossipfl.standalone.local_zone import clock_zone
 from gossipfl.tasks.registry import task_of
 
 if TYPE_CHECKING:
+    from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
     from gossipfl.sources.results.following import FollowedResults
     from gossipfl.sources.results.joining import Joined
     from gossipfl.sources.results.results import Results
@@ -144,6 +145,15 @@ class TrainingRows:
     def stores(self) -> list["ResultStore"]:
         """Those of the late results, once they are open."""
         return [store for each in self._results for store in (each.lessons, each.timed)]
+
+    def lesson_history(self) -> "LessonHistory":
+        """Only in private clusters."""
+        from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
+
+        assert self.privacy is not None
+        store = self.lessons_path.name if self.lessons_path else ""
+        marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
+        return LessonHistory.read(self.privacy.rows, f"lessons {store}", marks)
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.

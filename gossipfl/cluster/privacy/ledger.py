@@ -29,6 +29,8 @@ REPORTS: Final = "reports"
 # These begin the courses of a batch: of its steps, and of its noised sums.
 BATCH: Final = "batch-"
 SUMS: Final = "sums-"
+# Takes the place of BATCH if all rows are blank. Other members cannot tell the difference.
+BLANK: Final = "blank-"
 HEADING: Final = "gossipfl privacy ledger 1"
 # Begins the reader of a task that is from a definition.
 DEFINED: Final = "+"
@@ -94,7 +96,7 @@ class Account:
         return max((entry.number for entry in self.entries if entry.course == course), default=0)
 
     def count_batches(self) -> int:
-        return sum(entry.course.startswith(BATCH) for entry in self.entries)
+        return sum(entry.course.startswith((BATCH, BLANK)) for entry in self.entries)
 
     def allows(self, spent: float, budget: float) -> bool:
         """Whether a step that costs `spent` fits into the budget, both as mu squared."""

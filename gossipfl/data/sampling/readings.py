@@ -13,6 +13,7 @@ import numpy as np
 from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.known_rows import KnownRows
+from gossipfl.data.preprocessing.blanks import are_blank, without_blanks
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.reservoir import Reservoir
 from gossipfl.data.sampling.split import Correction, Splitter
@@ -43,7 +44,7 @@ class Readings:
     """Training rows and validation rows. A row never changes sides.
 
     For a new file, the choice depends on the node, the file's name and its rows. Later it is
-    remembered.
+    remembered. Blank rows take their places like others, and only `with_blanks` returns them.
 
     unlabelled: a sample of the rows that have no target yet. If they arrive again with one, they
         count as new.
@@ -82,6 +83,7 @@ class Readings:
         self.removed = 0
         self.removed_span = math.inf, -math.inf
         self._is_blind = blind
+        self._has_blanks = False
         self._is_supervised = is_supervised
         self._is_first_start = not len(self.known)
         self._draws_block = is_supervised and self._is_first_start and not has_former_split
@@ -93,7 +95,21 @@ class Readings:
     @property
     def can_train(self) -> bool:
         """Whether `train` has rows. It is quick enough to ask in each round."""
+        if self._has_blanks and (rows := self._train.rows):
+            return not are_blank(rows).all()
         return len(self._train) > 0
+
+    @property
+    def places(self) -> int:
+        """The number of kept training rows, including blank ones."""
+        return len(self._train)
+
+    def with_blanks(self) -> tuple[Dataset | None, Dataset | None]:
+        """All kept training rows, and validation rows. See `train`."""
+        return self._train.rows, self._held_back.rows
+
+    def _usable(self, rows: Dataset | None) -> Dataset | None:
+        return without_blanks(rows) if self._has_blanks else rows
 
     @property
     def train(self) -> Dataset | None:
@@ -101,7 +117,7 @@ class Readings:
 
         Their features are views, which the next `add` can change.
         """
-        return self._train.rows
+        return self._usable(self._train.rows)
 
     @property
     def held_back(self) -> Dataset | None:
@@ -110,11 +126,11 @@ class Readings:
         If there are many, half of them are the newest ones. Not in private clusters, where the
         number of other rows may not decide which ones are used.
         """
-        held = self._held_back.rows
+        held = self._usable(self._held_back.rows)
         if held is None or self._newest is None or len(held) <= 2 * NEWEST or self._is_blind:
             return held
         earlier = held.take(np.linspace(0, len(held) - 1, NEWEST).astype(np.int64))
-        return joined_rows(earlier, self._newest)
+        return self._usable(joined_rows(earlier, self._newest))
 
     @property
     def seen(self) -> int:
@@ -144,11 +160,14 @@ class Readings:
 
     def kept(self) -> list[Dataset]:
         """All labelled rows, in up to three parts. The last can repeat rows. See `train`."""
-        return [rows for rows in (self._train.rows, self._held_back.rows, self._newest) if rows]
+        return [*filter(None, map(self._usable, self._parts()))]
+
+    def _parts(self) -> list[Dataset]:
+        return [*filter(None, (*self.with_blanks(), self._newest))]
 
     def kept_once(self) -> list[Dataset]:
         """The parts of `kept` that are uniform samples, and repeat no row."""
-        return [rows for rows in (self._train.rows, self._held_back.rows) if rows]
+        return [*filter(None, map(self._usable, self.with_blanks()))]
 
     @property
     def is_sample(self) -> bool:
@@ -208,7 +227,10 @@ class Readings:
             return None
         rows = self._stamp_results(arrival, zone)
         own = moments_of_rows(rows)
-        changed = own[~are_among(rows, self.kept_once())]
+        changed = own[~are_among(rows, filter(None, self.with_blanks()))]
+        was_blank = np.zeros(len(own), np.bool_)
+        for part in self._parts() if self._has_blanks else ():
+            was_blank |= np.isin(own, moments_of_rows(part)[are_blank(part)])
         trained, held = self._remove(np.union1d(changed, np.setdiff1d(moments, own)))
         was_held = np.isin(own, held)
         was_known = was_held | np.isin(own, trained)
@@ -216,7 +238,7 @@ class Readings:
         if self.is_sample:  # a row that was dropped gets no second chance by a repeated result
             is_new &= was_known | ~np.isin(own, self._relabelled)
         self._mark_relabelled(moments, own)
-        correction = Correction(is_new, was_known, was_held, is_whole=True)
+        correction = Correction(is_new, was_known, was_held, is_whole=True, was_blank=was_blank)
         return self._add_labelled(arrival, rows, RESULTS, correction, 0.0 if is_start else None)
 
     def add_lessons(
@@ -225,7 +247,8 @@ class Readings:
         """Like `relabel`, for rows whose times no other row has. It looks at no earlier row."""
         rows = self._stamp_results(arrival, zone)
         origin = arrival.origin
-        if origin and len(origin.lines) == 1 and self.can_train and not is_start:
+        is_plain = self.places > 0 and not is_start and not are_blank(rows)[0]
+        if origin and len(origin.lines) == 1 and is_plain:
             self._add_lesson(origin, rows)
             return rows
         none = np.zeros(len(arrival), np.bool_)
@@ -284,6 +307,8 @@ class Readings:
         correction: Correction | None,
         newest_share: float | None,
     ) -> Dataset | None:
+        is_blank = are_blank(rows)
+        self._has_blanks |= bool(is_blank.any())
         block_share = newest_share if self._draws_block else None
         split = self._splitter.split(arrival, name, block_share, correction)
         kept = split.kept
@@ -306,11 +331,13 @@ class Readings:
         if correction is not None:
             self._train_on_held_back()
         new = np.sort(np.concatenate([kept, held]))
+        new = new[~is_blank[new]]
         is_remembered = split.keys.size and not self._is_first_start
         if self._is_supervised and (newest_share is None or is_remembered):
             is_later = new >= split.first_unknown
             if correction is not None:  # the models know the former versions
-                is_later &= new > np.flatnonzero(correction.was_known).max(initial=-1)
+                was_learnt = correction.was_known & ~correction.was_blank
+                is_later &= new > np.flatnonzero(was_learnt).max(initial=-1)
             self._unanswered.add(rows, new[is_later])
         return rows.take(new) if new.size else None
 
@@ -322,7 +349,7 @@ class Readings:
         return np.stack([np.full(len(arrival), file), moments], 1)
 
     def _restamp(self, former: float, file: float) -> None:
-        for rows in self.kept() if self._is_supervised else ():
+        for rows in self._parts() if self._is_supervised else ():
             files = files_of(rows)
             files[files == former] = file
 
@@ -362,7 +389,7 @@ class Readings:
             gone = moments_of_rows(former)[changes.is_gone]
             self.removed_span = float(gone.min()), float(gone.max())
             self.take_unanswered()  # they can be among the removed rows
-        is_back = changes.is_back & ~are_among(present, self.kept())  # other files can overlap
+        is_back = changes.is_back & ~are_among(present, self._parts())  # other files can overlap
         return Correction(is_back, np.isin(moments, moments_of_rows(former)), was_held)
 
     def _train_on_held_back(self) -> None:
@@ -375,7 +402,7 @@ class Readings:
 
     def _undo_deletion(self, appended: Dataset) -> Correction | None:
         """Rows that were deleted at the end of a file can be appended again."""
-        if self.is_sample or not (parts := self.kept()):
+        if self.is_sample or not (parts := self._parts()):
             return None
         kept = np.concatenate([*map(moments_of_rows, parts)])
         none = np.zeros(len(appended), np.bool_)

@@ -50,12 +50,14 @@ class Correction:
     is_back: bool[n], the examples that count as new in any case. Without times, no others do.
     was_known, was_held: bool[n], those that take the place of any example, and of a held one.
     is_whole: whether no others count as new with times either.
+    was_blank: bool[n], those that take the place of a blank one.
     """
 
     is_back: Flags
     was_known: Flags
     was_held: Flags
     is_whole: bool = False
+    was_blank: Flags | np.bool_ = np.False_
 
 
 class Splitter:

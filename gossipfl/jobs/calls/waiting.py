@@ -54,6 +54,7 @@ class WaitingIds:
         self._saved: set[Key] = set()
         self._ended: list[Key] = []  # saved ones that no longer wait
         self._taken: dict[str, Lot] = {}  # in the present call
+        self._call_s: float | None = None
         self._readings = 0
         self._last_s = last_s
         for request in stored:
@@ -116,10 +117,13 @@ class WaitingIds:
     def begin_call(self) -> None:
         """The lessons of one call that share an id form a lot."""
         self._taken = {}
+        self._call_s = None
 
     def take(self, name: str | int | None, asked: Asked, learnt: Learnt) -> Result:
         """The request of a lesson with its own readings. With an id, a repeated one counts once."""
-        request = self._make_request(asked)
+        # A private node recognises the lessons of one call by their times.
+        self._call_s = self._call_s or asked.now_s
+        request = self._make_request(asked._replace(now_s=self._call_s))
         if name is None:
             return request
         name = str(name)

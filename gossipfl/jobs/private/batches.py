@@ -5,15 +5,24 @@ from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
+from attrs import evolve
 
-from gossipfl.cluster.privacy.batches.budget import BatchBudget, rows_needed
-from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present, batch_reader
+from gossipfl.cluster.privacy.accountant import epsilon_of
+from gossipfl.cluster.privacy.batches.budget import (
+    USABLE_SHARE,
+    BatchBudget,
+    estimate_usable,
+    rows_needed,
+)
+from gossipfl.cluster.privacy.batches.new_rows import Batch, NewRows, batch_reader
+from gossipfl.cluster.privacy.batches.present import Present
 from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.cluster.privacy.learner import OwnNoise
-from gossipfl.cluster.privacy.ledger import LINES_MAX, ROUNDING
+from gossipfl.cluster.privacy.ledger import ALWAYS, LINES_MAX, REPORTS, ROUNDING
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Flags
 from gossipfl.data.dataset import Dataset, mixed_rows
+from gossipfl.data.preprocessing.blanks import blanked
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.errors import StateError
 from gossipfl.gossip.links.peers import Peers
@@ -133,6 +142,11 @@ class Batches(ABC):
         self._learner.begin_batch(budget, noise, inputs, units)
         self._budget = budget
 
+    @property
+    def epsilon(self) -> float:
+        """The most that any unit of its batches has spent."""
+        return 0.0 if self._budget is None else self._budget.epsilon
+
     @abstractmethod
     def _must_look(self, *, may_begin: bool) -> bool:
         """Whether `_look` has work. It is asked in each round."""
@@ -158,13 +172,28 @@ class RowBatches(Batches):
     ) -> None:
         super().__init__(context, peers, model=model, summaries=summaries)
         manifest = self._manifest
-        reader = batch_reader(manifest.schema, is_defined=context.begins_early)
+        reader = self._reader = batch_reader(manifest.schema, is_defined=context.begins_early)
         tasks = len(context.manifests)
         self._new_rows = NewRows(self._records, reader, manifest.privacy.budget, tasks)
         # What the last look at the rows has found.
         self._removed: int | None = None
-        self._seen = self._used = self._unused = 0
+        self._seen = self._used = self._unused = self._blank = 0
         self._is_dated = True
+        self._weigh()
+
+    async def _refresh(self) -> None:
+        await super()._refresh()
+        self._weigh()
+
+    def _weigh(self) -> None:
+        self._learner.public_count = self._new_rows.weight(self._inputs.places)
+
+    @property
+    def epsilon(self) -> float:
+        if self._budget is None:
+            return epsilon_of(math.sqrt(self._new_rows.most_spent()))
+        before, _ = self._new_rows.spent
+        return max(self._budget.epsilon, epsilon_of(math.sqrt(before)))
 
     @property
     def _seen_now(self) -> int:
@@ -172,39 +201,56 @@ class RowBatches(Batches):
 
     @property
     def _waiting(self) -> int:
-        """At most this many rows have a budget. A look at all rows would take long."""
+        """At most this many rows count for the next batch. A look at all rows would take long."""
         return self._unused + max(0, self._seen_now - self._seen)
 
     def _must_look(self, *, may_begin: bool) -> bool:
         is_due = may_begin and self._waiting >= rows_needed(self._used)
         is_outdated = self._removed != self._inputs.removed
-        return self._inputs.has_labels and (is_due or is_outdated)
+        return self._inputs.places > 0 and (is_due or is_outdated)
 
     def _look(self, *, may_begin: bool) -> None:
-        """Count the rows that have a budget, and begin or resume a batch. It blocks."""
-        logs = {name: source.readings for name, source in self._inputs.machines.items()}
-        machines = {name: rows for name, log in logs.items() if (rows := log.train)}
-        if not machines:
-            return
-        held = {name: rows for name, log in logs.items() if (rows := log.held_back)}
-        present = Present.of(machines, held)
-        if self._removed is None:
-            self._resume(machines, present)
+        """Count the new rows, and begin or resume a batch. It blocks."""
+        machines, present = self._read_rows()
         with self._records.book.lock:
+            if self._removed is None:
+                self._resume(machines, present)
             is_edited = self._removed != self._inputs.removed
-            budgets = self._new_rows.budgets(present, may_be_edited=is_edited)
-            chosen = budgets > 0
-            self._note_look(present, int(chosen.sum()))
+            batch = self._new_rows.plan(present, may_be_edited=is_edited)
+            self._note_look(present, int(batch.counted.sum()))
+            self._blank = int(np.count_nonzero(present.is_blank | (batch.counted & ~batch.chosen)))
             if not may_begin or self._is_learning or self._unused < rows_needed(self._used):
                 return
-            cost = float(budgets[chosen].min())
-            of_sums = cost * self._summaries.share(self._unused) if self._summaries else 0.0
-            line = self._new_rows.enter(present, chosen, cost, of_sums)
+            line, of_sums = self._enter(present, batch)
         self._note_look(present, 0)
-        rows = _chosen_rows(machines, chosen)
+        rows = _chosen_rows(machines, batch.chosen)
         if self._summaries is not None and of_sums:
-            self._summaries.add(rows, of_sums)
-        self._begin(self._open_budget(line, present, chosen), rows)
+            self._summaries.add(rows, of_sums, self._units_of(rows))
+        self._begin(self._open_budget(line), rows, self._units_of(rows))
+
+    def _read_rows(self) -> tuple[dict[str, Dataset], Present]:
+        """The training rows of each machine, among which repeated lessons are blank too."""
+        machines = {}
+        held = {}
+        for name, source in self._inputs.machines.items():
+            train, held_back = source.readings.with_blanks()
+            if train is not None:
+                machines[name] = blanked(train, source.lesson_history().are_repeated(train))
+            if held_back is not None:
+                held[name] = held_back
+        return machines, Present.of(machines, held)
+
+    def _enter(self, present: Present, batch: Batch) -> tuple[int, float]:
+        """Returns the line of its steps, and what it has paid for summaries."""
+        self._inputs.keep_lessons()
+        of_size = USABLE_SHARE * batch.cost
+        random_bytes = self._context.environment.random_bytes
+        size = estimate_usable(int(batch.chosen.sum()), self._unused, of_size, random_bytes)
+        of_sums = batch.cost * self._summaries.share(size) if self._summaries else 0.0
+        return self._new_rows.enter(present, batch, of_size + of_sums, size), of_sums
+
+    def _units_of(self, rows: Dataset | None) -> Units:
+        return Units.rows(len(rows or ()), self._new_rows.size)
 
     def _note_look(self, present: Present, unused: int) -> None:
         self._removed = self._inputs.removed
@@ -214,20 +260,34 @@ class RowBatches(Batches):
         self._is_dated = bool(present.is_dated.all())
 
     def _resume(self, machines: dict[str, Dataset], present: Present) -> None:
+        if self._new_rows.is_of_former_release:
+            self._new_rows.upgrade(present, self._spent_by_repeated())
+            self._inputs.keep_lessons()
+        self._new_rows.follow_classes(len(self._manifest.schema.classes))
         newest = self._new_rows.newest(present)
         if newest is None:
             return
         line, chosen = newest
-        if not chosen.any():
-            return
-        budget = self._open_budget(line, present, chosen)
+        budget = self._open_budget(line)
         # A definition can have lowered epsilon since the batch began.
         if budget.cost <= self._manifest.privacy.budget * (1 + ROUNDING):
-            self._begin(budget, _chosen_rows(machines, chosen))
+            rows = _chosen_rows(machines, chosen)
+            self._begin(budget, rows, self._units_of(rows))
 
-    def _open_budget(self, line: int, present: Present, chosen: Flags) -> BatchBudget:
+    def _spent_by_repeated(self) -> float:
+        """Release 0.9 has learnt a lesson as often as it was taught."""
+        entries = [x for x in self._records.book.account.entries if x.course != REPORTS]
+        first = next((entry for entry in entries if entry.reader == self._reader), None)
+        if first is None:
+            return 0.0
+        # The scales are from the rows of the first batch.
+        lines = [evolve(x, span=first.span) if x.span == ALWAYS else x for x in entries]
+        sources = [(each, each.readings.train) for each in self._inputs.machines.values()]
+        return max(each.lesson_history().most_spent(lines, rows) for each, rows in sources if rows)
+
+    def _open_budget(self, line: int) -> BatchBudget:
         budget = BatchBudget(self._records.book, line)
-        budget.elsewhere = self._new_rows.spent_elsewhere(present, chosen)
+        _, budget.elsewhere = self._new_rows.spent
         return budget
 
     def status(self) -> "BatchStatus":
@@ -247,14 +307,13 @@ class RowBatches(Batches):
             used_rows=max(0, self._used - learning),
             learning_rows=learning,
             waiting_rows=self._waiting,
+            blank_rows=self._blank,
             skipped_rows=self._new_rows.skipped,
             until=until or "the next round",
         )
 
 
-def _chosen_rows(machines: dict[str, Dataset], chosen: Flags) -> Dataset:
+def _chosen_rows(machines: dict[str, Dataset], chosen: Flags) -> Dataset | None:
     ends = np.cumsum([len(rows) for rows in machines.values()])
     places = [np.flatnonzero(part) for part in np.split(chosen, ends[:-1])]
-    rows = mixed_rows([*machines.values()], places)
-    assert rows is not None
-    return rows
+    return mixed_rows([*machines.values()], places)

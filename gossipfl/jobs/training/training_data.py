@@ -131,6 +131,19 @@ class TrainingData(Inputs):
         return sum(each.seen for each in self._readings.values())
 
     @property
+    def places(self) -> int:
+        """See `Readings`. 0 without any usable row."""
+        readings = self._readings.values()
+        has_usable = any(each.can_train for each in readings)
+        return sum(each.places for each in readings) if has_usable else 0
+
+    def keep_lessons(self) -> None:
+        """See `LessonHistory.keep`. Call it under the lock of the ledger."""
+        for rows in self.machines.values():
+            assert rows.privacy is not None
+            rows.lesson_history().keep(rows.privacy.rows)
+
+    @property
     def removed(self) -> int:
         """See `Readings`."""
         return sum(each.removed for each in self._readings.values())

@@ -8,6 +8,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import check_trainable
 from gossipfl.data.known_format import doubts
+from gossipfl.data.preprocessing.blanks import without_blanks
 from gossipfl.data.quality.checks.stuck import Stuck
 from gossipfl.data.quality.finding import Reference
 from gossipfl.data.readers.endings import is_npz
@@ -56,13 +57,13 @@ def _read(source: Source, manifest: Manifest) -> Iterator[Finding]:
     names = source.fresh()
     for name in names if source.single is None else [source.single]:
         arrival = source.read(name)
-        if arrival is None:
+        if arrival is None or (usable := without_blanks(arrival.dataset)) is None:
             continue
-        rows += len(arrival)
-        has_labels |= arrival.dataset.is_labelled
-        notes = arrival.dataset.notes
+        rows += len(usable)
+        has_labels |= usable.is_labelled
+        notes = usable.notes
         remarks = check_trainable(
-            arrival.dataset,
+            usable,
             schema.classes,
             is_live=source.is_live,
             channels=schema.extractor_channels,

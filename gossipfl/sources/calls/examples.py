@@ -13,6 +13,7 @@ from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.blanks import blank_targets
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples, as_dataset
 from gossipfl.data.preprocessing.filling import find_unknown_texts
 from gossipfl.data.preprocessing.labels import label_text
@@ -93,7 +94,31 @@ class LessonExamples:
             singles = self._find_singles(tuple(first.readings[-1]), first.spellings)
             if (example := singles.make_example(first)) is not None:
                 return example, {}
-        return self._join_as_table(lessons)
+        examples, waiting = self._join_as_table(lessons)
+        if waiting and self._schema.independent:
+            return self._with_blanks(examples, lessons), waiting
+        return examples, waiting
+
+    def _with_blanks(self, examples: Arrival | None, lessons: Sequence[Result]) -> Arrival:
+        """A fresh example for each lesson. Those that wait are blank."""
+        schema = self._schema
+        places = np.arange(len(lessons))
+        times = np.array([lesson.since_s for lesson in lessons])
+        table = Table(source=SOURCE, columns=(), lines=places)
+        inputs = np.zeros((len(lessons), schema.inputs), np.float32)
+        dataset = as_dataset(table, schema, inputs, blank_targets(schema, len(lessons)), ())
+        timeline = Timeline(table, times, True, np.zeros(1, np.int64))
+        arrival = arrival_of(Examples(dataset, timeline, places), WHOLE_ROWS)
+        if examples is not None and (usable := examples.fresh()) is not None:
+            assert usable.times is not None
+            is_usable = np.isin(times, usable.times)
+            dataset.features[is_usable] = usable.dataset.features
+            dataset.targets[is_usable] = usable.dataset.targets
+            # By these keys, the node remembers their sides.
+            own, former = arrival.origin, usable.origin
+            if own and former and own.keys is not None and former.keys is not None:
+                own.keys[is_usable] = former.keys[former.ends]
+        return arrival
 
     def _join_as_table(self, lessons: Sequence[Result]) -> tuple[Arrival | None, dict[Key, Lack]]:
         schema = self._schema

@@ -19,6 +19,7 @@ from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.cursors.files import Stamp, data_files, rotated_logs
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_rows import mixed
+from gossipfl.data.preprocessing.blanks import are_blank
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.recorded import is_recorded
@@ -88,7 +89,7 @@ class Joiner:
     def __init__(self, source: Source) -> None:
         self._source = source
         self._schema = source.schema
-        self._builder = task_of(source.schema).builder
+        self._builder = task_of(source.schema).builder.keeping_blanks(has_labels=True)
         self._ends = Ends()
         self._lessons: LessonExamples | None = None
         self._spans: dict[Path, tuple[Stamp, float, float]] = {}
@@ -121,7 +122,9 @@ class Joiner:
             except DataError as error:
                 joined.unfit |= {lesson.key: str(error) for lesson in group}
                 continue
-            arrival = None if examples is None else _arrival(examples)
+            arrival = None if examples is None else self._salted(examples)
+            if self._schema.independent:
+                self._source.taught.note_marks(group)
             if not are_new:
                 joined.parts.append((np.array([lesson.since_s for lesson in group]), arrival))
             elif arrival is not None:
@@ -188,7 +191,8 @@ class Joiner:
         ends = np.flatnonzero(is_touched[horizon:])
         joined.parts.append((times[ends], arrival))
         moments = None if arrival is None else arrival.unix_times(given.zone)
-        if moments is not None:
+        if arrival is not None and moments is not None:
+            moments = moments[~are_blank(arrival.dataset)]
             is_used = np.roll(np.isin(times, moments), horizon)
             used_before = np.append(0, np.cumsum(is_used))
             for result, first, end in zip(changed, *find_rows(times, changed), strict=True):
@@ -210,7 +214,7 @@ class Joiner:
     def _examples_with(self, examples: Examples, is_fresh: Flags) -> Arrival | None:
         windowing = self._schema.windowing
         if windowing != WHOLE_ROWS:
-            return _arrival(arrival_of(examples, windowing, is_fresh))
+            return self._salted(arrival_of(examples, windowing, is_fresh))
         # The node remembers all rows of an arrival, so it gets no others.
         chosen = np.flatnonzero(is_fresh[examples.rows])
         if not chosen.size:
@@ -218,7 +222,19 @@ class Joiner:
         is_kept = np.isin(np.arange(len(is_fresh)), examples.rows[chosen])
         timeline = examples.timeline.take(is_kept)
         own = Examples(examples.dataset.take(chosen), timeline, np.arange(len(chosen)))
-        return _arrival(arrival_of(own, windowing))
+        return self._salted(arrival_of(own, windowing))
+
+    def _salted(self, arrival: Arrival) -> Arrival | None:
+        """Its fresh examples. A random place in the series holds out a share of single ones."""
+        origin = arrival.origin
+        assert origin is not None
+        assert origin.keys is not None
+        assert origin.times is not None
+        keys = mixed(origin.keys ^ _SALT)
+        # Under privacy, no cell may decide the side of a row.
+        drawn = mixed(origin.times[:1].view(np.uint64)) if self._schema.independent else keys
+        salted = evolve(arrival, origin=evolve(origin, keys=keys, start=int(drawn[0]) >> 32))
+        return salted if origin.fresh.all() else salted.fresh()
 
     def _read_logs(
         self, results: Sequence[Result], given: FileFormat
@@ -266,13 +282,3 @@ class Joiner:
         step_s = step_of(times)
         self._spans[path] = stamp, times[0] - step_s, times[-1] + step_s
         yield timeline, times
-
-
-def _arrival(arrival: Arrival) -> Arrival | None:
-    """Its fresh examples. A random place in the series holds out the usual share of single ones."""
-    origin = arrival.origin
-    assert origin is not None
-    assert origin.keys is not None
-    keys = mixed(origin.keys ^ _SALT)
-    salted = evolve(arrival, origin=evolve(origin, keys=keys, start=int(keys[0]) >> 32))
-    return salted if origin.fresh.all() else salted.fresh()

@@ -78,6 +78,8 @@ class Lessons:
     def withdraw(self, lessons: Sequence[Result]) -> Joined:
         withdrawals = [lesson.withdrawal for lesson in lessons]
         self._store.append(withdrawals)
+        for lesson in lessons:
+            self._source.taught.marks.pop(lesson.since_s, None)
         self._source.taught.note_waiting((lesson.key for lesson in lessons), {})
         self._source.note_lessons(withdrawals, self._store.read_parts)
         return Joined(parts=[(np.array([lesson.since_s for lesson in lessons]), None)])

@@ -9,7 +9,8 @@ import numpy as np
 import pytest
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget
-from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present
+from gossipfl.cluster.privacy.batches.new_rows import NewRows
+from gossipfl.cluster.privacy.batches.present import Present
 from gossipfl.cluster.privacy.ledger import REPORTS
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.cluster.privacy.used_rows import encode_courses
@@ -28,6 +29,8 @@ class Logger(Device):
         self.written = 0
         self.unit = 1.0
         self.label = 0
+        self.blank: list[int] = []
+        self.counts: list[int] = []
 
     def append(self, count: int) -> list[int]:
         new = [*range(self.written, self.written + count)]
@@ -39,7 +42,7 @@ class Logger(Device):
         rows = np.array(self.rows)[:, None]
         log = Dataset(
             features=np.float32(rows + 1 / (1 + self.unit)),
-            targets=np.full(len(rows), self.label),
+            targets=np.where(np.isin(self.rows, self.blank), -1, self.label),
             columns=("x",),
             source="",
             spans=START_S + HOUR_S * rows.repeat(2, 1) if self.is_dated else None,
@@ -52,12 +55,12 @@ class Logger(Device):
         present = self.present()
         if newest := new_rows.newest(present):
             self._step(*newest, STEPS + 1)
-        budgets = new_rows.budgets(present, may_be_edited=True)
-        chosen = budgets > 0
+        batch = new_rows.plan(present, may_be_edited=True)
+        chosen = batch.chosen
+        self.counts.append(int(batch.counted.sum()))
         if chosen.any():
-            cost = float(budgets[chosen].min())
-            line = new_rows.enter(present, chosen, cost, cost / 4)
-            self._note(chosen, (cost / 4) ** -0.5)
+            line = new_rows.enter(present, batch, batch.cost / 4, self.counts[-1])
+            self._note(chosen, (batch.cost / 4) ** -0.5)
             self._step(line, chosen, steps)
         return np.array(self.rows)[chosen].tolist()
 
@@ -143,10 +146,13 @@ def test_coarse_readings_without_dates_are_new_although_they_recur():
 def test_rows_of_a_class_that_was_unknown_are_learnt_later(is_dated):
     logger = Logger(is_dated=is_dated)
     every = logger.append(40)
-    logger.rows = every[::2]
-    logger.learn()
-    logger.rows = every
-    assert logger.learn() == every[1::2]
+    logger.blank = every[1::2]
+    assert logger.learn() == every[::2]
+    logger.blank = []
+    new = logger.append(10)
+    assert logger.learn() == every[1::2] + new
+    assert not logger.learn()
+    assert logger.counts == [40, 10, 0]
 
 
 @BOTH

@@ -3,8 +3,11 @@
 import math
 from typing import Final
 
+import numpy as np
+
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.ledger import BATCH, SUMS, Book, Budget, Span
+from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.data.transforms.statistics import COUNT_MIN
 
@@ -17,6 +20,10 @@ GROWTH: Final = 0.05
 SUMS_SHARE: Final = 0.25
 SUMS_SHARE_MAX: Final = 0.6
 FEW_ROWS: Final = 300
+# The share of the cost that counts a batch's usable rows. The deviation is 14 rows with epsilon 3.
+USABLE_SHARE: Final = 0.01
+# That count replaces the public one if they differ by this many deviations.
+CLEAR_DIFFERENCE: Final = 4.0
 # Steps have their full length from this ratio of the rows to the noise that exchanges leave.
 CLEAR_SIGNAL: Final = 50.0
 
@@ -26,20 +33,34 @@ def rows_needed(used: int) -> int:
     return max(ROWS_MIN, math.ceil(GROWTH * used)) if used else COUNT_MIN
 
 
+def estimate_usable(usable: int, counted: int, cost: float, random_bytes: RandomBytes) -> int:
+    """The size of a batch for its steps, by a Gaussian mechanism of this cost.
+
+    counted: with blank rows. If most rows were blank, steps of that size would be mostly noise.
+    """
+    sigma = 1 / math.sqrt(cost)
+    noised = float(blurred(np.array([usable], np.float64), sigma, random_bytes)[0])
+    if abs(noised - counted) < CLEAR_DIFFERENCE * sigma:
+        return counted
+    return max(COUNT_MIN, round(noised))
+
+
 def share_of_sums(rows: int, *, has_classes: bool) -> float:
     if not has_classes:
         return SUMS_SHARE
     return max(SUMS_SHARE, SUMS_SHARE_MAX * math.sqrt(min(1, FEW_ROWS / rows)))
 
 
-def pay_for_batch(book: Book, cost: float, of_sums: float, reader: str, span: Span) -> int:
+def pay_for_batch(
+    book: Book, cost: float, of_sums: float, reader: str, span: Span, kind: str = BATCH
+) -> int:
     """Enter a batch, and return the place of its steps in the ledger. Raises StateError.
 
     cost: for each row, as mu squared.  of_sums: the part of it that the steps do not get.
     """
     with book.lock:
         line = len(book.account.entries)
-        book.enter(f"{BATCH}{line}", cost - of_sums, reader, span)
+        book.enter(f"{kind}{line}", cost - of_sums, reader, span)
         if of_sums:
             book.enter(f"{SUMS}{line}", of_sums, reader, span)
     return line

@@ -1,27 +1,27 @@
 """Decides which rows of a task still have a budget, and enters them as a batch.
 
-A row is recognised by its time, or without one by its readings. Neither changes with its label.
 A *known* row pays for each line of the ledger that can have used it. So it is always safe to take a
 row for known, and in doubt all present rows become so.
+
+Each row *counts* for one batch, also if it is blank or has no budget. A blank one keeps its budget.
+If it becomes usable, a later batch reads it without counting it again.
 """
 
 import hashlib
-from collections.abc import Mapping
+import math
 from typing import Final
 
 import msgpack
 import numpy as np
 
-from gossipfl.cluster.privacy.batches.budget import pay_for_batch
-from gossipfl.cluster.privacy.ledger import ALWAYS, DEFINED, REPORTS, Entry
+from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch
+from gossipfl.cluster.privacy.batches.present import Present
+from gossipfl.cluster.privacy.ledger import ALWAYS, BATCH, BLANK, DEFINED, REPORTS, Entry
 from gossipfl.cluster.privacy.spending import Traces, spent_by
-from gossipfl.cluster.privacy.used_rows import PrivacyRecords, hash_cells
+from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
-from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.sampling.origin import unique_keys
-from gossipfl.data.sampling.stamps import file_number, moments_of_rows
+from gossipfl.data.known_rows import Keys
 from gossipfl.data.schema import Schema
 
 # A row with less of its task's budget would make the whole batch noisy.
@@ -42,56 +42,33 @@ def batch_reader(schema: Schema, *, is_defined: bool) -> str:
 
 
 @frozen(eq=False)
-class Present:
-    """What identifies the n training rows of all machines, one machine after the other.
+class Batch:
+    """counted: bool[n], the rows that make its public size.  chosen: bool[n], those that it reads.
 
-    keys: u64[n]. Equal readings are numbered, so an appended row is new whatever it says.
-    unnumbered: u64[n], without these numbers.  spans: see `Dataset`.
-    held: the keys of the validation rows. An edit can make them training rows.
+    cost, elsewhere: what each row pays, and the most that one has paid before, as mu squared.
     """
 
-    keys: Keys
-    unnumbered: Keys
-    spans: Exact
-    held: Keys
-
-    @classmethod
-    def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> "Present":
-        parts = [_identify(name, rows) for name, rows in machines.items()]
-        keys, unnumbered, spans = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
-        of_held = [_identify(name, rows)[0] for name, rows in held.items()]
-        return cls(keys, unnumbered, spans, np.concatenate([_NO_KEYS, *of_held]))
-
-    @property
-    def is_dated(self) -> Flags:
-        return np.asarray(np.isfinite(self.spans[:, 0]))
-
-
-def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Exact]:
-    spans = Traces.of(rows).spans
-    first, last = spans.T.copy().view(np.uint64)
-    of_times = mixed(mixed(first) ^ last)
-    of_readings = hash_cells(rows.features) ^ np.uint64(file_number(machine))
-    order = np.arange(len(rows))
-    if rows.stamps is not None:  # a sample has another order
-        order = np.argsort(moments_of_rows(rows), kind="stable")
-    numbered = np.empty_like(of_readings)
-    numbered[order] = unique_keys(of_readings[order])
-    is_dated = np.isfinite(spans[:, 0])
-    return np.where(is_dated, of_times, numbered), np.where(is_dated, of_times, of_readings), spans
+    counted: Flags
+    chosen: Flags
+    cost: float
+    elsewhere: float
 
 
 class NewRows:
-    """Call `budgets` and `enter` under the lock of the ledger. They can raise StateError.
+    """Call the methods that change it under the lock of the ledger. They can raise StateError.
 
     skipped: the number of rows without dates that an edit of their log has made known.
 
     It keeps these arrays in `privacy.rows`:
 
     known, witnesses: the keys of all known rows, and of those that were present last.
-    copies: the keys of the known rows that were taken for copies.
+    early: those that another line than its batches can have used.
+    copies, spare: those that were taken for copies, and those that its batches have left out.
+    counted, classes: the places of the rows that have counted, and the number of classes then.
     first, lines: the number of the ledger's lines when it first saw rows, and last.
-    batch, line: the keys of the newest batch, and its place in the ledger.
+    batch, line, size: the keys of the newest batch, its place in the ledger, and its noised size.
+    sizes: the sums of the counts of all batches, and of their noised sizes.
+    spent: the most that a row has paid up to the newest batch, and `Batch.elsewhere` of that.
     """
 
     def __init__(self, records: PrivacyRecords, reader: str, budget: float, tasks: int) -> None:
@@ -103,45 +80,135 @@ class NewRows:
         self._budget = budget
         self._is_only_task = tasks == 1
 
-    def budgets(self, rows: Present, *, may_be_edited: bool) -> Exact:
-        """f64[n]: what each row can pay for the next batch, or 0.
+    def plan(self, rows: Present, *, may_be_edited: bool) -> Batch:
+        """The batch that could begin now.
 
         may_be_edited: False if rows were only appended or sampled since the last call.
         """
-        if self._has_unknown_lines():
-            self._note_known(rows, rows.held)
-        elif may_be_edited:
+        if may_be_edited:
             self._follow_edit(rows)
+        if self._has_unknown_lines():
+            early = np.union1d(self._read("known"), np.append(rows.keys, rows.held))
+            self._note_known(rows, rows.held, early=early, spare=self._spare_after_lines())
         if (copies := self._find_copies(rows)).size:
             known = np.union1d(self._read("known"), copies)
             self._write(known=known, copies=np.union1d(self._read("copies"), copies))
-        of_task, of_others = self._spent(rows)
+        of_others = self._spent_elsewhere(rows)
         left = np.minimum(self.share, self._budget - of_others)
-        return np.where((of_task == 0) & (left >= LEFT_SHARE_MIN * self.share), left, 0.0)
+        can_pay = left >= LEFT_SHARE_MIN * self.share
+        counted = can_pay & ~np.isin(rows.places, self._read("counted"))
+        cost = float(left[counted].min(initial=self.share))
+        # With other rows, the span of the batch would change the counts of other tasks.
+        may_join = left >= cost if self._is_only_task else counted
+        chosen = may_join & self._are_unused(rows) & ~rows.is_blank
+        return Batch(counted, chosen, cost, float(of_others[chosen].max(initial=0)))
 
-    def enter(self, rows: Present, chosen: Flags, cost: float, of_sums: float) -> int:
-        """Like `pay_for_batch`. A crash in between leaves a paid batch without rows."""
-        span = Traces(rows.spans).span_of(chosen)
-        line = pay_for_batch(self._records.book, cost, of_sums, self._reader, span)
-        self._note_known(rows, _NO_KEYS, batch=rows.keys[chosen], line=_as_array(line))
+    def enter(self, rows: Present, batch: Batch, of_sums: float, size: int) -> int:
+        """Like `pay_for_batch`. A crash in between leaves a paid batch without rows.
+
+        size: see `estimate_usable`.
+        """
+        keys = rows.keys[batch.chosen]
+        spare = np.setdiff1d(rows.keys[self._are_unused(rows)], keys)
+        counted = batch.counted | np.isin(rows.places, self._read("counted"))
+        of_all, of_usable = self._read("sizes").tolist() or (0, 0)
+        spent = np.array([self.most_spent(), batch.elsewhere])
+        span = Traces(rows.spans).span_of(batch.counted | batch.chosen)
+        kind = BATCH if keys.size else BLANK
+        line = pay_for_batch(self._records.book, batch.cost, of_sums, self._reader, span, kind)
+        self._note_known(
+            rows,
+            _NO_KEYS,
+            spare=spare,
+            counted=rows.places[counted],
+            batch=keys,
+            line=_as_array(line),
+            size=_as_array(size),
+            sizes=_as_array(of_all + int(batch.counted.sum()), of_usable + size),
+            spent=spent.view(np.uint64),
+        )
         return line
+
+    def follow_classes(self, classes: int) -> None:
+        """With a new class, all rows count again, because blank ones can have it."""
+        former = self._number("classes")
+        if former is not None and classes > former and self._read("counted").size:
+            sizes = self._read("sizes").tolist() or (0, 0)
+            self._write(counted=_NO_KEYS, sizes=_as_array(0, sizes[1]), classes=_as_array(classes))
+        elif classes != former:
+            self._write(classes=_as_array(classes))
+
+    def weight(self, rows: int) -> int:
+        """This public number of rows, without the blank share that noised sizes have shown."""
+        of_all, of_usable = self._read("sizes").tolist() or (0, 0)
+        return math.ceil(rows * min(1, of_usable / of_all)) if of_all else rows
+
+    @property
+    def size(self) -> int:
+        """That of the newest batch."""
+        return self._number("size") or len(self._read("batch"))
+
+    @property
+    def spent(self) -> tuple[float, float]:
+        """See the array of this name."""
+        before, elsewhere = self._read("spent").view(np.float64).tolist() or (0.0, 0.0)
+        return before, elsewhere
+
+    def most_spent(self) -> float:
+        """The largest mu squared of any row, after the last step of the newest batch."""
+        before, elsewhere = self.spent
+        line = self._newest_line()
+        if line is None:
+            return before
+        return max(before, elsewhere + BatchBudget(self._records.book, line).cost)
+
+    def upgrade(self, rows: Present, of_repeated: float = 0.0) -> None:
+        """Add the arrays that release 0.9 lacks.  of_repeated: the most that a lesson has paid."""
+        known = self._read("known")
+        # Blank rows are numbered too now, so equal readings can have other keys than before.
+        is_shifted = np.isin(rows.unnumbered, rows.unnumbered[rows.is_blank])
+        known = np.union1d(known, rows.keys[is_shifted & np.isin(rows.unnumbered, known)])
+        entries = self._records.book.account.entries
+        batches = [entry for entry in entries if entry.reader == self._reader]
+        has_counted = (np.isin(rows.keys, known) | rows.is_blank) & (self._cost(batches, rows) > 0)
+        spent = np.array([of_repeated, 0.0])
+        if (line := self._newest_line()) is not None:  # each batch took all that was left
+            spent[0] = max(of_repeated, self.share * (batches[0] is not entries[line]))
+            spent[1] = max(0, self.share - BatchBudget(self._records.book, line).cost)
+        counted = rows.places[has_counted]
+        sizes = _as_array(len(counted), len(counted))
+        self._write(
+            known=known, early=known, counted=counted, sizes=sizes, spent=spent.view(np.uint64)
+        )
+
+    @property
+    def is_of_former_release(self) -> bool:
+        return self._read("known").size > 0 and not self._read("early").size
 
     def newest(self, rows: Present) -> tuple[int, Flags] | None:
         """The last result of `enter`, and the rows of that batch."""
+        line = self._newest_line()
+        if line is None:
+            return None
+        return line, np.isin(rows.keys, self._read("batch")) & ~rows.is_blank
+
+    def _newest_line(self) -> int | None:
         line = self._number("line")
         entries = self._records.book.account.entries
-        if line is None or line >= len(entries) or entries[line].reader != self._reader:
-            return None
-        return line, np.isin(rows.keys, self._read("batch"))
-
-    def spent_elsewhere(self, rows: Present, chosen: Flags) -> float:
-        """The most that a chosen row has spent outside this task's batches."""
-        return float(self._spent(rows)[1][chosen].max())
+        is_listed = (
+            line is not None and line < len(entries) and entries[line].reader == self._reader
+        )
+        return line if is_listed else None
 
     def _has_unknown_lines(self) -> bool:
         lines = self._number("lines")
         later = self._records.book.account.entries[lines:]
         return lines is None or any(entry.course != REPORTS for entry in later)
+
+    def _spare_after_lines(self) -> Keys:
+        """An older copy of `privacy.rows` does not know what later batches have read."""
+        later = self._records.book.account.entries[self._number("lines") :]
+        return _NO_KEYS if any(x.reader == self._reader for x in later) else self._read("spare")
 
     def _note_known(self, rows: Present, held: Keys, **more: Keys) -> None:
         lines = _as_array(len(self._records.book.account.entries))
@@ -160,7 +227,20 @@ class NewRows:
         is_rolling = len(places) >= REMAINING_MIN and remains[remains.argmax() :].all()
         doubtful = rows.keys[: places[-1] + 1] if is_rolling else rows.keys
         known = self._read("known")
-        self._write(known=np.union1d(known, np.append(doubtful, rows.held)), witnesses=doubtful)
+        suspects = np.append(doubtful, rows.held)
+        early = self._read("early")
+        if np.isin(witnesses[~remains], early).any():
+            early = np.union1d(early, suspects)
+        counted = self._read("counted")
+        if counted.size:  # an edit begins no batch
+            counted = np.union1d(counted, np.setdiff1d(doubtful, rows.keys[rows.is_dated]))
+        self._write(
+            known=np.union1d(known, suspects),
+            witnesses=doubtful,
+            early=early,
+            counted=counted,
+            spare=np.intersect1d(self._read("spare"), rows.keys[rows.is_dated]),
+        )
         if self._records.book.account.entries and not is_rolling:
             self.skipped += int(np.count_nonzero(~np.isin(rows.keys, known) & ~rows.is_dated))
 
@@ -169,7 +249,7 @@ class NewRows:
         known = self._read("known")
         is_known = np.isin(rows.keys, known)
         repeats = ~is_known & np.isin(rows.unnumbered, known)
-        is_original = is_known & ~np.isin(rows.keys, self._read("copies"))
+        is_original = is_known & ~rows.is_blank & ~np.isin(rows.keys, self._read("copies"))
         is_first = (rows.keys == rows.unnumbered)[is_original]
         distinct = is_first.mean() if is_first.size else 1.0
         fewer = min(is_known.sum(), np.count_nonzero(~is_known))
@@ -177,20 +257,25 @@ class NewRows:
         is_copy = distinct >= DISTINCT_SHARE and repeats.sum() > by_chance
         return rows.keys[repeats] if is_copy else _NO_KEYS
 
-    def _spent(self, rows: Present) -> tuple[Exact, Exact]:
-        """f64[n] in the batches of this task, and in all other lines."""
+    def _are_unused(self, rows: Present) -> Flags:
+        """bool[n]: the rows that no batch of this task can have read, and that copy no other."""
+        entries = self._records.book.account.entries[self._number("first") :]
+        batches = [entry for entry in entries if entry.reader == self._reader]
+        is_used = np.isin(rows.keys, self._read("known")) & (self._cost(batches, rows) > 0)
+        is_used &= ~np.isin(rows.keys, self._read("spare"))
+        return np.asarray(~is_used & ~np.isin(rows.keys, self._read("copies")))
+
+    def _spent_elsewhere(self, rows: Present) -> Exact:
+        """f64[n], in all other lines than the batches of this task."""
         entries = self._records.book.account.entries
         first = self._number("first") or 0
-        batches = [entry for entry in entries[first:] if entry.reader == self._reader]
         others = entries[:first] + [x for x in entries[first:] if x.reader != self._reader]
-        is_known = np.isin(rows.keys, self._read("known"))
-        of_others = self._cost(others, rows)
-        # A row that is not known has arrived after all lines. Another task can read it sooner.
-        if self._is_only_task:
-            dated = [entry for entry in others if entry.span != ALWAYS]
-            of_new = rows.is_dated * self._cost(dated, rows)
-            of_others = np.where(is_known, of_others, of_new)
-        return is_known * self._cost(batches, rows), of_others
+        of_early = self._cost(others, rows)
+        if not self._is_only_task:  # another task can read a row sooner
+            return of_early
+        dated = [entry for entry in others if entry.span != ALWAYS]
+        of_later = rows.is_dated * self._cost(dated, rows)
+        return np.where(np.isin(rows.keys, self._read("early")), of_early, of_later)
 
     def _cost(self, entries: list[Entry], rows: Present) -> Exact:
         return spent_by(entries, self._records.rows, self._reader, Traces(rows.spans))
@@ -206,5 +291,5 @@ class NewRows:
         self._records.rows.update({f"{self._reader} {name}": x for name, x in arrays.items()})
 
 
-def _as_array(number: int) -> Keys:
-    return np.array([number], np.uint64)
+def _as_array(*numbers: int) -> Keys:
+    return np.array(numbers, np.uint64)

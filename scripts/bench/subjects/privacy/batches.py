@@ -17,7 +17,8 @@ from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy import learner as private
 from gossipfl.cluster.privacy.batches import noised_sums
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, share_of_sums
-from gossipfl.cluster.privacy.batches.new_rows import NewRows, Present
+from gossipfl.cluster.privacy.batches.new_rows import NewRows
+from gossipfl.cluster.privacy.batches.present import Present
 from gossipfl.cluster.privacy.ledger import Account, Book
 from gossipfl.cluster.privacy.noise import blurred
 from gossipfl.cluster.privacy.terms import Privacy
@@ -97,10 +98,10 @@ class _Device:
         """f64[inputs]: the direction from the first class to the second, as the batch shows it."""
         new_rows = NewRows(self._records, "canaries", MANIFEST.privacy.budget, 1)
         present = Present.of({"": log}, {})
-        chosen = new_rows.budgets(present, may_be_edited=True) > 0
-        rows = log.take(np.flatnonzero(chosen))
+        batch = new_rows.plan(present, may_be_edited=True)
+        rows = log.take(np.flatnonzero(batch.chosen))
         of_sums = new_rows.share * share_of_sums(len(rows), has_classes=True)
-        line = new_rows.enter(present, chosen, new_rows.share, of_sums)
+        line = new_rows.enter(present, batch, of_sums, len(rows))
         with ExitStack() as stack:
             for module in (private, noised_sums):
                 stack.enter_context(mock.patch.object(module, "blurred", self._blur))
