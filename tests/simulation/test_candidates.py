@@ -5,6 +5,8 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.learning.learner import NO_OFFSETS
 from gossipfl.learning.own import ensemble, training
 from gossipfl.learning.own.weights import Kind
 from tests.simulation.drafted import Drafted, Machine
@@ -52,3 +54,26 @@ async def test_the_quick_layer_makes_no_candidate_needless(
         faded = error(machine, level, offset, is_corrected=False)
     print(f"{kind.name}, kept: {is_kept}: {with_layer:.2f} with the layer, {faded:.2f} without")
     assert (faded < limit) == is_kept
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("is_kept", [True, False])
+@pytest.mark.parametrize("settings", [{}, {"validation": 0.0}], ids=["own model", "none"])
+async def test_only_a_node_without_an_own_model_needs_its_offsets(
+    autojump_clock, tmp_path, monkeypatch, settings, is_kept
+):
+    if not is_kept:
+        monkeypatch.setattr(AnsweringModel, "find_offsets", lambda *_: NO_OFFSETS)
+    cluster = Drafted(tmp_path, monkeypatch)
+    old = House(tmp_path / "old.csv", 0)
+    old.add(600)
+    first_device(cluster, old)
+    new = House(tmp_path / "new.csv", 1)
+    new.add(200, level=10)
+    machine = cluster.admit("new", data=str(new.path), interval_s=None, **settings)
+    async with cluster.open():
+        await trio.sleep(60)
+        await give(machine, new, 24, level=10)
+        remaining = error(machine, 10, 0, is_corrected=True)
+    print(f"offsets with {settings}, kept: {is_kept}: {remaining:.2f}")
+    assert (remaining < 2) == (is_kept or not settings)

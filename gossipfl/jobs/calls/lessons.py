@@ -86,7 +86,7 @@ def all_readings(
         raise Refusal("readings", f"a row has at most {READINGS_MAX} of them", UNFIT)
     time_s, clock = find_time(question, given.zone)
     names = _choose_names((*readings,), (*targets, *given.left_out))
-    row = {key: _reading(readings[key]) for key in names if key != clock}
+    row: Row = {key: _reading(readings[key]) for key in names if key != clock}
     if question.parts:
         row = _without_attachments(row, {*question.parts}, inputs)
     if all(cell is None for cell in row.values()):
