@@ -45,7 +45,7 @@ class Dataset:
     recordings: i64[n], the number of each window's recording, if there are such.
     groups: [n], the person or machine of each of these, if they are known.
     spans: f64[n, 2], the times of each example's first and last row, as in the file. Infinite if
-        they are unknown. Only nodes of private clusters keep them.
+        they are unknown. Only simulations and nodes of private clusters keep them.
     stamps: f64[n, 2], the file and the moment of each example; see `data/sampling/stamps.py`.
     Raises DataError if the parts do not fit together or there are no rows.
     """

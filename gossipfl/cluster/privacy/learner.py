@@ -30,7 +30,7 @@ COURSE_VERSION: Final = 2
 # most 1 although float32 sums are rounded: 64 gradients of length 1 have an error below 2^-12.
 LENGTH_MAX: Final = 1 - 2.0**-10
 ROW_LENGTH_MAX: Final = 1.0
-UNIT_LENGTH: Final = 1.0
+UNIT_LENGTH: Final = 0.3
 
 # Learning rate for values, as a share of that for classes. Larger steps overshoot, because errors
 # of values have no upper limit.

@@ -141,12 +141,14 @@ def joined_devices(parts: Sequence[Dataset]) -> tuple[Dataset, Indices]:
         if part.recordings is not None:
             recordings.append(first + part.recordings)
             first += int(part.recordings.max()) + 1
+    spans = [part.spans for part in parts if part.spans is not None]
     rows = attrs.evolve(
         parts[0],
         features=np.concatenate([part.features for part in parts]),
         targets=np.concatenate([part.targets for part in parts]),
         recordings=np.concatenate(recordings) if len(recordings) == len(parts) else None,
         groups=None,
+        spans=np.concatenate(spans) if len(spans) == len(parts) else None,
     )
     return rows, np.repeat(np.arange(len(parts), dtype=np.int64), [*map(len, parts)])
 
@@ -210,7 +212,7 @@ def _of_table(name: str, table: Table, builder: ExampleBuilder, given: FileForma
     try:
         device = DeviceRows(name, None, builder.arranged(table, given, to_learn=True))
         whole = builder.examples(device.copy_timeline(), given, needs_target=False)
-        examples = builder.with_stuck(whole, given).dataset
+        examples = builder.with_stuck(whole, given).dated
     except TooFewRows:
         return DeviceRows(name, None, problem=TOO_FEW)
     if not examples.is_labelled:

@@ -65,7 +65,7 @@ def read_groups(
     if found is None:
         raise missing_columns(table, [column])
     labels, places = labels_of(found)
-    return examples.dataset, np.array([*labels, ""])[places[examples.rows]]
+    return examples.dated, np.array([*labels, ""])[places[examples.rows]]
 
 
 def _of_signal(

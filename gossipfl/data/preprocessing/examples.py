@@ -49,6 +49,14 @@ class Examples:
         """[n]: the recording, person or machine of each window of a fast signal."""
         return None if self.timeline.groups is None else self.timeline.groups[self.rows]
 
+    @property
+    def dated(self) -> Dataset:
+        """The dataset, whose `spans` have the time of each example's last row, if it has dates."""
+        times = self.timeline.times
+        if times is None or self.timeline.newest_s(None) is None:
+            return self.dataset
+        return attrs.evolve(self.dataset, spans=times[self.rows, None].repeat(2, 1))
+
 
 def without_sentinels(
     table: Table, schema: Schema | None = None, given: FileFormat = PLAIN, *, guess: bool = True

@@ -5,6 +5,7 @@ from attrs import evolve
 from gossipfl.data.datasets.devices import joined_devices
 from gossipfl.errors import ConfigError
 from gossipfl.lab.gains.fleet import Fleet
+from gossipfl.lab.simulation.private import units_of_device
 from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.tasks.manifests import manifest_for, rescaled
 from gossipfl.tasks.private_layers import with_hidden_layer
@@ -22,4 +23,5 @@ def with_protection(fleet: Fleet, cluster: ClusterSpec) -> Fleet:
     count = len(fleet.holdouts)
     if manifest.has_groups and count < SIZE_MIN:
         raise ConfigError(f"secure aggregation needs {SIZE_MIN} devices, and these are {count}")
-    return evolve(fleet, manifest=with_hidden_layer(manifest, len(rows) // count, spec.given))
+    units = units_of_device(manifest, rows, count)
+    return evolve(fleet, manifest=with_hidden_layer(manifest, units, spec.given))

@@ -30,7 +30,12 @@ from gossipfl.data.transforms.statistics import (
 from gossipfl.errors import DataError
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
-from gossipfl.lab.simulation.private import begin_privately, private_learners, shares_noise
+from gossipfl.lab.simulation.private import (
+    begin_batch,
+    begin_privately,
+    private_learners,
+    shares_noise,
+)
 from gossipfl.lab.simulation.threat import NO_THREAT, Threat
 from gossipfl.lab.simulation.world import Member
 from gossipfl.learning.learner import Learner
@@ -226,7 +231,11 @@ class Population:
     def members(self) -> list[Member]:
         """All members. Those of a private cluster can begin their steps."""
         found = [self.member(node) for node in range(len(self))]
-        if self.manifest.privacy:
+        if self.manifest.privacy.has_days:
+            for node, learner in enumerate(private_learners(found)):
+                rng = np.random.default_rng(self.seeds[node])
+                begin_batch(self.manifest, learner, self.split(node)[0], rng, devices=len(self))
+        elif self.manifest.privacy:
             begin_privately(self.manifest, private_learners(found), self.seeds)
         return found
 

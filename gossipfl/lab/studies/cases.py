@@ -17,6 +17,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import device_files, joined_devices, read_devices
 from gossipfl.data.datasets.groups import Groups, read_groups
 from gossipfl.data.preprocessing.arrays import Arrays
+from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.recordings.folder import has_examples, testing_part
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
@@ -26,6 +27,7 @@ from gossipfl.lab.simulation.experiment import Experiment, MakeAlgorithm
 from gossipfl.lab.simulation.faults import notes_on_events
 from gossipfl.lab.simulation.interaction import NoRows, context_of
 from gossipfl.lab.simulation.population import Rows, split_rows
+from gossipfl.lab.simulation.private import units_of_device
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
@@ -99,7 +101,8 @@ def make_run(spec: SimulationSpec, nodes: int | None) -> tuple[Experiment, Rows]
         **shared_values(Scenario, spec),
     )
     if interaction is None and experiment.rehearses:
-        manifest = with_hidden_layer(manifest, len(rows.train) // nodes, spec.learning.given)
+        units = units_of_device(manifest, rows.train, nodes)
+        manifest = with_hidden_layer(manifest, units, spec.learning.given)
         experiment = attrs.evolve(experiment, manifest=manifest)
     return experiment, NoRows.of(interaction) if interaction else rows
 
@@ -224,6 +227,8 @@ def _rows(
     groups = None
     if spec.rows.partition == "by-group":
         readings, groups = read_groups(data, task.builder, spec.rows.group, given)
+    elif manifest.privacy.has_days and isinstance(data, Path) and not is_npz(data):
+        readings = task.builder.read_examples(data, given).dated
     else:
         readings = task.builder.read(data, given)
     if test is None:

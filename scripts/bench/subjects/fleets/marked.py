@@ -40,7 +40,7 @@ class Table:
     parts: Cells
 
     @classmethod
-    def read(cls, path: Path) -> "Table":
+    def read(cls, path: Path, *, keeps_times: bool = False) -> "Table":
         """Without marks, the last quarter is the test."""
         content = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
         header, *rows = csv.reader(content.decode().splitlines())
@@ -49,7 +49,8 @@ class Table:
             parts = cells[:, header.index("part")]
         else:
             parts = np.where(np.arange(len(rows)) < (1 - LATER) * len(rows), "new", "test")
-        names = [name for name in header if name not in ("time", "part")]
+        dropped = ("part",) if keeps_times else ("time", "part")
+        names = [name for name in header if name not in dropped]
         return cls(names, cells[:, [*map(header.index, names)]], parts)
 
     def rows(self, parts: Sequence[str]) -> Cells:
@@ -69,10 +70,19 @@ class Marked:
     tables: Mapping[str, Table]
 
     @classmethod
-    def read(cls, folder: Path, devices: int | None = None, target: str = "") -> "Marked":
+    def read(
+        cls,
+        folder: Path,
+        devices: int | None = None,
+        target: str = "",
+        *,
+        keeps_times: bool = False,
+    ) -> "Marked":
         """devices: only this many.  target: replaces set.json."""
         files = sorted(folder.glob("*.csv*"))[:devices]
-        tables = {file.name.partition(".")[0]: Table.read(file) for file in files}
+        tables = {
+            file.name.partition(".")[0]: Table.read(file, keeps_times=keeps_times) for file in files
+        }
         return cls(target or json.loads((folder / "set.json").read_text())["target"], tables)
 
     def prepare(self, seed: int) -> tuple[Fleet, dict[str, Holdout]]:
@@ -91,7 +101,7 @@ class Marked:
                 later = builder.read(table.write(folder / f"{name}.test.csv", TEST), spec.format)
                 new = table.write(folder / f"{name}.new.csv", FEW)
                 for holdouts, path in ((whole, folder / f"{name}.csv"), (few, new)):
-                    rows = builder.read(path, spec.format)
+                    rows = builder.read_examples(path, spec.format).dated
                     usable = rows_for_scales(rows, schema, is_supervised=True)
                     holdouts[name] = Holdout(schema, usable, later, "the marked rows")
         prepare_model(manifest)
