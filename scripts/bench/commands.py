@@ -140,6 +140,7 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     },
     "privacy": {
         "privacy": "privacy.differential_privacy:main",
+        "private-fleets": "privacy.private_fleets:main",
         "private-series": "privacy.private_series:main",
     },
     "rehearsal": {"rehearsal": "rehearsal.absence:main"},

@@ -29,7 +29,8 @@ COURSE_VERSION: Final = 2
 # Largest length of a row's gradient. It is slightly below 1, so that one row changes the sum by at
 # most 1 although float32 sums are rounded: 64 gradients of length 1 have an error below 2^-12.
 LENGTH_MAX: Final = 1 - 2.0**-10
-ROW_LENGTH_MAX: Final = 1.0
+# The gradients of a day's rows partly cancel. So their mean is clipped to this length, and then
+# scaled up to what a row may add.
 UNIT_LENGTH: Final = 0.3
 
 # Learning rate for values, as a share of that for classes. Larger steps overshoot, because errors
@@ -63,7 +64,7 @@ def add_unit_gradients(rows: ModelRows, units: Units, parameters: Vector) -> tup
     losses = 0.0
     for places in units.members:
         data = rows.features[places], rows.targets[places]
-        gradient, loss = add_clipped(rows.spec, parameters, data, ROW_LENGTH_MAX)
+        gradient, loss = add_clipped(rows.spec, parameters, data, LENGTH_MAX)
         mean = gradient / len(places)
         total += mean * LENGTH_MAX / max(float(np.linalg.norm(mean)), UNIT_LENGTH)
         losses += loss * len(places)

@@ -10,6 +10,7 @@ from gossipfl.cluster.batch_rehearsal import rehearse_batch
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch, share_of_sums
+from gossipfl.cluster.privacy.batches.days import DAYS_MIN
 from gossipfl.cluster.privacy.course import MEMBERS_MIN, SALT_BYTES, plan_course
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.cluster.privacy.ledger import ALWAYS, Account, Book
@@ -25,8 +26,6 @@ from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.publishing import choose_published
 from gossipfl.protocol.gossip.summaries import CONTENT_MAX, ENTRIES_MAX
 from gossipfl.protocol.security.identity import KEY_BYTES, DeviceKey, pair_secret
-
-DAYS_MIN = 30
 
 
 def private_learners(members: Sequence[Member]) -> list[PrivateLearner]:

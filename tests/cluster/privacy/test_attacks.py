@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.terms import parse_privacy
+from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.common.options import read_options
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.lab.simulation.population import Rows, split_rows
@@ -20,6 +20,7 @@ from gossipfl.lab.spec import PRIVATE_ROUNDS, SimulationSpec
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.reading import read
 from scripts.bench.subjects.privacy.eavesdropping import attack, hearing, invert
+from scripts.bench.subjects.privacy.episodes import find_episode
 
 NODES, INPUTS, CLASSES = 8, 64, 4
 LIMIT = NormalDist().cdf(math.sqrt(parse_privacy("epsilon=3").budget / 2))
@@ -67,3 +68,8 @@ def test_an_attack_that_hears_no_message_fails():
 def test_the_benchmark_confirms_the_promises(part):
     command = sys.executable, "-m", "scripts.bench.commands", "privacy", "--only", part
     assert subprocess.run(command, check=False).returncode == 0
+
+
+def test_days_hide_half_an_hour_that_rows_give_away():
+    assert find_episode(Privacy(epsilon=3), 30, 2000) > 0.9
+    assert find_episode(Privacy(epsilon=3, per="day"), 30, 2000) < 0.05

@@ -63,6 +63,25 @@ def test_many_rows_outweigh_a_private_model_that_is_no_better(count, uses_shared
     assert fitting.fit_own(history, shared, private).uses_shared == uses_shared
 
 
+def test_a_private_model_teaches_an_unmet_bend_but_blurs_no_known_line():
+    private = attrs.evolve(TABLE, has_noised_summaries=True)
+
+    def error_beyond(law, taught_law):
+        every = values(3000, 0, law)
+        met = every.take(np.flatnonzero(every.features[:, 0] < -0.3)[:400])
+        unmet = every.take(np.flatnonzero(every.features[:, 0] > 0.7))
+        shared = learnt(values(3000, 1, taught_law))
+        elsewhere = Elsewhere(unmet.take(slice(200)))
+        own = fitting.fit_own(History(met), shared, private, elsewhere=elsewhere)
+        return judged(own, unmet).error
+
+    def bent(x):
+        return 3 * np.abs(x[:, 0])
+
+    assert error_beyond(bent, bent) < 2
+    assert error_beyond(lambda x: 3 * x[:, 0], lambda x: 3 * x[:, 0] - x[:, 0].clip(0)) < 0.2
+
+
 def test_a_lone_device_builds_on_a_released_model():
     rows = values(12, 1, straight)
     own = OwnTraining(lambda: (rows, None), Terms(recipe=TABLE))

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Exact, Flags, Floats
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.unmet.rare import find_rare
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -15,6 +15,8 @@ SKILL_SHARE: Final = 0.6
 EXPLAINED_SHARE: Final = 0.5
 # Rows with a smaller explained share are mostly noise, as those of an idle machine, and judge none.
 TELLING_SHARE: Final = 0.2
+# A private model can get this share of the squared changes wrong, also where it knows their law.
+COARSE_SHARE: Final = 0.15
 # It knows a class if the median drawn row looks more like that than this share of the own rows.
 APART_SHARE: Final = 0.75
 # Weights that differ by less than this share of the largest one differ only by rounding.
@@ -61,6 +63,16 @@ def knows_values(teacher: Term, sample: ModelRows, drawn: ModelRows) -> bool:
     left = 1 - EXPLAINED_SHARE
     knows_curve = errors.var(0).sum() <= left * changes.var(0).sum()
     return bool(knows_curve or np.square(errors - level).sum() <= left * np.square(changes).sum())
+
+
+def has_news(teacher: Term, own: Term, sample: ModelRows, probes: Floats) -> bool:
+    """Whether a private model of values departs from the own one by more than its imprecision.
+
+    Otherwise it confirms the own law at the probes f32[m, inputs], and could only blur it.
+    """
+    by_teacher = teacher.outputs(probes) - teacher.outputs(sample.features).mean(0)
+    by_own = own.outputs(probes) - own.outputs(sample.features).mean(0)
+    return bool(np.square(by_teacher - by_own).sum() > COARSE_SHARE * np.square(by_teacher).sum())
 
 
 def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rare: Flags) -> Flags:

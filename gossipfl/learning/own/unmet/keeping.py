@@ -15,8 +15,8 @@ from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.classes import keep_classes
-from gossipfl.learning.own.unmet.credible import find_known, knows_values
-from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, quantiles_of
+from gossipfl.learning.own.unmet.credible import find_known, has_news, knows_values
+from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, draw_ranges, quantiles_of
 from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -80,6 +80,11 @@ def keep_unmet(
         # They show where others have rows, but their values are too coarse.
         probes = _some(drawn).features if drawn else probes
         drawn = None
+        if table is not None:  # noise hides the rarer ranges
+            ranges = draw_ranges(sample.features, table, quantiles_of(table))
+            probes = np.concatenate([probes, ranges])
+        if shared is not None and not has_news(shared, own, sample, probes):
+            probes = probes[:0]
     elif table is not None and elsewhere.has_gaps:
         probes = draw_probes(sample.features, table, quantiles_of(table))
     can_bend = not is_linear(sample.spec)

@@ -37,7 +37,7 @@ def draw_probes(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
     """f32[m, inputs]: ranges and combinations that the rows f32[n, inputs] lack."""
     combinations = table.transform(draw_combinations(quantiles)[: 2 * KEPT])
     unmet = combinations[are_apart(combinations, own)]
-    return np.concatenate([_draw_ranges(own, table, quantiles), unmet[:KEPT]])
+    return np.concatenate([draw_ranges(own, table, quantiles), unmet[:KEPT]])
 
 
 def draw_between(own: Floats, table: Pieces) -> Floats:
@@ -55,7 +55,7 @@ def are_apart(drawn: Floats, own: Floats) -> Flags:
     return np.asarray(distances > APART**2 * usual)
 
 
-def _draw_ranges(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
+def draw_ranges(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
     """f32[m, inputs]: own rows f32[n, inputs], each with one reading moved out of its range.
 
     The other readings follow as they do in the own rows, so that the result could be a real row.

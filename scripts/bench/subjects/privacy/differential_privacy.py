@@ -17,7 +17,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.accountant import best_attack, epsilon_of
 from gossipfl.cluster.privacy.course import plan_course
 from gossipfl.cluster.privacy.partners import covariance
-from gossipfl.cluster.privacy.terms import parse_privacy
+from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.common.options import read_options
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.preprocessing.arrays import Arrays
@@ -47,6 +47,7 @@ from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.figures import Figures, measure_parts, progress, small
 from scripts.bench.subjects.privacy.batches import attack_batches
 from scripts.bench.subjects.privacy.eavesdropping import attack, invert
+from scripts.bench.subjects.privacy.episodes import find_episode
 
 NODES = 16
 SEEDS = 3
@@ -282,6 +283,16 @@ def clipped_over_plain(spec: Sequential, repeats: int) -> float:
     return best[clipped] / best[plain]
 
 
+def episodes(figures: Figures, quick: bool) -> None:
+    """Looks for half an hour of a class. Rows as the unit are the control."""
+    draws = small(300 if quick else 2000, 3)
+    days = Privacy(epsilon=3, per="day")
+    of_rows = find_episode(Privacy(epsilon=3), 30, draws)
+    figures.add("half-hour-found-rows", 100 * of_rows, "%", ">=", 90, runs=draws)
+    of_days = find_episode(days, 30, draws)
+    figures.add("half-hour-found-days", 100 * of_days, "%", "<=", 5, runs=draws)
+
+
 def accountant(figures: Figures, quick: bool) -> None:
     """Compares epsilon with published values."""
     worst = max(
@@ -300,6 +311,7 @@ def main() -> None:
             "traffic": traffic,
             "attacks": attacks,
             "batches": batches,
+            "episodes": episodes,
             "reconstruction": reconstruction,
             "gradients": gradients,
             "accountant": accountant,
