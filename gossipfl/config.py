@@ -120,7 +120,10 @@ class NodeConfig(Sensitivity, FormatFields):
         (), "Units in a hidden layer of a new cluster's model. Repeatable, first layer first."
     )
     privacy: str | None = setting(
-        None, "Differential privacy of a new cluster, such as epsilon=3.", metavar="TERMS"
+        None,
+        "Differential privacy of a new cluster: epsilon=3 protects each row, and "
+        "epsilon=3,per=day all rows of a day together.",
+        metavar="TERMS",
     )
     secure_aggregation: bool = setting(
         False,
@@ -211,9 +214,9 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     require: tuple[str, ...] = setting(
         (),
-        "Protection without which the node refuses a cluster: secure-aggregation, or privacy for "
-        "differential privacy with any epsilon; repeatable.",
-        deep_iterable(in_(("secure-aggregation", "privacy"))),
+        "Protection without which the node refuses a cluster: secure-aggregation, privacy for "
+        "differential privacy with any epsilon, or privacy-per-day for per=day; repeatable.",
+        deep_iterable(in_(("secure-aggregation", "privacy", "privacy-per-day"))),
     )
     allow_downgrade: bool = setting(
         False,

@@ -29,7 +29,7 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import CONTINUAL, Draft, Step
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import parse_privacy
-from gossipfl.cluster.protection import MEASURES
+from gossipfl.cluster.protection import GUARDED, MEASURES
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
 from gossipfl.config import FORMAT_KEYS
@@ -223,7 +223,7 @@ def create(
 def _is_continual(cluster: ClusterSpec) -> bool:
     """With shared noise, scripts start a training run later, which needs the whole budget."""
     if cluster.privacy:
-        return parse_privacy(cluster.privacy).alone
+        return not parse_privacy(cluster.privacy).shares_noise
     return cluster.secure_aggregation
 
 
@@ -314,10 +314,12 @@ def _describe_losses(old: Agreement, new: Agreement) -> Iterator[str]:
             f"{old.cluster} has {MEASURES[name]}, and {new.cluster} has not. To keep it, run "
             f"`gossipfl cluster remove {new.cluster}`, and create it again with --{name}."
         )
-    if old.has_groups and not new.has_groups:
+    if GUARDED & (old.protection.promises - new.protection.promises):
         yield "devices refuse these join files, unless their owners add --allow-downgrade."
     before = old.protection.privacy
     now = new.protection.privacy
+    if now and before.has_days and not now.has_days:
+        yield f"{old.cluster} protects whole days, and {new.cluster} only rows: add ,per=day."
     if before and now and now.epsilon > before.epsilon:
         yield f"epsilon {now.epsilon:g} protects less than {before.epsilon:g} in {old.cluster}."
 

@@ -38,6 +38,8 @@ ID_BYTES: Final = 16
 SEED_MAX: Final = 2**32 - 1
 # Of an entry in a sparse payload: its position, and one or two bits.
 ENTRY_BYTES: Final = 1.1
+# Releases up to 0.9 name only an unknown key of the top level when they ask for an update.
+DAYS_MARK: Final = "privacy per day"
 _NAME: Final = re.compile(r"[0-9A-Za-z][0-9A-Za-z._-]{0,62}")
 
 Check = Any  # attrs types a validator as a callable of Any
@@ -185,8 +187,7 @@ class Agreement(ABC):
     @property
     def has_courses(self) -> bool:
         """Whether nodes share noise in courses. Without batches, they train only in these."""
-        privacy = self.protection.privacy
-        return bool(privacy) and not (privacy.alone or privacy.has_days)
+        return self.protection.privacy.shares_noise
 
     @property
     def first_releases(self) -> dict[int, str]:
@@ -239,7 +240,10 @@ class Agreement(ABC):
         """The bytes that the authority signs. Equal agreements have equal bytes, and so equal
         ids.
         """
-        body = bytes(msgpack.packb(self._signed_fields()))
+        fields = self._signed_fields()
+        if self.protection.privacy.has_days:
+            fields[DAYS_MARK] = True
+        body = bytes(msgpack.packb(fields))
         if len(body) > BODY_MAX:
             raise ConfigError(
                 f"the names of columns, classes and arrays take {len(body)} bytes, at most "

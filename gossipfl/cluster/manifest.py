@@ -10,7 +10,7 @@ import numpy as np
 from attrs import field
 from numpy.typing import NDArray
 
-from gossipfl.cluster.agreement import WRITER, Agreement, check_share, one_of
+from gossipfl.cluster.agreement import DAYS_MARK, WRITER, Agreement, check_share, one_of
 from gossipfl.cluster.arrays import ArraySpec
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.foreign import ForeignManifest
@@ -207,6 +207,11 @@ class Manifest(Agreement):
         mean, inverse_deviation = map(unpack_floats, self.start.beside)
         return Scale(mean=mean, inverse_deviation=inverse_deviation)
 
+    @property
+    def can_have_days(self) -> bool:
+        """Whether each example is one row of a table, and so lies within one day."""
+        return self.schema.windowing.length == 1 and self.schema.has_readings_as_inputs
+
     def _check_private(self) -> None:
         """Raises ConflictError for a part that would break privacy; see tasks/conflicts.py."""
         model = self.model()
@@ -230,6 +235,13 @@ class Manifest(Agreement):
                 raise ConflictError("privacy", "unclipped layer", name)
         for feature in filter(unsafe.get, unsafe):
             raise ConflictError("privacy", feature)
+        if self.privacy.has_days:
+            if not self.can_have_days:
+                raise ConflictError("days", "other examples")
+            if self.trust == "open":
+                raise ConflictError("days", "trust=open")
+            if not self.continual:
+                raise ConflictError("days", "training run")
 
     def _check_grouped(self) -> None:
         """Raises ConflictError for a part that does not work with secure aggregation."""
@@ -480,4 +492,4 @@ def decode_manifest(body: bytes) -> Agreement:
 def _unknown(plain: Any, *kinds: Any) -> list[str]:
     """The names in a map that are no fields of these classes."""
     known = {each.name for kind in kinds for each in attrs.fields(kind)}
-    return sorted(key for key in plain.keys() - known if isinstance(key, str))
+    return sorted(key for key in plain.keys() - known - {DAYS_MARK} if isinstance(key, str))

@@ -17,6 +17,11 @@ from gossipfl.common.records import frozen
 PRIVACY = "privacy"
 SECURE_AGGREGATION = "secure-aggregation"
 MEASURES: Final = {PRIVACY: "differential privacy", SECURE_AGGREGATION: "secure aggregation"}
+# What --require can demand, and what a device remembers of its cluster.
+PER_DAY = "privacy-per-day"
+PROMISES: Final = {**MEASURES, PER_DAY: "differential privacy per day"}
+# A move into a cluster without these needs the owner's consent.
+GUARDED: Final = frozenset({SECURE_AGGREGATION, PER_DAY})
 
 Form = Literal["plain", "summed", "noised", "never"]
 Item = Literal[
@@ -72,6 +77,12 @@ RULES: Final[Mapping[str, Mapping[Item, Rule]]] = {
         "verdicts": ("noised", "each device signs its own verdict, so no sum can hide it"),
     },
 }
+# With per=day, these replace the rules of PRIVACY.
+DAY_RULES: Final[Mapping[Item, Rule]] = {
+    "updates": ("noised", "each step clips the gradient of every day, and adds noise"),
+    "summaries": ("noised", "each batch of days pays for the noise of its counts and sums"),
+    "verdicts": ("never", "a verdict would count rows, and not days"),
+}
 _UNLISTED: Final[Rule] = "never", "no rule allows it"
 _UNAGREED: Final = "the protection is older than its summaries, and was not repeated since"
 
@@ -109,15 +120,22 @@ class Protection:
     @property
     def features(self) -> set[str]:
         """The same, as the table of conflicts names them."""
-        return {each.replace("-", "_") for each in self.measures}
+        features = {each.replace("-", "_") for each in self.measures}
+        return features | {"days"} if self.privacy.has_days else features
+
+    @property
+    def promises(self) -> frozenset[str]:
+        """The keys of `PROMISES` that apply."""
+        return self.measures | {PER_DAY} if self.privacy.has_days else self.measures
 
     def lost_in(self, other: "Protection") -> str:
         """How the other one protects rows less, such as "no secure aggregation", or ""."""
         if lost := self.measures - other.measures:
             return "no " + " and no ".join(MEASURES[name] for name in sorted(lost))
         has_more_budget = other.privacy.epsilon > self.privacy.epsilon
-        trusts_more = self.privacy.alone and not other.privacy.alone
-        if self.privacy and (has_more_budget or trusts_more):
+        trusts_more = other.privacy.shares_noise and not self.privacy.shares_noise
+        has_smaller_unit = self.privacy.has_days and not other.privacy.has_days
+        if self.privacy and (has_more_budget or trusts_more or has_smaller_unit):
             return f"differential privacy of {other.privacy.text} instead of {self.privacy.text}"
         return ""
 
@@ -131,7 +149,10 @@ class Protection:
             return {"plain": _RELEASED}
         found: dict[Form, str] = {}
         for measure in sorted(self.measures):
-            found.setdefault(*RULES[measure].get(item, _UNLISTED))
+            rule = RULES[measure].get(item, _UNLISTED)
+            if measure == PRIVACY and self.privacy.has_days:
+                rule = DAY_RULES.get(item, rule)
+            found.setdefault(*rule)
         if "never" in found:
             return {"never": found["never"]}
         if item == "summaries" and found and not self.is_continual:

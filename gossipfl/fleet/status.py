@@ -220,6 +220,7 @@ class BatchStatus:
     """The training rows of a task that learns each batch of new rows.
 
     used_rows: those whose budget is spent.  learning_rows: those of the present steps.
+    per: with "day", the numbers are public counts of days.  missing_days: until the next batch.
     until: what the waiting rows wait for, as words that follow "until".
     skipped_rows: those that count as used only because their log has changed since the last batch.
     blank_rows: those of all these that teach nothing, such as repeated lessons.
@@ -232,11 +233,14 @@ class BatchStatus:
     until: str
     skipped_rows: int = 0
     blank_rows: int = 0
+    per: str = "row"
+    missing_days: int | None = None
 
     def describe(self) -> str:
         learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
         waiting = f"{self.waiting_rows:,} new ones" if self.waiting_rows else "new ones"
-        text = f"{self.used_rows:,} rows are used up{learning}; {waiting} wait until {self.until}"
+        used = f"{self.used_rows:,} {self.per}s are used up"
+        text = f"{used}{learning}; {waiting} wait until {self.until}"
         if self.blank_rows:
             text += (
                 f"; {self.blank_rows:,} count as blank, because they repeat others and have no "
@@ -271,7 +275,8 @@ class PrivacyStatus:
         """A clause such as "epsilon 6 of 8 spent on each row"."""
         machines = f" of its {self.machines} machines" if self.machines > 1 else ""
         tasks = f", by all {self.tasks} tasks together" if self.tasks > 1 else ""
-        spent = f"epsilon {self.epsilon:.2g} of {self.promised_epsilon:g} spent on each row"
+        unit = self.batches[0].per if self.batches else "row"
+        spent = f"epsilon {self.epsilon:.2g} of {self.promised_epsilon:g} spent on each {unit}"
         return spent + machines + tasks
 
 

@@ -78,7 +78,10 @@ def open_job(
     records = None
     if agreement.privacy:
         records = PrivacyRecords(open_ledger(home), open_used_rows(home))
-        if folder is None:  # further jobs make no reports
+        if agreement.privacy.has_days:
+            for source in sources.values():
+                source.has_days = True
+        elif folder is None:  # further jobs make no reports
             _keep_rows_apart(config, records.book, agreement.privacy)
     needs_rows = bool(agreement.private) or agreement.trust == "open"
     is_live = any(each.is_live or not each.has_rows_in_files for each in sources.values())

@@ -138,10 +138,12 @@ class RunningJob:
         if self.training.private is None or not self.context.agreement.has_batches:
             return None
         from gossipfl.jobs.private.batches import RowBatches
+        from gossipfl.jobs.private.day_batches import DayBatches
         from gossipfl.jobs.private.summaries import NoisedSummaries
 
         summaries = self.rehearsing if isinstance(self.rehearsing, NoisedSummaries) else None
-        return RowBatches(self.context, peers, model=self.model, summaries=summaries)
+        kind = DayBatches if self.context.agreement.protection.privacy.has_days else RowBatches
+        return kind(self.context, peers, model=self.model, summaries=summaries)
 
     def late_results_of(self, machine: str) -> "LateResults | None":
         """None if the job has no machine with this name, or its model takes no results."""

@@ -69,8 +69,10 @@ class VitalsReport:
     async def read_public(self, machine: Machine | None = None) -> Vitals:
         """What `read` returns, as other members may see it."""
         vitals = await self.read(machine)
-        is_shown = self._context.agreement.protection.is_plain("scores")
-        return vitals if is_shown else vitals.without_rows()
+        protection = self._context.agreement.protection
+        if protection.privacy.has_days and self._context.progress.state in ("waiting", "following"):
+            vitals = evolve(vitals, activity=Activity.TRAINING)  # or its first rows would show
+        return vitals if protection.is_plain("scores") else vitals.without_rows()
 
     async def read_for_viewers(self) -> Vitals:
         """With the first task's predictions. Those of several machines are only in reports."""

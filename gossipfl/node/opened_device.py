@@ -185,7 +185,7 @@ class OpenedDevice:
             self._prepare(self._admission(), self.home.revocations, self._open_first)
         else:
             with suppress(Untrusted):  # of another version
-                former = current_agreement(self.home, self._admission()).protection.measures
+                former = current_agreement(self.home, self._admission()).protection.promises
             self._join(joining)
         if self.has_cluster and has_consent(self.config, self.home, self.definitions.terms):
             record_decision(self.home, DOWNGRADE, self.definitions.terms)

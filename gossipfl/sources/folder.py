@@ -10,6 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final
 
+import numpy as np
 from attrs import Factory, evolve
 
 from gossipfl.common.paths import natural_order
@@ -22,6 +23,7 @@ from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.endings import is_npz, is_text
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.npz_source import read_npz, with_order_note
+from gossipfl.data.sampling.days import NEEDS_TIMES
 from gossipfl.data.sampling.origin import Arrival, arrival_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.store.report import FileReport
@@ -141,6 +143,7 @@ class Folder:
         self.runs = Runs(schema)
         task = task_of(schema)
         self.schema = schema
+        self.has_days = False  # with privacy per day, which needs dates
         self._is_supervised = task.is_supervised
         self._builder = task.builder.keeping_blanks()
         self._files: dict[str, _File] = {}
@@ -298,6 +301,8 @@ class Folder:
         try:
             read_file = self._read_text if is_text(Path(name)) else self._read_whole
             arrival = read_file(name, file)
+            if self.has_days and arrival is not None and not np.isfinite(arrival.spans).any():
+                raise DataError(NEEDS_TIMES.format(source=self.path / name))
         except DataError as error:
             if self._take_results(name):
                 file.failing = False

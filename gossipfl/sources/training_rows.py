@@ -365,6 +365,7 @@ def read_rows(
         seed,
         split.load(),
         blind=privacy is not None,
+        has_days=source.has_days,
         is_supervised=task_of(schema).is_supervised,
         has_former_split=has_former_split,
     )
@@ -523,9 +524,10 @@ def _read_rotated(
     """The examples of a log's newest rotated files, while there is room. The oldest come first."""
     found: list[Arrival] = []
     room = rows.readings.rows_max - rows.readings.seen - len(present or ())
+    has_days = rows.readings.days is not None  # no day may displace another one
     later = present
     for path in paths:
-        if room <= 0 or rows.folder is None:
+        if (room <= 0 and not has_days) or rows.folder is None:
             break
         try:
             arrival = rows.folder.read_rotated(path)

@@ -112,7 +112,7 @@ class Course:
 
     def check(self, terms: Privacy) -> None:
         """Raises Untrusted if the course would break the promise of the cluster's manifest."""
-        if not terms or terms.alone:
+        if not terms.shares_noise:
             raise Untrusted("this cluster does not use differential privacy with shared noise")
         if self.steps * self.cost > terms.budget * (1 + TOLERANCE):
             raise Untrusted(f"the training run would spend more than epsilon {terms.epsilon:g}")

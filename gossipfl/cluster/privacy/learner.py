@@ -108,7 +108,7 @@ class PrivateLearner:
         """Raises DataError."""
         self.budget: Budget | None = None
         self.is_paused = False
-        self.public_count: int | None = None
+        self.public_count: int | None = 1 if terms.has_days else None
         self._spec = spec
         self._terms = terms
         self._pace = VALUE_RATE if spec.loss in VALUE_LOSSES else 1.0
@@ -192,7 +192,9 @@ class PrivateLearner:
     @property
     def rows(self) -> int:
         """The public number of the units that the steps use."""
-        return len(self._rows) if self._units is None else self._units.count
+        if self._units is not None:
+            return self._units.count
+        return 0 if self._terms.has_days else len(self._rows)
 
     @property
     def steps_left(self) -> Steps:

@@ -34,6 +34,8 @@ BLANK: Final = "blank-"
 HEADING: Final = "gossipfl privacy ledger 1"
 # Begins the reader of a task that is from a definition.
 DEFINED: Final = "+"
+# Begins the reader of each line whose unit is the day.
+OF_DAYS: Final = "days-"
 LINES_MAX: Final = 100_000
 LEDGER_MAX: Final = 160 * LINES_MAX  # bytes
 # Rounding of the sum over all lines may exceed the budget by this share.

@@ -91,6 +91,16 @@ class LessonHistory:
         is_repeated = self.find_originals() < np.arange(len(self.arrivals))
         return np.isin(moments_of_rows(rows), self.arrivals[is_repeated])
 
+    def find_copies(self) -> Exact:
+        """The arrivals of the lessons that repeat fine readings, while one of both has no time.
+
+        Privacy per day takes only these. A doubt would let one day change many others.
+        """
+        readings, _, times, is_fine = self.marks.T
+        of_untimed = _first_equal(readings, among=times == 0)
+        equal = np.where(times > 0, of_untimed, _first_equal(readings))
+        return self.arrivals[(is_fine > 0) & (equal < np.arange(len(equal)))]
+
     def most_spent(self, entries: Sequence[Entry], read: Dataset) -> float:
         """The largest mu squared of a lesson, if these lines have read its repetitions too.
 

@@ -59,6 +59,11 @@ class Privacy:
         return self.per == DAY
 
     @property
+    def shares_noise(self) -> bool:
+        """Whether the operator can start training runs."""
+        return bool(self) and not (self.alone or self.has_days)
+
+    @property
     def text(self) -> str:
         """What `parse_privacy` reads, or "" without a promise."""
         parts = [f"epsilon={self.epsilon:g}"]
@@ -87,8 +92,7 @@ class Privacy:
     def describe(self) -> str:
         """One line about what the promise means."""
         found = 100 * best_attack(mu_of(self.epsilon), FALSE_ALARMS)
-        is_trusting = not (self.alone or self.has_days)
-        trust = "; most devices must not help an attacker" if is_trusting else ""
+        trust = "; most devices must not help an attacker" if self.shares_noise else ""
         return (
             f"epsilon {self.epsilon:g}: of 100 {self.per}s that a device has, others can find at "
             f"most {found:.0f}, if 1 of 100 suspicions may be wrong{trust}"

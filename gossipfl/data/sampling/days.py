@@ -13,7 +13,7 @@ from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.sampling.origin import DATED_FROM_S
-from gossipfl.data.sampling.stamps import example_keys, moments_of_rows
+from gossipfl.data.sampling.stamps import example_keys, files_of, moments_of_rows
 
 # Only the mean of a day is used, and its noise is far larger than the error of this sample.
 DAY_ROWS_MAX: Final = 128
@@ -62,7 +62,7 @@ class DaySamples:
             _, by_key = np.unique(example_keys(joined), return_index=True)
             self._days[day] = joined.take(by_key[:DAY_ROWS_MAX])
 
-    def remove(self, find: Callable[[Dataset], Flags]) -> None:
+    def _remove(self, find: Callable[[Dataset], Flags]) -> None:
         """find: marks the rows to remove among those of one day."""
         for day, rows in list(self._days.items()):
             is_gone = find(rows)
@@ -71,8 +71,16 @@ class DaySamples:
             elif is_gone.any():
                 self._days[day] = rows.take(np.flatnonzero(~is_gone))
 
+    def remove_file(self, file: float, since_s: float) -> None:
+        """Remove what a rewritten file had from this moment on. Earlier rows were rotated."""
+        self._remove(lambda rows: (files_of(rows) == file) & (moments_of_rows(rows) >= since_s))
+
     def remove_moments(self, moments: Exact) -> None:
-        self.remove(lambda rows: np.isin(moments_of_rows(rows), moments))
+        self._remove(lambda rows: np.isin(moments_of_rows(rows), moments))
+
+    def rename(self, former: float, file: float) -> None:
+        for files in map(files_of, self._days.values()):
+            files[files == former] = file
 
     def close_before(self, first: int) -> None:
         """Drop the earlier days, and take no further rows of them."""

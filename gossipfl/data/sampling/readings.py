@@ -14,6 +14,7 @@ from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.known_rows import KnownRows
 from gossipfl.data.preprocessing.blanks import are_blank, without_blanks
+from gossipfl.data.sampling.days import DaySamples
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.reservoir import Reservoir
 from gossipfl.data.sampling.split import Correction, Splitter
@@ -48,6 +49,7 @@ class Readings:
 
     unlabelled: a sample of the rows that have no target yet. If they arrive again with one, they
         count as new.
+    days: for privacy per day, or None. It has rows of both sides, since other days move the split.
     unused: number of windows that overlap validation rows, and so serve neither side.
     removed: number of kept rows that were later corrected or deleted in their file.
     removed_span: the first and the last moment of those of the latest such change.
@@ -63,6 +65,7 @@ class Readings:
         blind: bool = False,
         is_supervised: bool = False,
         has_former_split: bool = False,
+        has_days: bool = False,
     ) -> None:
         """validation: share of the validation rows.  rows_max: limit of the training rows. seed:
         random seed of this node.  known: rows of earlier runs.  blind: see `Splitter`; the
@@ -79,6 +82,7 @@ class Readings:
         self._newest: Dataset | None = None  # validation rows
         self.validation = validation
         self.rows_max = rows_max
+        self.days = DaySamples() if has_days else None
         self.unused = 0
         self.removed = 0
         self.removed_span = math.inf, -math.inf
@@ -151,6 +155,8 @@ class Readings:
         """Remember the rows of a file under its new name."""
         self._splitter.rename(former, name)
         self._restamp(file_number(former), file_number(name))
+        if self.days is not None:
+            self.days.rename(file_number(former), file_number(name))
 
     def take_unanswered(self) -> tuple[Dataset | None, int]:
         """The labelled rows that are new to the node's models since the last call, and their
@@ -206,6 +212,9 @@ class Readings:
             file = ROTATED if is_rotated else file_number(name)
             rows = attrs.evolve(rows, stamps=self._stamps(arrival, file, zone))
             correction = self._correct(arrival, rows, name)
+            if self.days is not None and arrival.rewrite is not None:
+                self.days.remove_file(file, float(moments_of_rows(rows).min()))
+            self._add_to_days(arrival, rows, without=self._relabelled)
         return self._add_labelled(arrival, rows, name, correction, newest_share)
 
     def relabel(
@@ -220,6 +229,8 @@ class Readings:
 
         arrival: the rows with late results that take their place.
         """
+        if self.days is not None:
+            self.days.remove_moments(moments)
         if arrival is None:
             self._mark_relabelled(moments, moments[:0])
             self._remove(moments)
@@ -231,6 +242,7 @@ class Readings:
         was_blank = np.zeros(len(own), np.bool_)
         for part in self._parts() if self._has_blanks else ():
             was_blank |= np.isin(own, moments_of_rows(part)[are_blank(part)])
+        self._add_to_days(arrival, rows)
         trained, held = self._remove(np.union1d(changed, np.setdiff1d(moments, own)))
         was_held = np.isin(own, held)
         was_known = was_held | np.isin(own, trained)
@@ -246,6 +258,7 @@ class Readings:
     ) -> Dataset | None:
         """Like `relabel`, for rows whose times no other row has. It looks at no earlier row."""
         rows = self._stamp_results(arrival, zone)
+        self._add_to_days(arrival, rows)
         origin = arrival.origin
         is_plain = self.places > 0 and not is_start and not are_blank(rows)[0]
         if origin and len(origin.lines) == 1 and is_plain:
@@ -264,6 +277,17 @@ class Readings:
             self._train.add(row)
         if self._is_supervised and not is_known:
             self._unanswered.add(row)
+
+    def _add_to_days(self, arrival: Arrival, rows: Dataset, without: Exact | None = None) -> None:
+        origin = arrival.origin
+        if self.days is None or origin is None:
+            return
+        counts = origin.fresh[origin.ends] | (arrival.rewrite is not None)
+        counts &= ~are_blank(rows)
+        if without is not None:
+            counts &= ~np.isin(moments_of_rows(rows), without)
+        if counts.any():
+            self.days.add(rows.take(np.flatnonzero(counts)))
 
     def _hold_back(self, rows: Dataset) -> None:
         self._held_back.add(rows)

@@ -54,6 +54,7 @@ class Flow:
     need: Need | None = None
 
 
+_DAY_COUNT: Final = "The number of learnt days: by the calendar, or a noised count of a history"
 _WATCHERS: Final = "members that watch"
 _DEFINERS: Final = "viewers, and all members if a definition takes them"
 _MODELS: Final = "Request Reply Resync GroupJoin GroupBegin GroupShare GroupSum"
@@ -203,7 +204,9 @@ def list_outflow(
         elif flow.need and not known.get(flow.need):
             leaves = flow.need not in known
             form = f"{form}, only {flow.need}" if leaves else f"only {flow.need}"
-        found.append(Outflow(what=flow.what, to=to, leaves=leaves, form=form))
+        counts_days = flow.item == "row count" and protection.privacy.has_days
+        what = _DAY_COUNT if counts_days else flow.what
+        found.append(Outflow(what=what, to=to, leaves=leaves, form=form))
     return found
 
 

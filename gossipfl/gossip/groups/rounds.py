@@ -80,6 +80,7 @@ class GroupRounds(Rounds):
         self._rounds_before = 0
         self._has_started = False
         # Rows often arrive soon after a start, and an idle seat would leave them unused for long.
+        self._has_days = context.agreement.protection.privacy.has_days
         self._expects_rows_until_s = trio.current_time() + self._round.patience_s
 
     async def run(self) -> None:
@@ -302,7 +303,7 @@ class GroupRounds(Rounds):
 
     @property
     def _lacks_labels(self) -> bool:
-        if self._boards is not None:
+        if self._boards is not None or self._has_days:  # a day without rows looks like any other
             return False
         lacks_statistics = self.group.terms.inputs > 0 and not has_enough(self._inputs.summed)
         return lacks_statistics or not has_enough(len(self._inputs.train or ()))

@@ -99,7 +99,7 @@ class Batches(ABC):
 
     def _count_members(self) -> None:
         members = self._peers.others() + 1
-        if members > self._joined[0] or self._awaits_devices:
+        if members > self._joined[0] or (self._manifest.has_courses and self._awaits_devices):
             self._joined = max(members, self._joined[0]), self._replica.rounds
             self._context.journal.put(Kept(JOINED, self._joined, can_wait=True))
 
@@ -125,9 +125,12 @@ class Batches(ABC):
         members, since = self._joined
         if members == 1:
             return "a second device has joined"
-        if self._awaits_devices:
+        may_make_run = self._manifest.has_courses
+        if may_make_run and self._awaits_devices:
             return "the invited devices have joined, in case they make a training run"
-        last = since + (JOINING_ROUNDS if members < MEMBERS_MIN else COURSE_ROUNDS)
+        last = since + (
+            COURSE_ROUNDS if may_make_run and members >= MEMBERS_MIN else JOINING_ROUNDS
+        )
         rounds_left = last - self._replica.rounds
         if rounds_left <= 0:
             return ""

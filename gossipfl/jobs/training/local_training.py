@@ -79,12 +79,15 @@ def _make_trainer(manifest: Manifest, inputs: TrainingData, seed: int, newest: i
 def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData) -> PrivateLearner:
     # Only private clusters need it.
     from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
+    from gossipfl.jobs.private.close_rows import CloseRowsNote
 
     if context.privacy is None:
         raise LocalProtocolError("a private cluster trains only with a ledger")
     terms = manifest.privacy.shared_by(len(context.manifests))
     learner = PrivateLearner(manifest.model(), inputs.train, inputs.held_back, terms)
     inputs.replace_rows = learner.replace_rows
+    if not terms.has_days and manifest == context.manifests[0]:
+        inputs.check_rows = CloseRowsNote(context, inputs).check
     if manifest.has_batches or not terms.alone:  # the first batch or course starts the training
         return learner
     # Release 0.4 let a definition bring privacy, and its steps began at once.

@@ -62,6 +62,7 @@ class TrainingData(Inputs):
         do not change meanwhile, and are not screened yet.
     wants_each_row: whether single rows of a growing file are worth reading at once. It gets
         whether none were read for as long as they would otherwise wait.
+    check_rows: `refresh` calls it once `train` has the new rows.
     after_refresh: `refresh` awaits it at its end.  refreshes: counts those that had news.
     scale: the one that `train` and `held_back` have.
     stored_scale: that of the stored models, before the rows of this start have moved it. Or None.
@@ -79,6 +80,7 @@ class TrainingData(Inputs):
         self.after_change: Callable[[str, Dataset | None, bool], Awaitable[None]] | None = None
         self.wants_each_row: Callable[[bool], bool] = lambda _: False
         self.after_refresh: Callable[[], Awaitable[None]] | None = None
+        self.check_rows: Callable[[], None] = lambda: None
         self.refreshes = 0
         self.save_error: str | None = None
         self.find_excluded: dict[str, Callable[[Dataset], NDArray[np.bool_]]] = {}
@@ -113,7 +115,7 @@ class TrainingData(Inputs):
         self._unscreened: dict[str, int | None] = {}
         self._has_other_rows = False  # since the statistics were made
         # A cluster with a file has its first model for ever, so that one can sum all rows.
-        sums_half = manifest.has_groups and context.begins_early
+        sums_half = manifest.has_groups and context.begins_early and not manifest.privacy.has_days
         self._half_for = _secret_of_half(context) if sums_half else None
         is_summed = manifest.has_groups and manifest.pools_statistics
         self._summed_inputs = manifest.groups if is_summed else 0
@@ -393,6 +395,7 @@ class TrainingData(Inputs):
     async def refresh(self) -> None:
         """Standardise again when there are new rows or the agreed statistics have changed."""
         await self._refresh_rows()
+        self.check_rows()
         if self.after_refresh is not None:
             await self.after_refresh()
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import KIND
-from gossipfl.cluster.protection import PRIVACY, SECURE_AGGREGATION
+from gossipfl.cluster.protection import PER_DAY, PRIVACY, SECURE_AGGREGATION
 from gossipfl.config import NodeConfig
 from gossipfl.node.joining.joining import default_name
 from gossipfl.protocol.invitations.text import PEER
@@ -60,7 +60,7 @@ def _options(config: NodeConfig, home: Home) -> dict[str, Any]:
     """The owner's task, and each protection that the owner expects of the cluster."""
     options = {**config.task_options, UNEQUAL: True}
     measures = expected_measures(config, home)
-    if config.privacy or PRIVACY in measures:
+    if config.privacy or measures & {PRIVACY, PER_DAY}:
         options["privacy"] = config.privacy or SOME_PRIVACY
     if config.secure_aggregation or SECURE_AGGREGATION in measures:
         options["secure_aggregation"] = True

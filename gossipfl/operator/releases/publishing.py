@@ -51,6 +51,7 @@ def release_model(operator: Operator, model: UsableModel, plan: Plan) -> bytes:
     plan.
     """
     manifest = _defined(operator)
+    check({"model release", *manifest.protection.features})
     if isinstance(manifest, Manifest) and not manifest.schema.classes:
         check({"regression release", *manifest.protection.features})
     if operator.manifests[1:] or operator.draft:
@@ -104,6 +105,7 @@ def release_course(
             "switch it on, run "
             f"`gossipfl cluster define --privacy epsilon=3{cluster_flag(operator.path)}`"
         )
+    check({"training run", *manifest.protection.features})
     if terms.alone:
         raise ConfigError(
             "each device of this cluster adds all its noise, and trains without this command"

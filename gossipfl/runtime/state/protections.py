@@ -16,7 +16,10 @@ import trio
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.cluster.protection import (
-    MEASURES,
+    GUARDED,
+    PER_DAY,
+    PRIVACY,
+    PROMISES,
     RELEASABLE,
     SECURE_AGGREGATION,
     Protection,
@@ -39,6 +42,11 @@ PROMISED: Final = "promised"
 NEW_CLUSTER: Final = ""
 FILE_MAX: Final = 1000
 DISCLOSED_MAX: Final = 2**22
+OPTIONS: Final = {
+    SECURE_AGGREGATION: "--secure-aggregation",
+    PRIVACY: "--privacy epsilon=8,alone",
+    PER_DAY: "--privacy epsilon=3,per=day",
+}
 
 
 class Disclosures:
@@ -118,29 +126,31 @@ def check_protections(
 ) -> None:
     """Raises ConfigError if the device must not run in this cluster."""
     for name in config.require:
-        if name in agreement.protection.measures:
+        if name in agreement.protection.promises:
             continue
-        option = f"--{name}" if name == SECURE_AGGREGATION else f"--{name} epsilon=8,alone"
+        option = OPTIONS[name]
         if terms == NEW_CLUSTER:
             raise ConfigError(
-                f"--require demands {MEASURES[name]}, and this device makes a new cluster: add "
+                f"--require demands {PROMISES[name]}, and this device makes a new cluster: add "
                 f"{option}"
             )
         raise ConfigError(
-            f"cluster {agreement.cluster} is without {MEASURES[name]}, which --require "
+            f"cluster {agreement.cluster} is without {PROMISES[name]}, which --require "
             f"demands: ask the operator for `gossipfl cluster define {option}`"
         )
     if not has_consent(config, home, terms) and (lost := _needs_consent(home, agreement)):
+        risk = "would get its own updates and statistics"
+        if lost == PER_DAY:
+            risk = "could learn what happened on a day"
         raise ConfigError(
-            f"cluster {agreement.cluster} has no {MEASURES[lost]}, which this device had so far, "
-            "so members would get its own updates and statistics: to accept that, "
-            f"{how_to_consent(config)}"
+            f"cluster {agreement.cluster} has no {PROMISES[lost]}, which this device had so far, "
+            f"so members {risk}: to accept that, {how_to_consent(config)}"
         )
 
 
 def expected_measures(config: NodeConfig, home: Home) -> set[str]:
     """The protections that the owner demands, and those that the device has had last."""
-    return {*config.require, *(_stored(home) & MEASURES.keys())}
+    return {*config.require, *(_stored(home) & PROMISES.keys())}
 
 
 def note_consent(home: Home, agreement: Agreement) -> None:
@@ -161,11 +171,11 @@ def note_protections(
     former: those of the cluster that the device has just left.
     """
     stored = _stored(home)
-    present = agreement.protection.measures
-    for name in sorted((MEASURES.keys() & stored | former) - present):
+    present = agreement.protection.promises
+    for name in sorted((PROMISES.keys() & stored | former) - present):
         observer.emit(
             "cluster.downgraded",
-            problem=f"Cluster {agreement.cluster} is without {MEASURES[name]}, which "
+            problem=f"Cluster {agreement.cluster} is without {PROMISES[name]}, which "
             "protected this device's rows so far.",
             advice=f"If that is not intended, stop the node now. `--require {name}` refuses such "
             "clusters.",
@@ -185,8 +195,8 @@ def _needs_consent(home: Home, agreement: Agreement) -> str | None:
     """The name of a protection that the agreement lacks, unless the owner has accepted that."""
     stored = _stored(home)
     # Released versions let devices move out of differential privacy, so that only causes a warning.
-    guarded = MEASURES.keys() if LEFT in stored else {SECURE_AGGREGATION}
-    lost = (stored & guarded) - agreement.protection.measures
+    guarded = PROMISES.keys() if LEFT in stored else GUARDED
+    lost = (stored & guarded) - agreement.protection.promises
     return max(lost) if lost and agreement.id.hex() not in stored else None
 
 

@@ -11,13 +11,15 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.cluster.privacy.batches.budget import pay_for_batch
 from gossipfl.cluster.privacy.batches.new_rows import LEFT_SHARE_MIN
-from gossipfl.cluster.privacy.ledger import BATCH, Entry, Span
+from gossipfl.cluster.privacy.ledger import BATCH, OF_DAYS, Entry, Span
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Flags, Indices, distinct
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.known_rows import Keys
 from gossipfl.data.sampling.stamps import file_number
 
 # The size of a batch. Noise would hide fewer days.
@@ -33,8 +35,6 @@ CLEAR_COUNT: Final = 2.0
 # the first one.
 LAST_ZONE_S: Final = 12 * 3600
 FIRST_ZONE_S: Final = 14 * 3600
-# Begins the reader of each line whose unit is the day.
-OF_DAYS: Final = "days-"
 COUNT: Final = "count"
 
 
@@ -61,6 +61,16 @@ class OpenDays:
         return float(self.first * DAY_S), math.nextafter(self.end * DAY_S, 0)
 
 
+@frozen(eq=False)
+class DayBatch:
+    """line: its place in the ledger.  keys: of its rows.  form: stands for their columns."""
+
+    line: int
+    days: OpenDays
+    form: int
+    keys: Keys
+
+
 class NewDays:
     """The days of one task. Call its methods under the lock of the ledger. They raise StateError.
 
@@ -70,6 +80,7 @@ class NewDays:
     foreign: the number of these lines, and the first day after them.
     blank: the later days that had rows by then, because the clock was behind.
     count: `first`, `end` and `count` of the newest noised count.
+    batch, keys: the newest `DayBatch`.  used: the sum of the counts of all batches.
     """
 
     def __init__(
@@ -125,6 +136,30 @@ class NewDays:
         """Enter a mechanism that is no batch, such as the scales."""
         assert cost <= days.budget
         self._records.book.enter(course, cost, self.reader, days.span)
+
+    def enter(self, days: OpenDays, count: int, of_sums: float, form: int, keys: Keys) -> int:
+        """Like `pay_for_batch`. A crash in between leaves a paid batch without steps."""
+        line = pay_for_batch(self._records.book, days.budget, of_sums, self.reader, days.span)
+        batch = [line, days.first, days.end, count, form]
+        self._write(batch=batch, keys=keys.tolist(), used=[self.used + count])
+        return line
+
+    @property
+    def used(self) -> int:
+        return sum(self._read("used"))
+
+    def newest(self) -> DayBatch | None:
+        """The last batch of `enter`, unless a foreign line has followed it."""
+        if not (numbers := self._read("batch")):
+            return None
+        line, first, end, count, form = numbers
+        days = OpenDays(first, end, count, 0.0)
+        entries = self._records.book.account.entries[line:]
+        if not entries or (entries[0].reader, entries[0].span) != (self.reader, days.span):
+            return None
+        if not all(entry.reader.startswith(OF_DAYS) for entry in entries):
+            return None
+        return DayBatch(line, days, form, np.array(self._read("keys"), np.uint64))
 
     def most_spent(self, first: int = 0) -> float:
         """The largest mu squared of any day from this one on, without foreign lines."""
