@@ -38,7 +38,7 @@ class Homes(Drafted):
         begin = PrivateLearner.begin_batch
 
         def record(learner, budget, noise, train, units=None):
-            self.begun.append(sorted(units.of_rows - TODAY) if units else [])
+            self.begun.append(sorted((units.of_rows - TODAY).tolist()) if units else [])
             begin(learner, budget, noise, train, units)
 
         monkeypatch.setattr(PrivateLearner, "begin_batch", record)
@@ -50,7 +50,13 @@ class Homes(Drafted):
 
     def home(self, name, days, rows=2, **settings):
         self.write(name, days, rows)
-        return self.admit(name, data=str(self.folder / f"{name}.csv"), interval_s=0.2, **settings)
+        return self.admit(
+            name,
+            data=str(self.folder / f"{name}.csv"),
+            interval_s=0.2,
+            folder_interval_s=0.1,
+            **settings,
+        )
 
     def write(self, name, days, rows=2, start_s=0):
         path = self.folder / f"{name}.csv"
@@ -85,12 +91,13 @@ async def test_a_history_and_then_each_30_ended_days_are_learnt_once(homes, auto
         await until(lambda: homes.begun, within_s=10)
         homes.write("a", [-850, -5], start_s=60)
         await restart(homes, home)
+        await until(lambda: homes.begun[1:], within_s=10)
         await uses(home, 100)
         assert homes.begun == [twice(HISTORY)] * 2, "a resumed batch takes no late row"
         assert batches(home)["until"] == "30 more days have ended"
         homes.write("a", [7, 29, 30])
         homes.day = 29
-        await trio.sleep(60)
+        await until(lambda: home.found("data.arrived"), within_s=200)
         assert batches(home)["missing_days"] == 1
         homes.day = 30
         await uses(home, 130)
@@ -158,7 +165,7 @@ async def test_spent_rows_spend_their_days_and_the_way_back_needs_consent(
         await home.device.take_definition(homes.sign(1, DAYS))
         await until(lambda: batches(home).get("missing_days") == 32, within_s=60)
         homes.write("a", [0, 1, 2])
-        await trio.sleep(60)
+        await until(lambda: home.found("data.arrived"), within_s=200)
         homes.day = 32
         await until(lambda: homes.begun[1:], within_s=600)
         assert homes.begun[1:] == [[2, 2]]

@@ -80,12 +80,14 @@ class Arrival:
     whole: a random number of 64 bits for the recording that they are part of. All its examples are
         for training, or all for validation.
     rewrite: set if these are all examples of a file that was read before.
+    stated_times: f64[n], only for lessons with privacy per day. Their other times are arrivals.
     """
 
     dataset: Dataset
     origin: Origin | None = None
     whole: int | None = None
     rewrite: Rewrite | None = None
+    stated_times: Times | None = None
 
     def __len__(self) -> int:
         return len(self.dataset)
@@ -145,7 +147,10 @@ class Arrival:
         if not new.size:
             return None
         origin = attrs.evolve(self.origin, ends=self.origin.ends[new])
-        return attrs.evolve(self, dataset=self.dataset.take(new), origin=origin)
+        stated = None if self.stated_times is None else self.stated_times[new]
+        return attrs.evolve(
+            self, dataset=self.dataset.take(new), origin=origin, stated_times=stated
+        )
 
 
 def arrival_of(

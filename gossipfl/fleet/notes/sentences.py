@@ -65,6 +65,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         about=("former", "cluster"),
     ),
     "cluster.downgraded": Sentence("{problem}", "{advice}", about=("problem",)),
+    "privacy.close_rows": Sentence("{problem}", "{advice}"),
     "cluster.own": Sentence(
         "This device has a cluster of its own. Its keys are in {directory}.",
         "`gossipfl cluster backup` saves them. `gossipfl cluster invite` adds other devices.",

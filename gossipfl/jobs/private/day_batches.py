@@ -89,6 +89,8 @@ class DayBatches(Batches):
         if not self._has_looked:
             with self._records.book.lock:
                 self._days.note_foreign_lines(days_of_rows(rows), now_s)
+                if self._days.used:
+                    self._open = self._days.find_open(days_of_rows(rows), now_s)
             self._resume(rows)
             self._has_looked = True
         if may_begin and not self._is_learning:

@@ -125,6 +125,8 @@ class Joiner:
             arrival = None if examples is None else self._salted(examples)
             if self._schema.independent:
                 self._source.taught.note_marks(group)
+            if arrival is not None and self._source.has_days:
+                arrival = _with_stated_times(arrival, group)
             if not are_new:
                 joined.parts.append((np.array([lesson.since_s for lesson in group]), arrival))
             elif arrival is not None:
@@ -282,3 +284,9 @@ class Joiner:
         step_s = step_of(times)
         self._spans[path] = stamp, times[0] - step_s, times[-1] + step_s
         yield timeline, times
+
+
+def _with_stated_times(arrival: Arrival, lessons: Sequence[Result]) -> Arrival:
+    assert arrival.times is not None
+    stated = {lesson.since_s: lesson.time_s or lesson.since_s for lesson in lessons}
+    return evolve(arrival, stated_times=np.array([stated[time_s] for time_s in arrival.times]))
