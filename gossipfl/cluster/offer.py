@@ -51,10 +51,11 @@ def encode_offer(outline: Outline, most: int = BYTES_MAX, shares: bytes = b"") -
     columns = [*{e.name: e for e in outline.columns if is_word(e.name, NAME_MAX)}.values()]
     columns = sorted(columns, key=lambda each: each.form == "empty")[:COLUMNS_MAX]
     length = BARE_FIELDS if outline.is_bare else FIELDS
+    of_bare = (True, shares, True) if outline.hides_keys else (True, shares)
     while True:
         rows = [attrs.astuple(each)[:length] for each in columns]
         fields = outline.rows, outline.step_s, outline.span_s, rows, machines
-        packed = bytes(msgpack.packb((*fields, True, shares) if outline.is_bare else fields))
+        packed = bytes(msgpack.packb((*fields, *of_bare) if outline.is_bare else fields))
         if len(packed) <= most:
             return packed
         columns.pop()
@@ -94,6 +95,7 @@ def decode_offer(packed: bytes, *, is_machine: bool = False) -> Outline:
             span_s=_number(span_s),
             machines={name: decode_offer(own, is_machine=True) for name, own in machines.items()},
             is_bare=is_bare,
+            hides_keys=more[3:4] == [True],
         )
     except (ValueError, TypeError, msgpack.UnpackException):
         raise RemoteProtocolError("sent a malformed list of columns") from None

@@ -38,7 +38,7 @@ class Column:
     is_end: whether times run until 24:00, and so are the ends of periods.
     day_first: how ambiguous dates were read, if there were any.
     open_date: whether all times are on one day that can be in two months.
-    unit: that follows the numbers, or "".
+    unit: that follows the numbers, or "".  is_unit_rare: most cells lack it.
     added: f64[n], what a total has risen since the previous row, if more readings than the rows
         were compared.
     measures: the kind of a column that was resampled. Its rows stand for the intervals before them.
@@ -61,6 +61,7 @@ class Column:
     day_first: bool | None = None
     open_date: bool = False
     unit: str = ""
+    is_unit_rare: bool = False
     added: NDArray[np.float64] | None = None
     measures: ColumnKind | None = None
     odd: int = 0

@@ -6,6 +6,7 @@ Columns that the owner leaves out are removed as the rows are read, so nothing h
 import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING
@@ -36,6 +37,7 @@ from gossipfl.data.readers.layout import Layout
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.schema import Schema
+from gossipfl.data.schema_inference.header import header_columns
 from gossipfl.data.schema_inference.opening import open_file
 from gossipfl.data.schema_inference.outline import (
     WORD_MAX,
@@ -45,9 +47,10 @@ from gossipfl.data.schema_inference.outline import (
     is_word,
     name_and_unit,
     outline_of,
+    with_names,
 )
 from gossipfl.data.sources import load_files
-from gossipfl.data.table import Column, Table, joined
+from gossipfl.data.table import Column, Table, joined, number_column
 from gossipfl.errors import DataError, UnclearResults
 from gossipfl.node.lesson_columns import LessonColumns, with_lessons
 from gossipfl.node.timed_results import TimedResults
@@ -106,8 +109,14 @@ class Offering:
         """What may leave a device with this protection."""
         found = await self.with_lessons(run_blocking)
         if protection.privacy:
-            found = _without_kinds(found)
+            return encode_offer(await run_blocking(self._headers, protection.privacy.has_days))
         return encode_offer(found if protection.is_plain("outlines") else bare(found))
+
+    def _headers(self, has_days: bool) -> Outline:
+        """The offer of a private device. It blocks."""
+        offers = {name: machine.header(has_days) for name, machine in self._machines.items()}
+        step_s = max(offer.step_s for offer in offers.values())
+        return offers.get(ONLY) or Outline(step_s=step_s, machines=offers, is_bare=True)
 
     async def outline(self, run_blocking: RunBlocking, *, anew: bool = False) -> Outline:
         """With several machines, its figures are those of the one with the most rows.
@@ -169,6 +178,20 @@ class Offering:
         """
         return self._machines[machine].take_table()
 
+    def read_private(self, machine: str) -> Timeline | None:
+        """All rows, not cleaned by comparing them, with a column for each sensor. It blocks."""
+        return self._machines[machine].read_private()
+
+    def reported_kind(self, name: str) -> ColumnKind | None:
+        """What the protocol of a sensor says about it."""
+        kinds = {own: kind for x in self._machines.values() for own, kind in x.reported().items()}
+        return kinds.get(find_name(name, kinds) or "")
+
+    @property
+    def row_s(self) -> float:
+        """The step at which sensors are recorded, or 0 without any."""
+        return max(machine.row_s for machine in self._machines.values())
+
     def read_all(self, machine: str) -> tuple[Table | None, Table | None]:
         """The rows and the lessons of a machine, without an outline. It blocks."""
         return self._machines[machine].read_all()
@@ -205,13 +228,6 @@ def describe_withheld(name: str) -> str:
     )
 
 
-def _without_kinds(found: Outline) -> Outline:
-    """Kinds and forms follow from readings, and one row can change them."""
-    columns = tuple(evolve(each, form="number", kind="level") for each in found.columns)
-    machines = {name: _without_kinds(each) for name, each in found.machines.items()}
-    return evolve(found, columns=columns, machines=machines)
-
-
 class _Machine:
     """Keeps the newest outline, because viewers ask for it regularly."""
 
@@ -234,6 +250,7 @@ class _Machine:
         self._recorder = recorder
         self._outline = Outline()
         self._table: Table | None = None
+        self._header: list[ColumnOutline] | None = None  # as old as the outline
         self._until_s = -math.inf
         self._rows = 0
         self._columns = object()
@@ -269,8 +286,9 @@ class _Machine:
                 is_old = True
             if is_old or rows > GROWTH * self._rows or columns != self._columns:
                 self._renamed = recorder.renamed if recorder else self._renamed
-                found = await run_blocking(self._read_outline, self._reported(), keeps_table)
+                found = await run_blocking(self._read_outline, self.reported(), keeps_table)
                 self._outline = self._with_recorder(found)
+                self._header = None
                 self._rows, self._columns = rows, columns
                 self._until_s = trio.current_time() + FRESH_S
             return self._outline
@@ -279,6 +297,41 @@ class _Machine:
         """See `Offering.read_all`."""
         self._renamed = self._recorder.renamed if self._recorder else self._renamed
         return None if self._config.has_only_calls else self.take_table(), self.lessons.read()
+
+    @property
+    def row_s(self) -> float:
+        return self._recorder.row_s if self._recorder else 0.0
+
+    def header(self, has_days: bool) -> Outline:
+        """Names and units that no row decides. Call `outline` first. It blocks."""
+        header = self._header
+        if header is None:
+            header = self._header = self._read_header()
+        step_s = self.row_s if has_days else self._outline.step_s
+        offer = bare(Outline(columns=tuple(header), step_s=step_s))
+        # With days, it is a secret whether there are lessons beside the rows.
+        is_taught = self._config.has_only_calls or bool(self._lesson_changes and not has_days)
+        if not is_taught:
+            return with_names(offer, self._targets) if has_days else offer
+        known = [name for name, own in self._config.columns if own]
+        known += [name for schema in self._schemas() for name in schema.required_columns]
+        return evolve(with_names(offer, [*self._targets, *known]), hides_keys=True)
+
+    def _read_header(self) -> list[ColumnOutline]:
+        if self._recorder is not None:
+            named = [*self._sensors().items()]
+        elif not self._config.has_only_calls and (timeline := self.read_private()) is not None:
+            named = [*map(name_and_unit, header_columns(timeline.table))]
+        else:
+            named = []
+        recorded = {x.name: x.unit for x in self._outline.columns if self._recorder}
+        return [ColumnOutline(name=name, unit=recorded.get(name, unit)) for name, unit in named]
+
+    def _sensors(self) -> dict[str, str]:
+        """The unit of each sensor that is not left out, also if it has had no reading."""
+        sensors = self._recorder.columns if self._recorder else ()
+        kept = (sensor for sensor in sensors if not self._is_left_out(sensor.name))
+        return {self._name(sensor.name): find_unit(sensor.unit) for sensor in kept}
 
     def _count_changes(self) -> int:
         return self.lessons.count_changes() + self.timed.count_changes()
@@ -298,13 +351,34 @@ class _Machine:
         """The rows that are outlined, or None. It blocks."""
         if self._config.has_only_calls:
             return self._read_lessons()
-        data = self._config.data
         given = evolve(self._config.format, columns=self._renamed)
-        words = _label_columns(self._schemas(), given) if has_labels_as_words else ()
+        return self._read(
+            given, _label_columns(self._schemas(), given) if has_labels_as_words else ()
+        )
+
+    def read_private(self) -> Timeline | None:
+        """See `Offering.read_private`."""
+        self._renamed = self._recorder.renamed if self._recorder else self._renamed
+        given = evolve(self._config.format, columns=self._renamed)
+        timeline = self._read(given, (), is_private=True)
+        if timeline is None or self._recorder is None:
+            return timeline
+        table = timeline.table
+        blank = np.full(len(table), np.nan)
+        columns = [table.find(x) or number_column(x, blank) for x in sorted(self._sensors())]
+        targets = (table.find(name) for task in self._taught_targets() for name in task)
+        columns += [column for column in targets if column and column not in columns]
+        return evolve(timeline, table=table.replaced(columns))
+
+    def _read(
+        self, given: FileFormat, words: tuple[str, ...], *, is_private: bool = False
+    ) -> Timeline | None:
+        data = self._config.data
+        read_file = partial(open_file, words=words, independent=is_private)
         try:
             if self._recorder is not None:
-                recording = _read_recording(self._recorder.folder, words)
-                table = _with_logs(recording, self._recorder, given, words)
+                recording = _read_recording(self._recorder.folder, words, is_private)
+                table = _with_logs(recording, self._recorder, given, read_file, is_private)
             elif isinstance(data, Path):
                 # A log that was emptied goes on without its header, which training has stored.
                 headers = FormatFile(self._format_path, data).load().headers
@@ -312,7 +386,7 @@ class _Machine:
                 layout = _layout(self._schemas(), given)
                 names = (name for task in self._taught_targets() for name in task)
                 targets = tuple(dict(given.columns).get(name) or name for name in names)
-                table = open_file(data, given, layout=layout, words=words, targets=targets)
+                table = read_file(data, given, layout=layout, targets=targets)
             else:
                 table = None
         except UnclearResults as error:
@@ -334,7 +408,7 @@ class _Machine:
             for name in self.unmatched
             if not self._find_column(name, written) and not name_at(name, table.header)
         ]
-        table = self.timed.label(table)
+        table = self.timed.label(table, is_private=is_private)
         return order(_with_disclosed(with_own_settings(table, given), self._targets))
 
     def _read_lessons(self) -> Timeline | None:
@@ -378,7 +452,7 @@ class _Machine:
         timeline = self.read()
         return {} if timeline is None else dict(_series(timeline, [*self.marks]))
 
-    def _reported(self) -> dict[str, ColumnKind]:
+    def reported(self) -> dict[str, ColumnKind]:
         columns = self._recorder.columns if self._recorder else ()
         return {self._name(each.name): each.kind for each in columns if each.kind}
 
@@ -505,32 +579,38 @@ def _with_unit(column: Column, setting: str) -> Column:
     return evolve(column, values=values, offset=column.offset * factor, unit=unit)
 
 
-def _read_recording(folder: Path, words: tuple[str, ...]) -> Table | None:
-    """The newest days. Raises DataError.  words: see `Selection`."""
+def _read_recording(folder: Path, words: tuple[str, ...], has_all_days: bool) -> Table | None:
+    """The newest days, or all. Raises DataError.  words: see `Selection`."""
     files = list[Path]()
     size = 0
     with file_errors(folder):
         recorded = (each for each in folder.iterdir() if is_recorded(each.name))
-        for path in sorted(recorded, reverse=True)[:FILES_MAX]:
+        for path in sorted(recorded, reverse=True):
             size += path.stat().st_size
-            if size > BYTES_MAX and len(files) > 1:
+            is_full = len(files) == FILES_MAX or (size > BYTES_MAX and len(files) > 1)
+            if is_full and not has_all_days:
                 break
             files.insert(0, path)
         return load_files(folder, files, Selection(words=words), PLAIN) if files else None
 
 
 def _with_logs(
-    table: Table | None, recorder: "Recorder", given: FileFormat, words: tuple[str, ...]
+    table: Table | None,
+    recorder: "Recorder",
+    given: FileFormat,
+    read_file: Callable[[Path, FileFormat], Table],
+    has_all_days: bool,
 ) -> Table | None:
     """With the owner's logs, while they can tell more than the recording. Raises DataError."""
-    if table is None or (recorder.last_s or 0) - (recorder.first_s or 0) >= FILES_MAX * DAY_S:
+    is_long = (recorder.last_s or 0) - (recorder.first_s or 0) >= FILES_MAX * DAY_S
+    if table is None or (is_long and not has_all_days):
         return table
     tables = [table]
     size = 0
     for path, stamp in reversed(data_files(recorder.folder)):
-        if not is_recorded(path.name) and size + stamp.size <= LOGS_BYTES_MAX:
+        if not is_recorded(path.name) and (has_all_days or size + stamp.size <= LOGS_BYTES_MAX):
             with suppress(DataError):  # training reports it
-                log = open_file(path, given, words=words)
+                log = read_file(path, given)
                 both = with_all_columns([log, *tables], given.zone)
                 joined(table.source, both)
                 tables = both

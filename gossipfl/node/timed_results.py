@@ -66,16 +66,19 @@ class TimedResults:
                 count += store.count_changes()
         return count
 
-    def label(self, table: Table) -> Table:
-        """The table with the results in the device's columns of the targets."""
+    def label(self, table: Table, *, is_private: bool = False) -> Table:
+        """The table with the results in the device's columns of the targets.
+
+        is_private: whether noised counts decide if they suffice.
+        """
         self.has_labelled = False
         self.gives_values = False
         for path, targets in self._paths():
             with suppress(DataError, StateError):  # training reports it
-                table = self._label(table, path, targets)
+                table = self._label(table, path, targets, is_private)
         return table
 
-    def _label(self, table: Table, path: Path, targets: Sequence[str]) -> Table:
+    def _label(self, table: Table, path: Path, targets: Sequence[str], is_private: bool) -> Table:
         given = self._config.format
         timeline = order(table)
         times = timeline.unix_times(given.zone)
@@ -89,9 +92,11 @@ class TimedResults:
         own = table.find(names[0])
         if (own is None or own.missing.all()) and not self._schemas():
             cells = [results[owner].values[0] for owner in owners[owners >= 0]]
-            is_class = any(isinstance(cell, str) for cell in cells)
+            texts = sum(isinstance(cell, str) for cell in cells)
+            is_class = texts > (len(cells) / 2 if is_private else 0)
             # A first definition from fewer would have no scale. Other devices can add a class.
-            if len(cells) < LESSONS_MIN or not (is_class or len({*cells}) > 1):
+            are_few = len(cells) < LESSONS_MIN or not (is_class or len({*cells}) > 1)
+            if are_few and not is_private:
                 return table
             self.gives_values = not is_class
         self.has_labelled = True

@@ -133,6 +133,7 @@ class Drafted:
         monkeypatch.setattr(alone, "run_in_thread", run_inline)
         noise = np.random.default_rng(0).bytes
         monkeypatch.setattr("gossipfl.operator.first_node.hidden_scales.urandom", noise)
+        monkeypatch.setattr("gossipfl.operator.first_node.private.mechanisms.urandom", noise)
         self.folder, self.machines = folder, list[Machine]()
         self.operator = Operator.create(
             folder / "operator", joined or Draft.of(MANIFEST.cluster, {})

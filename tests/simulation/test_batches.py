@@ -73,7 +73,7 @@ async def test_three_devices_learn_later_rows_and_keep_the_class_of_a_gone_one(
 def test_the_first_model_has_no_number_of_the_first_rows(cluster, monkeypatch):
     """Other rows give the same manifest, if the noised scales are the same."""
     monkeypatch.setattr(
-        "gossipfl.operator.first_node.hidden_scales.noised_scales",
+        "gossipfl.operator.first_node.private.mechanisms.noised_scales",
         lambda readings, *_: [(10.0, 2.0)] * readings.shape[1],
     )
     schemas = []

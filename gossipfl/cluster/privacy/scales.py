@@ -40,11 +40,6 @@ def cost_of_scales(rows: int, columns: int, budget: float) -> float:
     return max(SHARE_MIN * budget, MECHANISMS * columns * (SIGNAL_MIN / rows) ** 2)
 
 
-def rows_for_scales(columns: int, budget: float) -> int:
-    """The least number of rows that can pay."""
-    return math.ceil(SIGNAL_MIN * math.sqrt(MECHANISMS * columns / budget))
-
-
 def noised_scales(
     readings: Exact, cost: float, random_bytes: RandomBytes, units: Units | None = None
 ) -> list[tuple[float, float]]:

@@ -45,7 +45,7 @@ _CURRENCY: Final = regex(
 
 def has_identifiers(column: Column) -> bool:
     """Whether a column has identifiers: whole numbers or codes, and a name that says so."""
-    if not _is_identifier(column.name):
+    if not names_identifier(column.name):
         return False
     if column.kind == "words":
         return not column.is_disclosed and all(re.search(r"\d", word) for word in column.words)
@@ -65,7 +65,7 @@ def are_codes(cells: Sequence[str]) -> bool:
     return found
 
 
-def _is_identifier(name: str) -> bool:
+def names_identifier(name: str) -> bool:
     # splits deviceId into "device id"
     parted = re.sub(r"(?<=[a-zà-ÿ])(?=[A-Z])", " ", name)
     words = re.findall(r"[^\W\d_]+", parted.casefold())

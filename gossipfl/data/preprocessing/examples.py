@@ -58,6 +58,11 @@ class Examples:
         return attrs.evolve(self.dataset, spans=times[self.rows, None].repeat(2, 1))
 
 
+def without_rare_units(table: Table) -> Table:
+    """Under privacy, one cell such as "3 kW" must not decide the unit of all others."""
+    return table.replaced(attrs.evolve(x, unit="") if x.is_unit_rare else x for x in table.columns)
+
+
 def without_sentinels(
     table: Table, schema: Schema | None = None, given: FileFormat = PLAIN, *, guess: bool = True
 ) -> Table:
@@ -68,6 +73,8 @@ def without_sentinels(
     """
     if not len(table):
         raise TooFewRows(f"{table.source}: no rows below the header; add at least one example")
+    if schema is not None and schema.independent:
+        table = without_rare_units(table)
     columns = with_units(table.columns, given)
     table = table.replaced(columns, *remembered(table.columns, columns, given))
     notes = []

@@ -53,7 +53,7 @@ def only_faults(table: Table, target: str) -> tuple[str, str]:
         return "", ""
     labels, places = labels_of(column)
     used = [labels[place] for place in np.unique(places[places >= 0])]
-    if any(map(_means_normal, used)):
+    if any(map(means_normal, used)):
         return "", ""
     is_named = bool(FAULT.search(name_key(" ".join((target, *used)))))
     signs = is_named + _are_events(places) + _are_unlike(table, places, column)
@@ -74,7 +74,7 @@ def only_faults(table: Table, target: str) -> tuple[str, str]:
     )
 
 
-def _means_normal(label: str) -> bool:
+def means_normal(label: str) -> bool:
     """`no fault` and `normal operation` do, unlike `no cooling` and `not working`."""
     words = re.split(r"[\s_-]+", name_key(label))
     if len(words) > 1 and words[0] in NEGATIONS:

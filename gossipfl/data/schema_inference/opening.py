@@ -5,7 +5,7 @@ from pathlib import Path
 from gossipfl.data.cleaning.survey import Finding, survey
 from gossipfl.data.cleaning.timeline import Timeline, order, with_durations
 from gossipfl.data.format import PLAIN, FileFormat
-from gossipfl.data.preprocessing.examples import without_sentinels
+from gossipfl.data.preprocessing.examples import without_rare_units, without_sentinels
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.layout import Layout
 from gossipfl.data.readers.selection import Selection
@@ -24,21 +24,27 @@ def open_file(
     layout: Layout | None = None,
     words: tuple[str, ...] = (),
     targets: tuple[str, ...] = (),
+    *,
+    independent: bool = False,
 ) -> Table:
-    """All rows in order. Raises DataError.  layout, words, targets: see `Selection`."""
+    """All rows in order. Raises DataError.  layout, words, targets: see `Selection`.
+
+    independent: see `Schema`.
+    """
     with file_errors(path):
         how = Resampling(kinds=tuple(choices.all_kinds.items()), zone=given.zone)
         selection = Selection(
             resampling=how, is_new=True, layout=layout, words=words, targets=targets
         )
         table, _ = load(path, selection, given, grid_of(choices))
-        return arrange(table, given).table
+        return arrange(table, given, independent=independent).table
 
 
-def arrange(table: Table, given: FileFormat) -> Timeline:
+def arrange(table: Table, given: FileFormat, *, independent: bool = False) -> Timeline:
     """All rows in order, without the codes for missing readings. Units stay as they are."""
     codes = FileFormat(columns=given.columns, missing=given.missing)
-    return order(without_sentinels(with_durations(table), None, codes))
+    table = without_rare_units(table) if independent else table
+    return order(without_sentinels(with_durations(table), None, codes, guess=not independent))
 
 
 def survey_file(path: Path, given: FileFormat = PLAIN) -> tuple[Finding, ...]:

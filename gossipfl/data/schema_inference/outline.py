@@ -4,7 +4,7 @@ An outline holds only what may leave an unprotected device. See `cleaning/person
 and `cleaning/left_out.py` for columns. Offers and requests are made from outlines.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from typing import Final, Literal
 
@@ -13,8 +13,8 @@ from attrs import evolve, field
 from numpy.typing import NDArray
 
 from gossipfl.common.records import frozen
-from gossipfl.data.cells.units import conversion, find_unit
-from gossipfl.data.cells.words import without_unit
+from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
+from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.personal import is_personal
 from gossipfl.data.cleaning.survey import Finding, is_flag, survey, used_words
@@ -77,6 +77,7 @@ class Outline:
     is_behind: another machine of its device has more than twice its rows.
     machine: its name, if its device has several.
     is_bare: see `bare`. Any other figures are then from the operator, or from sums.
+    hides_keys: whether lessons can have further columns, which privacy keeps on the device.
     """
 
     columns: tuple[ColumnOutline, ...] = ()
@@ -87,6 +88,7 @@ class Outline:
     is_behind: bool = False
     machine: str = ""
     is_bare: bool = False
+    hides_keys: bool = False
 
 
 def bare(outline: Outline) -> Outline:
@@ -97,6 +99,17 @@ def bare(outline: Outline) -> Outline:
     )
     machines = {name: bare(each) for name, each in outline.machines.items()}
     return Outline(columns=tuple(columns), step_s=outline.step_s, machines=machines, is_bare=True)
+
+
+def with_names(outline: Outline, headings: Iterable[str]) -> Outline:
+    """With a bare column for each heading that it lacks."""
+    columns = {column.name: column for column in outline.columns}
+    for heading in headings:
+        unit = find_unit(unit_of_name(heading))
+        name = without_unit(heading) if unit else heading
+        if not find_name(name, columns):
+            columns[name] = ColumnOutline(name=name, unit=unit, has_range=False)
+    return evolve(outline, columns=tuple(columns.values()))
 
 
 def with_range(column: ColumnOutline, unit: str, bounds: Range, rises: Range) -> ColumnOutline:

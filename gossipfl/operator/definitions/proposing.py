@@ -2,7 +2,7 @@
 
 import math
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -12,7 +12,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
+from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, with_names
 from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
 from gossipfl.data.transforms.statistics import EXAMPLE
 from gossipfl.errors import ConfigError, DataError, TooFewRows
@@ -101,6 +101,7 @@ def propose(
 
     like: the file that the offers describe, if they are not from devices.
     """
+    offers = {key: _with_stated_keys(offer, options) for key, offer in offers.items()}
     options = _without_unoffered(_respelt(options, offers), offers)
     if former is not None:
         options = _beside(former, options, offers)
@@ -206,22 +207,31 @@ def _only_named(
     return [evolve(x, reason=NOT_NAMED) if x.column.name in names else x for x in columns]
 
 
+def spell_column(name: str, columns: Sequence[tuple[str, str]], machines: Iterable[str]) -> str:
+    """The column for the id of an entity, or for a quantity such as "power".
+
+    columns: their names and units.
+    """
+    names = {own for own, _ in columns}
+    if find_name(name, names):
+        return name
+    alike = {own for own, unit in columns if quantity_of(unit) == name.casefold()}
+    return find_sensor(name, names, machines) or (alike.pop() if len(alike) == 1 else name)
+
+
 def _respelt(options: Options, offers: Offers) -> Options:
-    """With the names of columns for the ids of entities, and for quantities such as "power"."""
-    columns = [each for offer in offers.values() for each in offer.columns]
+    columns = [(each.name, each.unit) for offer in offers.values() for each in offer.columns]
     found = dict(options)
-    names = {each.name for each in columns}
-
-    def spell(name: str) -> str:
-        if find_name(name, names):
-            return name
-        alike = {each.name for each in columns if quantity_of(each.unit) == name.casefold()}
-        return find_sensor(name, names, offers) or (alike.pop() if len(alike) == 1 else name)
-
     for key in {"target", "known", "column", "without"} & found.keys():
         given = [found[key]] if isinstance(found[key], str) else found[key]
-        found[key] = tuple(map(spell, given))
+        found[key] = tuple(spell_column(name, columns, offers) for name in given)
     return found
+
+
+def _with_stated_keys(offer: Outline, options: Options) -> Outline:
+    """A private device does not list the keys of its lessons, so the operator's word counts."""
+    declared = Declared.of(options)
+    return with_names(offer, [*declared.range, *declared.states]) if offer.hides_keys else offer
 
 
 def _without_unoffered(options: Options, offers: Offers) -> Options:

@@ -44,6 +44,7 @@ from gossipfl.runtime.state.decisions import record_decision, recorded_terms
 
 if TYPE_CHECKING:
     from gossipfl.operator.first_node.from_lessons import LessonModels
+    from gossipfl.operator.first_node.private.tasks import PrivateTasks
 
 # More columns that no option has selected are probably those of several machines.
 MANY_COLUMNS: Final = 50
@@ -77,6 +78,7 @@ class Definer:
         self._is_empty = False  # the last look found no rows
         self._has_advised = False
         self._lessons: LessonModels | None = None
+        self._private: PrivateTasks | None = None
 
     async def run(self, device: Device, next_look: NextLook = lambda: None) -> None:
         """Run until cancelled."""
@@ -129,7 +131,9 @@ class Definer:
         definitions.is_alone = len(devices) == 1
         definitions.is_left_out_here = not any(leaves_out_more(x.options) for x in former)
         self._is_empty = False
-        if await self._define_from_lessons(device, offering, tasks, growth):
+        protection = operator.manifest.protection
+        is_private = bool(protection.privacy) and protection.is_continual
+        if not is_private and await self._define_from_lessons(device, offering, tasks, growth):
             return newest is not None and not definitions.requests
         # Clusters of releases up to 0.5 leave all changes to their operator once others join.
         has_definer = definitions.definer is not None
@@ -141,6 +145,8 @@ class Definer:
             return not definitions.requests
         if tasks == former and newest is not None and newest.header.grows is False:
             return True
+        if is_private:
+            return await self._define_privately(device, tasks)
         has_results = newest is None and await run_in_thread(offering.has_results)
         if has_results or not (has_definer and has_example(self._config)):
             await self._define_from_outline(device, offering, tasks, growth.classes())
@@ -165,6 +171,25 @@ class Definer:
         record_decision(device.home, TASK, terms)
         self._asked = {}
         return list(former)
+
+    async def _define_privately(self, device: Device, tasks: Sequence[Task]) -> bool:
+        """Later rows never change a model, since its moment would show them. See `_look`."""
+        if all(task.manifest is not None and not task.is_corrected for task in tasks):
+            return not device.definitions.requests
+        from gossipfl.operator.first_node.private.tasks import PrivateTasks
+
+        self._private = self._private or PrivateTasks(device, has_example(self._config))
+        former = tasks_of(self._operator)
+        try:
+            made, notes = await run_in_thread(self._private.make, tasks)
+        except TooFewRows as error:
+            device.definitions.waiting = f"The shared model waits: {error}."
+            raise
+        if tasks_of(self._operator) == former:
+            for note in notes:
+                device.observer.emit("data.warning", warning=note)
+            await self._sign(device, made)
+        return False
 
     async def _define_from_lessons(
         self, device: Device, offering: Offering, tasks: Sequence[Task], growth: Growth
@@ -277,19 +302,20 @@ class Definer:
     def _hide_scales(
         self, device: Device, tasks: Sequence[Task], outline: Outline | None
     ) -> Sequence[Task]:
-        """See `ScaleHider`.  outline: the source of the models, unless that is a file."""
+        """See `hide_scales`.  outline: the source of the models, unless that is a file."""
         if not self._operator.manifest.protection.is_continual:
             return tasks
         from gossipfl.operator.first_node import hidden_scales
 
-        hider = hidden_scales.ScaleHider(device.home, device)
         former = tasks_of(self._operator)
         if outline is None:
-            return hider.hide(tasks, former, partial(hidden_scales.rows_of_file, self._config))
+            return hidden_scales.hide_scales(
+                tasks, former, partial(hidden_scales.rows_of_file, self._config)
+            )
         assert device.offering is not None
         tables = [*map(device.offering.read_table, self._config.machines)]
         read_rows = partial(hidden_scales.rows_of_tables, tables)
-        return hider.hide(tasks, former, read_rows, outline.span_s)
+        return hidden_scales.hide_scales(tasks, former, read_rows, outline.span_s)
 
     async def _sign(self, device: Device, tasks: Sequence[Task]) -> None:
         newest = await define_by_itself(self._operator, device, tasks, run_in_thread)

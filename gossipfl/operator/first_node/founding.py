@@ -167,7 +167,7 @@ def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
         given = {**config.task_options, **config.model_options, **left_out_by(config.without)}
         options = corrected({**usual, CONTINUAL: is_protected}, given)
         joined = partial(Draft.of, options=for_members(options))
-        tasks = _try_out(home, config, joined(name), [*map(Task, split(options))])
+        tasks = _try_out(home, config, joined(name), [*map(Task, split(options))], say)
         for sentence in describe_others(home):
             say(sentence)
         _found(home, name, joined, tasks, say)
@@ -243,7 +243,9 @@ def _found(
     return path
 
 
-def _try_out(home: Home, config: NodeConfig, draft: Draft, tasks: list[Task]) -> list[Task]:
+def _try_out(
+    home: Home, config: NodeConfig, draft: Draft, tasks: list[Task], say: Callable[[str], None]
+) -> list[Task]:
     """Raises for a typing error, which must not leave a cluster behind.
 
     Returns the tasks with their models, unless these need more rows.
@@ -265,10 +267,14 @@ def _try_out(home: Home, config: NodeConfig, draft: Draft, tasks: list[Task]) ->
     check_alarms(config, *(manifests or [draft]))
     if not draft.protection.measures:
         return made
-    from gossipfl.operator.first_node.hidden_scales import ScaleHider, rows_of_file
+    from gossipfl.operator.first_node.hidden_scales import hide_scales, rows_of_file
+    from gossipfl.operator.first_node.private.tasks import for_new_cluster
 
     with suppress(TooFewRows):
-        return ScaleHider(home).hide(made, (), partial(rows_of_file, config))
+        if not draft.protection.privacy:
+            return hide_scales(made, (), partial(rows_of_file, config))
+        if has_example(config):
+            return for_new_cluster(draft.cluster, made, config, say)
     return tasks
 
 

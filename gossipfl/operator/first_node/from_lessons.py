@@ -37,7 +37,7 @@ from gossipfl.sources.results.store import read_lessons
 # Scales are measured again when the lessons have grown by this factor, until there are this many.
 GROWTH: Final = 3
 SETTLED_LESSONS: Final = 1000
-# Lessons for the first definition of a protected cluster, whose scales cannot be measured again.
+# Lessons for the first definition under secure aggregation, whose scales cannot be measured again.
 PROTECTED_LESSONS_MIN: Final = 60
 # Fewer lessons do not show where the pieces of a column belong.
 KNOTS_LESSONS: Final = 30
@@ -164,10 +164,9 @@ class LessonModels:
                 self._definitions.joined.cluster, [Task(options)], sample, classes
             )
             if isinstance(made.manifest, Manifest) and made.manifest.continual:
-                from gossipfl.operator.first_node.hidden_scales import ScaleHider, rows_of_file
+                from gossipfl.operator.first_node.hidden_scales import hide_scales, rows_of_file
 
-                hider = ScaleHider(self._device.home, self._device)
-                (made,) = hider.hide([made], [task], partial(rows_of_file, sample))
+                (made,) = hide_scales([made], [task], partial(rows_of_file, sample))
         except DataError as error:
             raise TooFewRows(str(error).replace(str(path), SOURCE)) from None
         finally:

@@ -1,4 +1,7 @@
-"""Replaces the numbers that a protected cluster's first model has from its first device's rows."""
+"""Replaces the numbers that a protected cluster's first model has from its first device's rows.
+
+This suffices for secure aggregation. With privacy, `private/` decides on the columns too.
+"""
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -11,11 +14,9 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.ledger import ROUNDING, Book
 from gossipfl.cluster.privacy.scales import (
     cost_of_scales,
     noised_scales,
-    rows_for_scales,
 )
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.common.arrays import Exact
@@ -30,25 +31,17 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
 from gossipfl.data.transforms.pieces import UNIT, usual_pieces
 from gossipfl.errors import DataError, TooFewRows
-from gossipfl.node.device import Device
 from gossipfl.operator.definitions.merge import is_row_model
 from gossipfl.operator.definitions.task_list import Task
 from gossipfl.operator.first_node.published import can_hide
-from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.privacy_ledger import open_ledger
-from gossipfl.tasks.private_layers import with_hidden_layer
 from gossipfl.tasks.reading import read
 
 Pair = tuple[float, float]
 # The inputs of all rows, and then their values: f64[n, width + values].
 ReadRows = Callable[[Schema], Exact]
 
-# The course and the reader of the ledger's line.
-SCALES: Final = "scales"
 # Secure aggregation promises no epsilon. Its scales get this one, or less noise with few rows.
 WITHOUT_PRIVACY: Final = Privacy(epsilon=3)
-# Of the budget. The rest has to suffice for a batch, or the device would hold up its group.
-SHARE_MAX: Final = 0.65
 # The factor of deviations that are from less than a day. The cluster keeps them for good.
 SHORT_WIDENING: Final = 3.0
 # Stands for a missing reading, because the median would let one row change many others.
@@ -60,82 +53,42 @@ TAIL: Final = 0.005
 _STATE_RANGES: Final = "state them with `gossipfl cluster define --range COLUMN=LOW:HIGH`"
 
 
-class ScaleHider:
-    """It blocks, and raises TooFewRows, DataError or StateError."""
+def hide_scales(
+    tasks: Sequence[Task], former: Sequence[Task], read_rows: ReadRows, span_s: float = 0.0
+) -> list[Task]:
+    """The tasks with noised scales. Each column is measured once, and keeps a former scale.
 
-    def __init__(self, home: Home, device: Device | None = None) -> None:
-        """device: if its node runs."""
-        self._home = home
-        self._device = device
+    span_s: the time that live rows cover. Scales then suit those of a whole day.
+    It blocks, and raises TooFewRows or DataError.
+    """
+    widening = SHORT_WIDENING if 0 < span_s < DAY_S else 1.0
+    published = [task.manifest for task in former]
+    scales: dict[str, Pair] = {}
+    for manifest in published:
+        if isinstance(manifest, Manifest) and is_row_model(manifest.schema):
+            scales |= _scales_in(manifest.schema)
+    hidden = []
+    for task in tasks:
+        manifest = task.manifest
+        if isinstance(manifest, Manifest) and can_hide(manifest) and manifest not in published:
+            assert not manifest.privacy
+            rows = read_rows(_with_blanks(manifest.schema))
+            for name, (mean, deviation) in _measure(manifest.schema, rows, scales).items():
+                scales[name] = mean, widening * deviation
+            manifest = evolve(manifest, schema=with_noised_scales(manifest.schema, scales))
+        hidden.append(evolve(task, manifest=manifest))
+    return hidden
 
-    def _open_book(self) -> Book:
-        """A running job would overwrite a line that its own copy of the ledger lacks."""
-        agent = self._device.agent if self._device else None
-        records = agent.context.privacy if agent else None
-        return open_ledger(self._home) if records is None else records.book
 
-    def hide(
-        self,
-        tasks: Sequence[Task],
-        former: Sequence[Task],
-        read_rows: ReadRows,
-        span_s: float = 0.0,
-    ) -> list[Task]:
-        """The tasks with noised scales. Each column is measured once, and keeps a former scale.
-
-        span_s: the time that live rows cover. Scales and layers then suit those of a whole day.
-        """
-        days = min(span_s / DAY_S, 1.0) or 1.0
-        widening = SHORT_WIDENING if days < 1 else 1.0
-        published = [task.manifest for task in former]
-        scales: dict[str, Pair] = {}
-        for manifest in published:
-            if isinstance(manifest, Manifest) and is_row_model(manifest.schema):
-                scales |= _scales_in(manifest.schema)
-        hidden = []
-        for task in tasks:
-            manifest = task.manifest
-            if isinstance(manifest, Manifest) and can_hide(manifest) and manifest not in published:
-                rows = read_rows(_with_blanks(manifest.schema))
-                for name, (mean, deviation) in self._measure(manifest, rows, scales).items():
-                    scales[name] = mean, widening * deviation
-                manifest = evolve(manifest, schema=_with_scales(manifest.schema, scales))
-                if not any(published):
-                    manifest = with_hidden_layer(
-                        manifest, int(len(rows) / days), task.options.keys()
-                    )
-            hidden.append(evolve(task, manifest=manifest))
-        return hidden
-
-    def _measure(self, manifest: Manifest, rows: Exact, known: dict[str, Pair]) -> dict[str, Pair]:
-        places = {name: at for name, at in _numbers(manifest.schema).items() if name not in known}
-        if not places:
-            return {}
-        budget = (manifest.privacy or WITHOUT_PRIVACY).budget
-        cost = cost_of_scales(len(rows), len(places), budget)
-        if not manifest.privacy:
-            cost = max(4 * cost, budget)  # nothing else needs the budget
-        elif cost > SHARE_MAX * budget:
-            needed = rows_for_scales(len(places), SHARE_MAX * budget)
-            raise TooFewRows(
-                f"noise hides the ranges of the columns until there are {needed:,} labelled rows. "
-                f"To begin sooner, {_STATE_RANGES}"
-            )
-        else:
-            self._pay(cost, budget)
-        readings = rows[:, [*places.values()]]
-        readings[readings == MISSING] = np.nan
-        return dict(zip(places, noised_scales(readings, cost, urandom), strict=True))
-
-    def _pay(self, cost: float, budget: float) -> None:
-        book = self._open_book()
-        with book.lock:
-            spent = sum(entry.spent for entry in book.account.entries)
-            if spent + cost > budget * (1 + ROUNDING):
-                raise TooFewRows(
-                    f"the rows have no privacy budget left to measure ranges, so {_STATE_RANGES}"
-                )
-            book.enter(SCALES, cost, SCALES)
+def _measure(schema: Schema, rows: Exact, known: dict[str, Pair]) -> dict[str, Pair]:
+    places = {name: at for name, at in _numbers(schema).items() if name not in known}
+    if not places:
+        return {}
+    budget = WITHOUT_PRIVACY.budget
+    cost = max(4 * cost_of_scales(len(rows), len(places), budget), budget)
+    readings = rows[:, [*places.values()]]
+    readings[readings == MISSING] = np.nan
+    return dict(zip(places, noised_scales(readings, cost, urandom), strict=True))
 
 
 def rows_of_file(config: NodeConfig, schema: Schema) -> Exact:
@@ -150,7 +103,7 @@ def rows_of_file(config: NodeConfig, schema: Schema) -> Exact:
 def rows_of_tables(tables: Sequence[Table | None], schema: Schema) -> Exact:
     """A `ReadRows` for the outlined rows of each machine, whose settings are applied.
 
-    It leaves out rows without a label. With a later one, they would get a whole budget.
+    It leaves out rows without a label.
     """
     parts = []
     for table in filter(None, tables):
@@ -198,7 +151,7 @@ def _with_blanks(schema: Schema) -> Schema:
     return evolve(schema, recipe=recipe, independent=True)
 
 
-def _with_scales(schema: Schema, scales: dict[str, Pair]) -> Schema:
+def with_noised_scales(schema: Schema, scales: dict[str, Pair]) -> Schema:
     recipe = []
     of_inputs: list[Pair] = []
     knots: list[tuple[int, ...]] = []

@@ -17,7 +17,7 @@ FROM_FIRST_ROWS: Final = (
 
 
 def can_hide(manifest: Manifest) -> bool:
-    """Whether hidden_scales.py covers this model: classes or values from the rows of a table."""
+    """Whether noise hides the scales of this model: classes or values from the rows of a table."""
     return manifest.continual and is_row_model(manifest.schema)
 
 
@@ -28,6 +28,9 @@ def describe_published(tasks: Sequence[Task]) -> Iterator[str]:
             continue
         if classes := manifest.schema.classes:
             names = first_names([*map(repr, classes)], NAMED_MAX)
-            yield f"all members get the names of these classes without protection: {names}"
+            if manifest.privacy and can_hide(manifest):
+                yield f"all members get these classes, and noise hides rarer ones: {names}"
+            else:
+                yield f"all members get the names of these classes without protection: {names}"
         if not can_hide(manifest):
             yield FROM_FIRST_ROWS

@@ -277,7 +277,7 @@ def open_timed_only(path: Path, *, writes: bool = True) -> ResultStore:
     return ResultStore("results", Connection(database_path(path), [], repairs=writes))
 
 
-def read_lessons(path: Path, count: int) -> tuple[list[Result], int]:
+def read_lessons(path: Path, count: int | None) -> tuple[list[Result], int]:
     """The newest ones, the newest last, and the number of all. It blocks, and raises StateError."""
     with closing(open_lessons(path, writes=False)) as store:
         return [lesson for part in store.read_parts(count) for lesson in part], store.count()

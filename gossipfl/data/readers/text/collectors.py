@@ -9,6 +9,7 @@ from attrs import field
 from numpy.typing import NDArray
 
 from gossipfl.common.records import define
+from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.counts import to_seconds
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import read_parts
@@ -32,6 +33,8 @@ from gossipfl.data.cells.words import clean_text, is_missing
 from gossipfl.data.table import Column
 
 WORDS_MAX: Final = 2**20
+# The first cells of a column show whether its unit is usual.
+UNIT_CELLS: Final = 100
 
 
 @define(eq=False)
@@ -49,6 +52,7 @@ class Numbers:
     exact: bool = False
     whole: bool = False
     is_new: bool = True
+    is_unit_usual: bool = False
     blocks: list[NDArray[Any]] = field(factory=list)
 
     def put(self, cells: Any, lane: NDArray[np.float32] | None) -> None:
@@ -58,6 +62,7 @@ class Numbers:
             self._find_decimal(cells)
             block = self.parser.parse(cells)
         if self.offset is None and np.isfinite(block).any():
+            self.is_unit_usual = bool(self.parser.unit) and _have_units(cells, block)
             self.offset = find_offset(block)
         block = np.where(np.abs(block) <= FLOAT32_MAX, block - (self.offset or 0.0), math.nan)
         if lane is None:
@@ -90,9 +95,17 @@ class Numbers:
             values=values,
             offset=self.offset or 0.0,
             unit=parser.unit,
+            is_unit_rare=bool(parser.unit) and not self.is_unit_usual,
             odd=parser.odd,
             example=parser.example,
         )
+
+
+def _have_units(cells: Sequence[str], numbers: NDArray[Any]) -> bool:
+    """Whether most of the first numbers are written with a unit."""
+    places = np.flatnonzero(np.isfinite(numbers))[:UNIT_CELLS]
+    bare = sum(is_plain(str(cells[place]).replace(",", "")) for place in places)
+    return 2 * bare < len(places)
 
 
 @define(eq=False)

@@ -1,0 +1,96 @@
+"""Gives the tasks of a private cluster their models, at its founding or on its running node.
+
+All of it blocks, and raises TooFewRows, ConfigError, DataError or StateError.
+"""
+
+import math
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.batches.days import ended_days
+from gossipfl.cluster.privacy.used_rows import PrivacyRecords
+from gossipfl.config import NodeConfig
+from gossipfl.errors import DataError
+from gossipfl.node.device import Device
+from gossipfl.node.offering import GROWTH, Offering
+from gossipfl.operator.definitions.first_file import with_models
+from gossipfl.operator.definitions.task_list import Task
+from gossipfl.operator.first_node.private.mechanisms import TooFewUnits
+from gossipfl.operator.first_node.private.models import PrivateModel
+from gossipfl.operator.first_node.published import can_hide
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.privacy_ledger import open_ledger, open_used_rows
+
+
+def for_new_cluster(
+    cluster: str, tasks: Sequence[Task], config: NodeConfig, say: Callable[[str], None]
+) -> list[Task]:
+    """tasks: with the models that the file would get without noise, if it gets any."""
+    (task,) = tasks
+    if _is_beyond_noise(task):
+        return [task]
+    offering = Offering(config, {}, taught=lambda: [task.options["target"]])
+    model = PrivateModel(task, config, offering, _open_records(Home(config.state)))
+    manifest = model.make(cluster)
+    for note in model.notes:
+        say(note)
+    return [Task(task.options, manifest)]
+
+
+class PrivateTasks:
+    """has_example: see the function of this name."""
+
+    def __init__(self, device: Device, has_example: bool) -> None:
+        self._device = device
+        self._has_example = has_example
+        self._waits: dict[int | None, str] = {}  # the last one, by `_age`
+
+    def make(self, tasks: Sequence[Task]) -> tuple[list[Task], list[str]]:
+        """The tasks with a model for each that needs one, and notes for the owner."""
+        age = self._age()
+        if age is not None and age in self._waits:
+            raise TooFewUnits(self._waits[age])
+        notes: list[str] = []
+        try:
+            return [self._with_model(task, notes) for task in tasks], notes
+        except TooFewUnits as error:
+            self._waits = {age: str(error)}
+            raise
+
+    def _age(self) -> int | None:
+        """A look can read months of rows. It is repeated when this changes, or always for None."""
+        if self._device.definitions.joined.protection.privacy.has_days:
+            return ended_days(time.time())
+        rows = sum(recorder.rows for recorder in self._device.recorders.values())
+        return int(math.log(rows, GROWTH)) if rows else None
+
+    def _with_model(self, task: Task, notes: list[str]) -> Task:
+        if task.manifest is not None and not task.is_corrected:
+            return task
+        device = self._device
+        cluster = device.definitions.joined.cluster
+        if self._has_example:
+            with suppress(DataError):
+                (plain,) = with_models(cluster, [task], device.config)
+                if _is_beyond_noise(plain):
+                    return plain
+        # A running job would overwrite a line that its own copy of the ledger lacks.
+        records = device.agent.context.privacy if device.agent else None
+        assert device.offering is not None
+        model = PrivateModel(
+            task, device.config, device.offering, records or _open_records(device.home)
+        )
+        manifest = model.make(cluster)
+        notes += model.notes
+        return Task(task.options, manifest)
+
+
+def _is_beyond_noise(task: Task) -> bool:
+    """Signals, pictures and arrays are defined without noise, and their owner is told so."""
+    return isinstance(task.manifest, Manifest) and not can_hide(task.manifest)
+
+
+def _open_records(home: Home) -> PrivacyRecords:
+    return PrivacyRecords(open_ledger(home), open_used_rows(home))
