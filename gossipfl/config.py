@@ -224,6 +224,12 @@ class NodeConfig(Sensitivity, FormatFields):
         "another cluster. If it stays in a script, it accepts nothing later.",
         is_switch=True,
     )
+    unused_rows: bool = setting(
+        False,
+        "State that no device has learnt the present rows with differential privacy. Otherwise "
+        "they count as spent if this device replaces another, or if its state is in memory.",
+        is_switch=True,
+    )
     preset: str = setting(
         "lan",
         "Defaults for a kind of network: local for tests on one machine, lan, wan for devices in "

@@ -218,6 +218,7 @@ class NodeOptions(_Shared0, _Shared5, total=False):
     hide_predictions: bool | None
     require: Any
     allow_downgrade: bool | None
+    unused_rows: bool | None
     preset: Any
     view: int | None
     view_max: int | None

@@ -36,7 +36,7 @@ SECTIONS: Final = {
         *("alarm_repeat_interval", "alarm_quiet_hours", "alarm_group_wait", "alarm_receiver"),
     ),
     "Anomaly detection": ("false_events", "role"),
-    "Protection of the rows": ("require", "allow_downgrade"),
+    "Protection of the rows": ("require", "allow_downgrade", "unused_rows"),
     "Web page": ("page_password_file", "page_url", "pictures_mb", "hide_predictions"),
     "Network": (
         *("listen", "mdns"),

@@ -224,6 +224,7 @@ class BatchStatus:
     until: what the waiting rows wait for, as words that follow "until".
     skipped_rows: those that count as used only because their log has changed since the last batch.
     blank_rows: those of all these that teach nothing, such as repeated lessons.
+    earlier_rows: the used ones that count as spent on a former device, or in a lost ledger.
     """
 
     task: str
@@ -235,12 +236,18 @@ class BatchStatus:
     blank_rows: int = 0
     per: str = "row"
     missing_days: int | None = None
+    earlier_rows: int = 0
 
     def describe(self) -> str:
         learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
         waiting = f"{self.waiting_rows:,} new ones" if self.waiting_rows else "new ones"
         used = f"{self.used_rows:,} {self.per}s are used up"
         text = f"{used}{learning}; {waiting} wait until {self.until}"
+        if self.earlier_rows:
+            text += (
+                f"; {self.earlier_rows:,} have no budget, because a former device or start can "
+                "have spent it: see --unused-rows"
+            )
         if self.blank_rows:
             text += (
                 f"; {self.blank_rows:,} count as blank, because they repeat others and have no "

@@ -10,6 +10,7 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.foreign import FRAMEWORKS, ForeignManifest
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.earlier_rows import ADVICE
 from gossipfl.cluster.privacy.ledger import NEVER, REPORTS, Book
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
@@ -22,7 +23,12 @@ from gossipfl.learning.learner import Learner
 from gossipfl.learning.trainer.snapshot import has_steps
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.privacy_ledger import open_ledger, open_used_rows
+from gossipfl.runtime.state.privacy_ledger import (
+    end_doubt,
+    open_ledger,
+    open_used_rows,
+    settle_doubt,
+)
 from gossipfl.runtime.state.reading import read_model
 from gossipfl.runtime.state.split import SplitFile
 from gossipfl.sources.registry import NO_RECORDERS, open_sources
@@ -83,6 +89,11 @@ def open_job(
                 source.has_days = True
         elif folder is None:  # further jobs make no reports
             _keep_rows_apart(config, records.book, agreement.privacy)
+            if reason := settle_doubt(home, records.book, agreement.privacy.budget):
+                warning = f"{reason}, so its present rows have no privacy budget. {ADVICE}"
+                observer.emit("data.warning", warning=warning)
+    elif home.database.exists():  # at the first start, a private definition can still arrive
+        end_doubt(home)
     needs_rows = bool(agreement.private) or agreement.trust == "open"
     is_live = any(each.is_live or not each.has_rows_in_files for each in sources.values())
     may_wait = (is_live or home.database.exists()) and not needs_rows

@@ -54,7 +54,7 @@ from gossipfl.runtime.state.moving import (
     take_request,
 )
 from gossipfl.runtime.state.opening import open_store, report_store
-from gossipfl.runtime.state.privacy_ledger import open_ledger
+from gossipfl.runtime.state.privacy_ledger import note_start, open_ledger
 from gossipfl.runtime.state.protections import (
     check_protections,
     has_consent,
@@ -175,6 +175,9 @@ class OpenedDevice:
         if self._may_move:  # the others belong to a gateway, which warns once for all
             warn_if_volatile(self.home.path, self.observer)
         finish_move(self.home)
+        if self._has_readings:
+            with suppress(StateError):  # a private job reports it
+                note_start(self.home, has_unused_rows=self.config.unused_rows)
         # A ledger may only begin before the first database, and a later cluster can be private.
         if self._has_readings and not (self.home.path / FORMER).exists():
             with suppress(StateError):

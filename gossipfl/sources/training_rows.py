@@ -153,7 +153,7 @@ class TrainingRows:
         assert self.privacy is not None
         store = self.lessons_path.name if self.lessons_path else ""
         marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
-        return LessonHistory.read(self.privacy.rows, f"lessons {store}", marks)
+        return LessonHistory.read(self.privacy, f"lessons {store}", marks)
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.

@@ -117,6 +117,8 @@ class Start:
                 _say(_describe_unsaved(key, saved, state))
         if self.flags.get("allow_downgrade"):
             _say("--allow-downgrade is not saved, because it is consent to one move")
+        if self.flags.get("unused_rows"):
+            _say("--unused-rows is not saved, because this start uses the rows")
         for key in MODULES:
             if ":" in self.flags.get(key, ""):
                 _say(f"unless the module of {flag_of(key)} is installed, start in {Path.cwd()}")

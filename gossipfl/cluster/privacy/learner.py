@@ -135,15 +135,19 @@ class PrivateLearner:
         self._velocity = np.zeros_like(self._velocity)
         self._resume(budget)
 
-    def begin_course(self, budget: Budget, noise: Noise, train: Dataset | None) -> None:
+    def begin_course(
+        self, budget: Budget, noise: Noise, train: Dataset | None, count: int = 0
+    ) -> None:
         """Make private steps in a course, whose rows stay the same until the next one begins.
 
-        Raises DataError.
+        count: with the blank rows, if there are such. Raises DataError.
         """
         rows, _ = self._read(train, None)
         self.begin(budget, noise)
         self._rows = rows
         self._has_fixed_rows = True
+        if count:
+            self._units = Units.rows(len(rows), count)
 
     def begin_batch(
         self, budget: BatchBudget, noise: Noise, train: Dataset | None, units: Units | None = None
@@ -194,7 +198,9 @@ class PrivateLearner:
         """The public number of the units that the steps use."""
         if self._units is not None:
             return self._units.count
-        return 0 if self._terms.has_days else len(self._rows)
+        if self._terms.has_days:
+            return 0
+        return len(self._rows) if self._has_fixed_rows else self.public_count or len(self._rows)
 
     @property
     def steps_left(self) -> Steps:
@@ -245,7 +251,7 @@ class PrivateLearner:
         """The public number of training rows, or of days."""
         if self.public_count is not None and not self.is_in_course:
             return self.public_count or UNLABELLED
-        return len(self._rows if self._batch is None else self._present) or UNLABELLED
+        return (self.rows if self._batch is None else len(self._present)) or UNLABELLED
 
     @property
     def size(self) -> int:

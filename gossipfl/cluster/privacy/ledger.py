@@ -31,6 +31,8 @@ BATCH: Final = "batch-"
 SUMS: Final = "sums-"
 # Takes the place of BATCH if all rows are blank. Other members cannot tell the difference.
 BLANK: Final = "blank-"
+# Begins the course of a line that stands for unknown steps; see earlier_rows.py.
+EARLIER: Final = "earlier-"
 HEADING: Final = "gossipfl privacy ledger 1"
 # Begins the reader of a task that is from a definition.
 DEFINED: Final = "+"
@@ -85,10 +87,10 @@ class Account:
         return math.fsum(entry.spent for entry in self.entries if entry.course == course)
 
     def by_course(self) -> dict[str, float]:
-        """The sum of mu squared of each course, without reports."""
+        """The sum of mu squared of each course, without reports and unknown steps."""
         found: dict[str, float] = {}
         for entry in self.entries:
-            if entry.course == REPORTS:
+            if entry.course == REPORTS or entry.course.startswith(EARLIER):
                 continue
             found[entry.course] = found.get(entry.course, 0.0) + entry.spent
         return found

@@ -8,6 +8,7 @@ A lesson is a repetition in each of these cases, whatever its value:
    - the ids are equal too, or
    - it is one of several in a later call, or
    - it is in a quick run of lessons that repeats an earlier run.
+3. Earlier rows count as spent, and it states an earlier time, or arrives without one at that start.
 
 So a single lesson with coarse readings is new, because such readings truly recur.
 """
@@ -17,8 +18,9 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.cluster.privacy.earlier_rows import start_of
 from gossipfl.cluster.privacy.ledger import Entry
-from gossipfl.cluster.privacy.used_rows import UsedRows
+from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
@@ -34,6 +36,8 @@ PARTS_S: Final = 10.0
 # A run has this many lessons within this time.
 RUN: Final = 16
 RUN_S: Final = 60.0
+# A program teaches its stored rows within this time after a start.
+START_S: Final = 60.0
 
 
 @frozen(eq=False)
@@ -42,25 +46,29 @@ class LessonHistory:
 
     name: under which `privacy.rows` keeps them.
     arrivals: f64[n], ascending. They are the moments of the lessons' rows.  marks: u64[n, 4].
+    start_s: see `start_of`.
     """
 
     name: str
     arrivals: Exact
     marks: Keys
+    start_s: float
 
     @classmethod
-    def read(cls, used: UsedRows, name: str, present: Mapping[float, Mark]) -> "LessonHistory":
+    def read(
+        cls, records: PrivacyRecords, name: str, present: Mapping[float, Mark]
+    ) -> "LessonHistory":
         """present: the marks of the stored lessons, by their arrival."""
         width = len(Mark._fields)
         present = dict(present)  # another thread can add one
         arrivals = np.array([*present], np.float64)
         marks = np.array([*present.values()], np.uint64).reshape(-1, width)
-        if (kept := used.rows_of(name)) is not None:
+        if (kept := records.rows.rows_of(name)) is not None:
             table = kept.reshape(-1, 1 + width)
             arrivals = np.concatenate([arrivals, table[:, 0].copy().view(np.float64)])
             marks = np.concatenate([marks, table[:, 1:]])
         arrivals, places = np.unique(arrivals, return_index=True)
-        return cls(name, arrivals, marks[places])
+        return cls(name, arrivals, marks[places], start_of(records.book.account))
 
     def keep(self, used: UsedRows) -> None:
         """Call it before a mechanism reads any of them. Raises StateError."""
@@ -89,6 +97,8 @@ class LessonHistory:
         if not len(self.arrivals):
             return np.zeros(len(rows), np.bool_)
         is_repeated = self.find_originals() < np.arange(len(self.arrivals))
+        _, _, times, _ = self.marks.T
+        is_repeated |= np.where(times > 0, times / 1000, self.arrivals - START_S) < self.start_s
         return np.isin(moments_of_rows(rows), self.arrivals[is_repeated])
 
     def find_copies(self) -> Exact:

@@ -17,6 +17,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
+from gossipfl.cluster.privacy.earlier_rows import span_for
 from gossipfl.cluster.privacy.ledger import (
     ALWAYS,
     DEFINED,
@@ -56,16 +57,22 @@ def reader_of(schema: Schema, *, is_defined: bool) -> str:
 
 @frozen(eq=False)
 class Traces:
-    """What identifies n rows.  spans: see `Dataset`.  keys: u64[n], only in courses."""
+    """What identifies n rows.  spans: see `Dataset`.  keys: u64[n], only in courses.
+
+    repeated: bool[n], the lessons without a budget of their own.
+    """
 
     spans: Exact
     keys: Keys | None = None
+    repeated: Flags | None = None
 
     @classmethod
-    def of(cls, rows: Dataset | None, keys: Keys | None = None) -> "Traces":
+    def of(
+        cls, rows: Dataset | None, keys: Keys | None = None, repeated: Flags | None = None
+    ) -> "Traces":
         if rows is None or rows.spans is None:
             return cls(np.tile(ALWAYS, (len(rows or ()), 1)), keys)
-        return cls(rows.spans, keys)
+        return cls(rows.spans, keys, repeated)
 
     def span_of(self, chosen: Flags) -> Span:
         """From the oldest to the newest of these rows."""
@@ -81,7 +88,7 @@ def spent_by(entries: Sequence[Entry], used: UsedRows, reader: str, rows: Traces
     for each in entries:
         # Only the task of the join file reports, on rows that it never trains on.
         if each.course != REPORTS or is_defined:
-            costs[each.course, each.reader, each.span] += each.spent
+            costs[each.course, each.reader, span_for(each, used, reader)] += each.spent
     total = np.zeros(len(rows.spans))
     for (course, other, (first, last)), cost in costs.items():
         # Earlier releases name no reader. They had only the task of the join file.
@@ -145,7 +152,8 @@ class RowBudget(Budget):
     def _payable(self) -> tuple[Traces, Exact]:
         """The rows, and the number of further steps for which each can pay."""
         rows, spent = self._spent()
-        return rows, np.floor(np.maximum(self._most * (1 + ROUNDING) - spent, 0) / self._each)
+        steps = np.floor(np.maximum(self._most * (1 + ROUNDING) - spent, 0) / self._each)
+        return rows, steps if rows.repeated is None else steps * ~rows.repeated
 
     def last_step_of(self, rows: int) -> int:
         left = np.sort(self._payable()[1])

@@ -3,6 +3,7 @@
 import math
 from typing import Final
 
+from gossipfl.cluster.privacy.earlier_rows import earlier_lines
 from gossipfl.cluster.privacy.ledger import DEFINED, REPORTS, Book, Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, standard_normal
 from gossipfl.cluster.privacy.terms import Privacy
@@ -19,10 +20,12 @@ def open_report_budget(terms: Privacy, book: Book, *, has_other_tasks: bool = Fa
     """The budget of the validation rows. Their task never trains on them, so it is separate.
 
     It is empty if tasks from a definition, which choose other rows, can train or have trained.
+    So it is if a former device can have trained on them.
     """
     each = 1 / SIGMA**2
     has_other_tasks |= any(entry.reader.startswith(DEFINED) for entry in book.account.entries)
-    most = 0 if has_other_tasks else math.floor(terms.budget / each)
+    has_earlier_rows = bool(earlier_lines(book.account.entries))
+    most = 0 if has_other_tasks or has_earlier_rows else math.floor(terms.budget / each)
     return Budget(book, course=REPORTS, most=terms.budget, each=each, steps_max=most)
 
 

@@ -180,7 +180,7 @@ class RowBatches(Batches):
         self._new_rows = NewRows(self._records, reader, manifest.privacy.budget, tasks)
         # What the last look at the rows has found.
         self._removed: int | None = None
-        self._seen = self._used = self._unused = self._blank = 0
+        self._seen = self._used = self._unused = self._blank = self._earlier = 0
         self._is_dated = True
         self._weigh()
 
@@ -222,6 +222,7 @@ class RowBatches(Batches):
             batch = self._new_rows.plan(present, may_be_edited=is_edited)
             self._note_look(present, int(batch.counted.sum()))
             self._blank = int(np.count_nonzero(present.is_blank | (batch.counted & ~batch.chosen)))
+            self._earlier = self._new_rows.count_earlier(present)
             if not may_begin or self._is_learning or self._unused < rows_needed(self._used):
                 return
             line, of_sums = self._enter(present, batch)
@@ -310,6 +311,7 @@ class RowBatches(Batches):
             used_rows=max(0, self._used - learning),
             learning_rows=learning,
             waiting_rows=self._waiting,
+            earlier_rows=self._earlier,
             blank_rows=self._blank,
             skipped_rows=self._new_rows.skipped,
             until=until or "the next round",

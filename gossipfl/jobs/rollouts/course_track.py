@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final, Literal
 import numpy as np
 
 from gossipfl.cluster.privacy.course import Course
+from gossipfl.cluster.privacy.earlier_rows import note_first_rows
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
 from gossipfl.cluster.releases.courses import CourseBounds, came_with_definition
@@ -116,7 +117,9 @@ class CourseTrack(Track[Course]):
         context = self._context
         manifest = self._context.job.manifest
         assert records is not None
+        inputs = self._inputs
         assert manifest is not None
+        assert inputs is not None
         # A redefined first task gets a course of its own, because releases name their manifest.
         own_id = course.id_for(manifest.id) if context.task else course.id
         used = records.rows
@@ -125,8 +128,12 @@ class CourseTrack(Track[Course]):
             self._own_key, partial(self._credentials.agree, purpose=own_id), self._random_bytes
         )
         chosen = used.rows_of(name)
+        reader = reader_of(manifest.schema, is_defined=context.begins_early)
         if chosen is None:
             with records.book.lock:
+                note_first_rows(records, reader, Traces.of(rows).spans)
+                inputs.keep_lessons()
+                used.update({f"{name} count": np.array([inputs.places], np.uint64)})
                 used.enter(name, keys)
         else:  # after a restart
             places = np.flatnonzero(np.isin(keys, chosen))
@@ -137,13 +144,14 @@ class CourseTrack(Track[Course]):
         budget = RowBudget(
             records,
             course=name,
-            reader=reader_of(manifest.schema, is_defined=context.begins_early),
+            reader=reader,
             most=self._terms.budget,
             each=course.cost,
             steps_max=course.steps,
         )
-        budget.use(Traces.of(rows, keys))
-        learner.begin_course(budget, noise, rows)
+        budget.use(Traces.of(rows, keys, inputs.find_repeated(rows)))
+        count = used.rows_of(f"{name} count")  # earlier releases have stored none
+        learner.begin_course(budget, noise, rows, 0 if count is None else int(count[0]))
 
     @property
     def _revoked(self) -> int:

@@ -1,9 +1,12 @@
 """Local training of one node: its learner, and the rows that the learner reads."""
 
+from contextlib import suppress
+
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.earlier_rows import note_first_rows
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.data.dataset import Dataset
-from gossipfl.errors import LocalProtocolError
+from gossipfl.errors import LocalProtocolError, StateError
 from gossipfl.gossip.links.sharing import Sharing
 from gossipfl.gossip.mixing.training import Inputs, LocalTraining
 from gossipfl.jobs.context import JobContext
@@ -88,6 +91,22 @@ def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData)
     inputs.replace_rows = learner.replace_rows
     if not terms.has_days and manifest == context.manifests[0]:
         inputs.check_rows = CloseRowsNote(context, inputs).check
+    records = context.privacy
+    reader = reader_of(manifest.schema, is_defined=context.begins_early)
+
+    def note_rows(train: Dataset | None) -> None:
+        with records.book.lock, suppress(StateError):  # such a disk allows no step either
+            note_first_rows(records, reader, Traces.of(train).spans)
+            if terms.alone and not manifest.has_batches and not learner.has_ended:
+                inputs.keep_lessons()
+
+    async def weigh() -> None:
+        learner.public_count = inputs.places
+
+    note_rows(inputs.train)
+    if not manifest.has_batches:
+        learner.public_count = inputs.places
+        inputs.after_refresh = weigh
     if manifest.has_batches or not terms.alone:  # the first batch or course starts the training
         return learner
     # Release 0.4 let a definition bring privacy, and its steps began at once.
@@ -96,7 +115,7 @@ def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData)
     budget = RowBudget(
         context.privacy,
         course=manifest.id.hex(),
-        reader=reader_of(manifest.schema, is_defined=context.begins_early),
+        reader=reader,
         most=manifest.privacy.budget,
         each=1 / terms.sigma**2,
         is_live=is_live and is_promised and context.begins_early,
@@ -104,9 +123,10 @@ def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData)
 
     def replace_rows(train: Dataset | None, validation: Dataset | None) -> None:
         learner.replace_rows(train, validation)
-        budget.use(Traces.of(train))
+        note_rows(train)
+        budget.use(Traces.of(train, repeated=inputs.find_repeated(train)))
 
     inputs.replace_rows = replace_rows
-    budget.use(Traces.of(inputs.train))
+    budget.use(Traces.of(inputs.train, repeated=inputs.find_repeated(inputs.train)))
     learner.begin(budget, OwnNoise(terms.sigma, context.environment.random_bytes))
     return learner

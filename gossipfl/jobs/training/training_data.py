@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import keys_of
-from gossipfl.common.arrays import Floats, Indices, Vector
+from gossipfl.common.arrays import Flags, Floats, Indices, Vector
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
 from gossipfl.data.known_rows import Keys
@@ -138,6 +138,13 @@ class TrainingData(Inputs):
         readings = self._readings.values()
         has_usable = any(each.can_train for each in readings)
         return sum(each.places for each in readings) if has_usable else 0
+
+    def find_repeated(self, rows: Dataset | None) -> Flags | None:
+        """See `LessonHistory.are_repeated`, for rows of any machines."""
+        if rows is None:
+            return None
+        flags = [each.lesson_history().are_repeated(rows) for each in self.machines.values()]
+        return np.asarray(np.any(flags, axis=0))
 
     def keep_lessons(self) -> None:
         """See `LessonHistory.keep`. Call it under the lock of the ledger."""

@@ -45,6 +45,7 @@ from gossipfl.runtime.state.moving import (
     stored_admission,
     take_admission,
 )
+from gossipfl.runtime.state.privacy_ledger import note_successor
 from gossipfl.runtime.state.volatile import ADVICE, needs_warning
 
 if TYPE_CHECKING:
@@ -138,11 +139,16 @@ class Join:
         record_decision(home, self.option, f"in {present} after {former}")
 
     def _take_answer(self, home: Home, invitation: Invitation, reply: "Reply") -> None:
+        key = home.device_key()
+        name = open_with(key, reply.join_file).certificate_of(key).name
+        former = stored_admission(home.admission, key)
+        returns = former is not None and former.certificate_of(key).name == name
+        if invitation.replaces and not (returns or self.config.unused_rows):
+            note_successor(home)
         note_inviter(home, invitation.cluster_id, reply.address)
         take_admission(home, reply.join_file)
         note_used(home, invitation)
-        key = home.device_key()
-        self.say(f"{ADMITTED} as {open_with(key, reply.join_file).certificate_of(key).name}")
+        self.say(f"{ADMITTED} as {name}")
 
 
 def join_cluster(

@@ -15,7 +15,7 @@ from gossipfl.runtime.state.settings_file import NAME
 # Keys of the file that are no settings of a node.
 OWN_KEYS: Final = ("config", "config_folder", "events", "unsaved")
 # The place of the file gives the state directory, and consent holds for one start.
-NEVER_SAVED: Final = ("state", "allow_downgrade")
+NEVER_SAVED: Final = ("state", "allow_downgrade", "unused_rows")
 TASK_KEYS: Final = ("anomalies", "target", "ahead", *MODEL_KEYS)
 
 

@@ -36,6 +36,7 @@ from gossipfl.protocol.security.revocations import KEY_STAYS
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import note_inviter, take_admission
+from gossipfl.runtime.state.privacy_ledger import note_successor
 
 # Host names that systems bring along. They do not identify a device.
 STOCK_NAMES: Final = frozenset({
@@ -65,6 +66,8 @@ def succeed(home: Home, config: NodeConfig, operator: Operator, say: Callable[[s
     with home.locked():
         key = home.device_key().public
         name = _take_name(operator, default_name(config), key.hex(), say)
+        if not config.unused_rows:
+            note_successor(home)
         join_file = operator.admit(name, key, (PEER,))
         write_private(home.own_cluster, bytes(operator.path.absolute()))
         note_inviter(home, operator.cluster_id, *read_contacts(operator.path))

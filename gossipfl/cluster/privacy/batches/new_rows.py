@@ -16,6 +16,7 @@ import numpy as np
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch
 from gossipfl.cluster.privacy.batches.present import Present
+from gossipfl.cluster.privacy.earlier_rows import earlier_lines, note_first_rows
 from gossipfl.cluster.privacy.ledger import ALWAYS, BATCH, BLANK, DEFINED, REPORTS, Entry
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
@@ -88,6 +89,7 @@ class NewRows:
         if may_be_edited:
             self._follow_edit(rows)
         if self._has_unknown_lines():
+            note_first_rows(self._records, self._reader, rows.spans)
             early = np.union1d(self._read("known"), np.append(rows.keys, rows.held))
             self._note_known(rows, rows.held, early=early, spare=self._spare_after_lines())
         if (copies := self._find_copies(rows)).size:
@@ -128,6 +130,11 @@ class NewRows:
             spent=spent.view(np.uint64),
         )
         return line
+
+    def count_earlier(self, rows: Present) -> int:
+        """The number of rows that count as spent in another ledger."""
+        is_spent = self._cost(earlier_lines(self._records.book.account.entries), rows) > 0
+        return int(np.count_nonzero(is_spent & np.isin(rows.keys, self._read("early"))))
 
     def follow_classes(self, classes: int) -> None:
         """With a new class, all rows count again, because blank ones can have it."""
