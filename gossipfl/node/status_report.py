@@ -57,6 +57,8 @@ def report_status(
     # With groups, the weight of the model is that of the whole group, or of a follower.
     claims_rows = context.agreement.protection.is_plain("row count")
     samples = replica.samples if claims_rows else training.learner.samples
+    if training.private is not None and context.agreement.protection.privacy.has_days:
+        samples = len(training.private.own_rows()[0])  # its weight counts days
     firsts = (each.context.progress.oldest_row_s for each in machines.values())
     oldest_s = min(filter(None, firsts), default=None)
     members = peers.counts()

@@ -10,6 +10,7 @@ import trio
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.operator.releases import grouping
 from gossipfl.operator.releases.publishing import release_course
@@ -173,6 +174,33 @@ async def test_spent_rows_spend_their_days_and_the_way_back_needs_consent(
         await trio.sleep(10)
         assert "--allow-downgrade" in str(home.status())
         assert not home.job_of(ROWS)
+
+
+async def test_days_stay_spent_when_the_owner_accepts_rows(homes, autojump_clock):
+    home = homes.home("a", HISTORY)
+    async with homes.open():
+        await until(lambda: homes.begun, within_s=10)
+        await home.device.take_definition(homes.sign(1, ROWS))
+        await trio.sleep(5)
+        await restart(homes, home, allow_downgrade=True)
+        await until(lambda: home.job_of(ROWS), within_s=30)
+        await trio.sleep(10)
+        assert home.agent.context.privacy.book.account.count_batches() == 1
+        assert batches(home)["waiting_rows"] == 0
+
+
+async def test_two_tasks_share_the_budget_of_each_day(homes, autojump_clock):
+    schema = Schema(columns=("x",), target="y", values=1, independent=True)
+    second = attrs.evolve(DAYS, schema=schema, standardise="none")
+    home = homes.home("a", range(30))
+    async with homes.open():
+        await trio.sleep(5)
+        await home.device.take_definition(homes.sign(1, DAYS, second))
+        await trio.sleep(20)
+        homes.day = 30
+        await until(lambda: homes.begun[1:], within_s=600)
+        assert homes.begun == [twice(range(30))] * 2
+        assert home.agent.context.privacy.book.account.epsilon == pytest.approx(3, abs=1e-3)
 
 
 def test_a_file_without_dates_and_a_training_run_are_refused(homes):

@@ -99,6 +99,10 @@ class Account:
         """The highest step number that was used in this course."""
         return max((entry.number for entry in self.entries if entry.course == course), default=0)
 
+    @property
+    def has_days(self) -> bool:
+        return any(entry.reader.startswith(OF_DAYS) for entry in self.entries)
+
     def count_batches(self) -> int:
         return sum(entry.course.startswith((BATCH, BLANK)) for entry in self.entries)
 

@@ -109,7 +109,7 @@ class LessonHistory:
         readings, _, times, is_fine = self.marks.T
         of_untimed = _first_equal(readings, among=times == 0)
         equal = np.where(times > 0, of_untimed, _first_equal(readings))
-        return self.arrivals[(is_fine > 0) & (equal < np.arange(len(equal)))]
+        return np.extract((is_fine > 0) & (equal < np.arange(len(equal))), self.arrivals)
 
     def most_spent(self, entries: Sequence[Entry], read: Dataset) -> float:
         """The largest mu squared of a lesson, if these lines have read its repetitions too.

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 import trio
 
-from gossipfl.cluster.privacy.ledger import OF_DAYS, Budget
+from gossipfl.cluster.privacy.ledger import Budget
 from gossipfl.cluster.releases.bounds import ModelBounds
 from gossipfl.cluster.releases.comparison import Comparison, compare
 from gossipfl.cluster.releases.private_reports import (
@@ -155,6 +155,5 @@ def _report_budget(context: JobContext) -> Budget | None:
         return None
     has_others = context.begins_early or len(context.manifests) > 1
     # Batches of days also spend the validation rows.
-    had_days = any(entry.reader.startswith(OF_DAYS) for entry in records.book.account.entries)
-    is_spent = has_others or had_days or terms.has_days
+    is_spent = has_others or records.book.account.has_days or terms.has_days
     return open_report_budget(terms, records.book, has_other_tasks=is_spent)

@@ -305,7 +305,7 @@ def _check_ledger(home: Home) -> Finding:
         return Finding("privacy", "ok", f"batches of rows that were learnt with noise: {batches}")
     courses = account.by_course()
     steps = sum(map(account.steps, courses))
-    spent = f"epsilon {account.epsilon:.2g} spent on each row"
+    spent = f"epsilon {account.epsilon:.2g} spent on each {'day' if account.has_days else 'row'}"
     if len(courses) > 1:  # a row pays only for the courses in which it took part
         spent = f"in {len(courses)} training runs"
     return Finding("privacy", "ok", f"training steps with noise: {steps}; {spent}")
