@@ -10,9 +10,10 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.privacy.ledger import EARLIER, Account, Book, Entry, Span
+from gossipfl.cluster.privacy.ledger import EARLIER, OF_DAYS, Account, Book, Entry, Span
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Exact
+from gossipfl.data.cells.counts import DAY_S
 
 ADVICE: Final = "If no device has learnt them, start once with --unused-rows"
 
@@ -43,5 +44,7 @@ def note_first_rows(records: PrivacyRecords, reader: str, spans: Exact) -> None:
 
 def span_for(entry: Entry, used: UsedRows, reader: str) -> Span:
     """The span of any line, for the task with this reader."""
+    if entry.reader.startswith(OF_DAYS):  # its lessons can have arrived until it was entered
+        return -math.inf, entry.span[1] + 2 * DAY_S
     newest = used.rows_of(f"{entry.course} {reader}")
     return entry.span if newest is None else (-math.inf, float(newest.view(np.float64)[0]))

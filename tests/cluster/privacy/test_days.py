@@ -10,6 +10,7 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import decode_manifest
 from gossipfl.cluster.privacy.batches.days import COUNT_SHARE, DAYS_MIN, NewDays
 from gossipfl.cluster.privacy.ledger import Account, Book
+from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.cluster.protection import Protection
@@ -69,6 +70,15 @@ def test_earlier_rows_stay_spent_although_the_clock_was_not_set(rng):
     days = np.append(HISTORY, TODAY + 5)
     due = ledger.find_open(days, (TODAY + 40) * DAY_S)
     assert days[ledger.choose(days, due)].tolist() == [TODAY + 5]
+
+
+def test_a_lesson_of_a_spent_day_stays_spent_when_rows_count_by_their_arrival(rng):
+    records = new_records()
+    now_s = (TODAY + 0.4) * DAY_S
+    NewDays(records, ["y"], BUDGET, rng.bytes).find_open(HISTORY, now_s)
+    arrivals = Traces(np.array([[now_s] * 2, [now_s + DAY_S] * 2]))
+    spent = spent_by(records.book.account.entries, records.rows, "rows", arrivals)
+    assert spent.tolist() == [COUNT_SHARE * BUDGET, 0]
 
 
 def minutes(days, value=0.0, rewrite=None):
