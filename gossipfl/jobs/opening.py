@@ -89,9 +89,9 @@ def open_job(
                 source.has_days = True
         elif folder is None:  # further jobs make no reports
             _keep_rows_apart(config, records.book, agreement.privacy)
-            if reason := settle_doubt(home, records.book, agreement.privacy.budget):
-                warning = f"{reason}, so its present rows have no privacy budget. {ADVICE}"
-                observer.emit("data.warning", warning=warning)
+        if reason := settle_doubt(home, records.book, agreement.privacy.budget):
+            warning = f"{reason}, so its present rows have no privacy budget. {ADVICE}"
+            observer.emit("data.warning", warning=warning)
     elif home.database.exists():  # at the first start, a private definition can still arrive
         end_doubt(home)
     needs_rows = bool(agreement.private) or agreement.trust == "open"

@@ -146,14 +146,13 @@ class TrainingRows:
         """Those of the late results, once they are open."""
         return [store for each in self._results for store in (each.lessons, each.timed)]
 
-    def lesson_history(self) -> "LessonHistory":
-        """Only in private clusters."""
+    def lesson_history(self, records: PrivacyRecords) -> "LessonHistory":
+        """records: those that all jobs share. `privacy` can be an older copy."""
         from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 
-        assert self.privacy is not None
         store = self.lessons_path.name if self.lessons_path else ""
         marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
-        return LessonHistory.read(self.privacy, f"lessons {store}", marks)
+        return LessonHistory.read(records, store, marks)
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.

@@ -18,6 +18,7 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.cluster.privacy.batches.present import have_results
 from gossipfl.cluster.privacy.earlier_rows import start_of
 from gossipfl.cluster.privacy.ledger import Entry
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
@@ -56,9 +57,10 @@ class LessonHistory:
 
     @classmethod
     def read(
-        cls, records: PrivacyRecords, name: str, present: Mapping[float, Mark]
+        cls, records: PrivacyRecords, store: str, present: Mapping[float, Mark]
     ) -> "LessonHistory":
-        """present: the marks of the stored lessons, by their arrival."""
+        """store: the name of its file.  present: the marks of its lessons, by their arrival."""
+        name = f"lessons {store}"
         width = len(Mark._fields)
         present = dict(present)  # another thread can add one
         arrivals = np.array([*present], np.float64)
@@ -93,13 +95,19 @@ class LessonHistory:
         return np.minimum(np.where(is_doubtful, equal, places), np.where(is_timed, of_time, places))
 
     def are_repeated(self, rows: Dataset) -> Flags:
-        """bool[m] for any rows of the machine."""
-        if not len(self.arrivals):
+        """bool[m] for any rows of the machine. It includes late results for earlier rows."""
+        if rows.stamps is None:
             return np.zeros(len(rows), np.bool_)
-        is_repeated = self.find_originals() < np.arange(len(self.arrivals))
+        moments = moments_of_rows(rows)
+        is_earlier = have_results(rows) & (moments < self.start_s)
+        return np.asarray(is_earlier | np.isin(moments, self.find_repeated()))
+
+    def find_repeated(self) -> Exact:
+        """The arrivals of all repetitions."""
         _, _, times, _ = self.marks.T
+        is_repeated = self.find_originals() < np.arange(len(self.arrivals))
         is_repeated |= np.where(times > 0, times / 1000, self.arrivals - START_S) < self.start_s
-        return np.isin(moments_of_rows(rows), self.arrivals[is_repeated])
+        return self.arrivals[is_repeated]
 
     def find_copies(self) -> Exact:
         """The arrivals of the lessons that repeat fine readings, while one of both has no time.

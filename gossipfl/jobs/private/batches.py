@@ -239,7 +239,9 @@ class RowBatches(Batches):
         for name, source in self._inputs.machines.items():
             train, held_back = source.readings.with_blanks()
             if train is not None:
-                machines[name] = blanked(train, source.lesson_history().are_repeated(train))
+                machines[name] = blanked(
+                    train, source.lesson_history(self._records).are_repeated(train)
+                )
             if held_back is not None:
                 held[name] = held_back
         return machines, Present.of(machines, held)
@@ -287,7 +289,11 @@ class RowBatches(Batches):
         # The scales are from the rows of the first batch.
         lines = [evolve(x, span=first.span) if x.span == ALWAYS else x for x in entries]
         sources = [(each, each.readings.train) for each in self._inputs.machines.values()]
-        return max(each.lesson_history().most_spent(lines, rows) for each, rows in sources if rows)
+        return max(
+            each.lesson_history(self._records).most_spent(lines, rows)
+            for each, rows in sources
+            if rows
+        )
 
     def _open_budget(self, line: int) -> BatchBudget:
         budget = BatchBudget(self._records.book, line)

@@ -68,7 +68,7 @@ class DayBatches(Batches):
         for source in self._inputs.machines.values():
             samples = source.readings.days
             assert samples is not None
-            samples.remove_moments(source.lesson_history().find_copies())
+            samples.remove_moments(source.lesson_history(self._records).find_copies())
             parts += samples.parts()
         return mixed_rows(parts)
 

@@ -88,6 +88,7 @@ class TrainingData(Inputs):
         self.machines = machines
         self._readings = {name: each.readings for name, each in machines.items()}
         self._run_blocking = context.run_blocking
+        self._records = context.privacy
         self._bulk = context.bulk
         self._clock = context.environment.wall_clock
         self._basis = manifest.input_basis()
@@ -143,14 +144,17 @@ class TrainingData(Inputs):
         """See `LessonHistory.are_repeated`, for rows of any machines."""
         if rows is None:
             return None
-        flags = [each.lesson_history().are_repeated(rows) for each in self.machines.values()]
+        assert self._records is not None
+        flags = [
+            each.lesson_history(self._records).are_repeated(rows) for each in self.machines.values()
+        ]
         return np.asarray(np.any(flags, axis=0))
 
     def keep_lessons(self) -> None:
         """See `LessonHistory.keep`. Call it under the lock of the ledger."""
+        assert self._records is not None
         for rows in self.machines.values():
-            assert rows.privacy is not None
-            rows.lesson_history().keep(rows.privacy.rows)
+            rows.lesson_history(self._records).keep(self._records.rows)
 
     @property
     def removed(self) -> int:

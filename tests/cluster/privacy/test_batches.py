@@ -11,6 +11,7 @@ import pytest
 from gossipfl.cluster.privacy.batches.budget import BatchBudget
 from gossipfl.cluster.privacy.batches.new_rows import NewRows
 from gossipfl.cluster.privacy.batches.present import Present
+from gossipfl.cluster.privacy.earlier_rows import spend_earlier
 from gossipfl.cluster.privacy.ledger import REPORTS
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.cluster.privacy.used_rows import encode_courses
@@ -169,6 +170,16 @@ def test_two_tasks_each_learn_all_dated_rows():
         new = logger.append(30)
         assert [logger.learn(0), logger.learn(0), logger.learn(1)] == [new, [], new]
     assert logger.worst_delta() == pytest.approx(1e-5, rel=1e-3)
+
+
+@pytest.mark.parametrize(("is_dated", "tasks"), [(True, 1), (False, 1), (True, 2)])
+def test_a_successor_learns_only_later_rows(is_dated, tasks):
+    logger = Logger(is_dated=is_dated, tasks=tasks)
+    spend_earlier(logger.records.book, TERMS.budget, 0)
+    logger.append(30)
+    assert not any(map(logger.learn, range(tasks)))
+    new = logger.append(30)
+    assert [*map(logger.learn, range(tasks))] == [new] * tasks
 
 
 def live_randomly(seed: int) -> Logger:

@@ -6,6 +6,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
+from gossipfl.cluster.privacy.earlier_rows import earlier_lines
 from gossipfl.cluster.privacy.ledger import BATCH, SUMS, Book, Budget, Span
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.terms import STEPS
@@ -83,10 +84,16 @@ class BatchBudget(Budget):
         self.devices = devices
         self.elsewhere = 0.0
         self._line = line
+        # A ledger that a reboot has set back can lack steps of this batch.
+        self._is_in_doubt = bool(earlier_lines(book.account.entries[line:]))
 
     @property
     def steps(self) -> int:
         return self.book.account.entries[self._line].number - 1  # the payment has the number 1
+
+    @property
+    def planned(self) -> int:
+        return self.steps if self._is_in_doubt else STEPS
 
     @property
     def epsilon(self) -> float:
@@ -95,7 +102,7 @@ class BatchBudget(Budget):
 
     @property
     def is_spent(self) -> bool:
-        return self.steps >= STEPS
+        return self.steps >= STEPS or self._is_in_doubt
 
     def take(self, rows_min: int = 0) -> int | None:
         if self.is_spent:

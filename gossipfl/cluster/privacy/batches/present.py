@@ -38,7 +38,7 @@ class Present:
     def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> "Present":
         parts = [_identify(name, rows) for name, rows in machines.items()]
         keys, unnumbered, spans = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
-        has_result = np.concatenate([*map(_have_results, machines.values())])
+        has_result = np.concatenate([*map(have_results, machines.values())])
         places = np.where(has_result, mixed(keys), keys)
         is_blank = np.concatenate([*map(are_blank, machines.values())])
         of_held = [_identify(name, rows)[0] for name, rows in held.items()]
@@ -49,7 +49,7 @@ class Present:
         return np.asarray(np.isfinite(self.spans[:, 0]))
 
 
-def _have_results(rows: Dataset) -> Flags:
+def have_results(rows: Dataset) -> Flags:
     if rows.stamps is None:
         return np.zeros(len(rows), np.bool_)
     return np.asarray(files_of(rows) == file_number(RESULTS))

@@ -12,6 +12,7 @@ import numpy as np
 
 from gossipfl.cluster.privacy.batches.days import COUNT, NewDays, OpenDays
 from gossipfl.cluster.privacy.counts import frequent_words, noised_counts
+from gossipfl.cluster.privacy.earlier_rows import ADVICE, earlier_lines
 from gossipfl.cluster.privacy.scales import MECHANISMS, SIGNAL_MIN, cost_of_scales, noised_scales
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.units import Units
@@ -137,7 +138,9 @@ class Mechanisms:
     def require(self, mechanisms: float, count_min: int = 0) -> None:
         """Raises TooFewRows unless the units can pay for this many clear results."""
         if self._left < SHARE_MIN * self._budget:
-            raise TooFewRows(f"the rows have no privacy budget left for ranges, so {STATE_THEM}")
+            reason = f"the rows have no privacy budget left for ranges, so {STATE_THEM}"
+            is_in_doubt = bool(earlier_lines(self._book.account.entries))
+            raise TooFewRows(f"{reason}. {ADVICE}" if is_in_doubt else reason)
         needed = math.ceil(SIGNAL_MIN * math.sqrt(mechanisms / self._left) / self.filled)
         due, reason = self.notes.results.get("due", (0, ""))
         if self._count < due:

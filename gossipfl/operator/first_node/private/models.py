@@ -11,9 +11,10 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.listing import first_names
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.counts import DAY_S
@@ -22,6 +23,8 @@ from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name, name_words, without_unit
 from gossipfl.data.cleaning.survey import TRANSPORT
 from gossipfl.data.resampling.inference import names_diagnostic, presume_kind
+from gossipfl.data.results.marks import mark_of
+from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.days import NEEDS_TIMES, NO_DAY, days_of_times
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
 from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
@@ -42,6 +45,8 @@ from gossipfl.operator.first_node.private.survey import (
     find_inputs,
 )
 from gossipfl.operator.first_node.published import NAMED_MAX
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.privacy_ledger import settle_doubt
 from gossipfl.sources.calls.places import lessons_path
 from gossipfl.sources.calls.rows import ROWS_MAX
 from gossipfl.sources.results.store import read_lessons
@@ -70,7 +75,7 @@ class PrivateModel:
         self._options = task.options
         self._config = config
         self._offering = offering
-        self._lock = records.book.lock
+        self._records = records
         self._spec, _ = read_specs(task.options)
         self._privacy = parse_privacy(task.options["privacy"])
         self._targets = self._spec.target
@@ -87,7 +92,8 @@ class PrivateModel:
     def make(self, cluster: str) -> Manifest:
         machines = () if self._config.has_only_calls else self._config.machines
         parts = [part for name in machines if (part := self._read_machine(name))]
-        with self._lock:
+        with self._records.book.lock:
+            settle_doubt(Home(self._config.state), self._records.book, self._privacy.budget)
             columns = self._choose_rows(parts) if parts else self._choose_lessons()
             manifest = self._measure(cluster, columns)
         self._mechanisms.notes.clear()
@@ -149,16 +155,27 @@ class PrivateModel:
         # With a limit, the lessons of one day would displace those of another.
         limit = None if self._privacy.has_days else ROWS_MAX
         parts = []
+        are_new = []
         for name, machine in self._config.machines.items():
             path = lessons_path(self._config.state, name, self._targets)
-            parts.append((machine.format, read_lessons(path, limit)[0]))
+            stored, _ = read_lessons(path, limit)
+            parts.append((machine.format, stored))
+            are_new.append(self._are_new(path.name, stored))
+        is_new = np.concatenate(are_new)
         lessons = rows.Lessons(parts, self._targets)
         kept = mechanisms.open(lessons.times, time.time())
         if not (self._config.has_only_calls or len(kept)):
             raise TooFewRows(f"no rows have a column {self._targets[0]!r} so far")
-        headers = [*compress(lessons.headers(), kept)]
+        headers = [x if new else "" for x, new in zip(lessons.headers(), is_new, strict=True)]
+        headers = [*compress(headers, kept)]
         header = mechanisms.notes.once("header", lambda: find_header(mechanisms, headers))
-        return [column.take(kept) for column in lessons.cells(header)]
+        return [column.only(is_new).take(kept) for column in lessons.cells(header)]
+
+    def _are_new(self, store: str, lessons: Sequence[Result]) -> Flags:
+        marks = {lesson.since_s: mark_of(lesson) for lesson in lessons}
+        history = LessonHistory.read(self._records, store, marks)
+        repeated = history.find_copies() if self._privacy.has_days else history.find_repeated()
+        return ~np.isin([lesson.since_s for lesson in lessons], repeated)
 
     def _measure(self, cluster: str, columns: Sequence[Cells]) -> Manifest:
         mechanisms = self._mechanisms

@@ -21,7 +21,7 @@ from gossipfl.operator.first_node.private.mechanisms import TooFewUnits
 from gossipfl.operator.first_node.private.models import PrivateModel
 from gossipfl.operator.first_node.published import can_hide
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.privacy_ledger import open_ledger, open_used_rows
+from gossipfl.runtime.state.privacy_ledger import note_start, open_ledger, open_used_rows
 
 
 def for_new_cluster(
@@ -32,7 +32,9 @@ def for_new_cluster(
     if _is_beyond_noise(task):
         return [task]
     offering = Offering(config, {}, taught=lambda: [task.options["target"]])
-    model = PrivateModel(task, config, offering, _open_records(Home(config.state)))
+    home = Home(config.state)
+    note_start(home, has_unused_rows=config.unused_rows)
+    model = PrivateModel(task, config, offering, _open_records(home))
     manifest = model.make(cluster)
     for note in model.notes:
         say(note)
