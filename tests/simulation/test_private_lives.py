@@ -135,7 +135,13 @@ class Life:
         self._path.write_text("".join(",".join(line[first:]) + "\n" for line in lines))
 
     async def log(self):
+        """The node gets time to read the rows before their days end."""
+        before_s = self._skipped_s
         self._write(self._measure(150))
+        after_s = self._skipped_s
+        self._skipped_s = before_s
+        await trio.sleep(3)
+        self._skipped_s = after_s
 
     async def correct(self):
         for row in self._rows[::2]:
