@@ -196,8 +196,8 @@ def candidates_for(
         if not (has_shared and has_company):
             candidates = candidates.with_odds(ALONE_ODDS if has_shared else 0.0)
         elif is_long and recipe.has_noised_summaries:
-            # A private model is coarse, so the device's own rows soon know their conditions better.
-            candidates = candidates.with_odds(max((LONG_ROWS / rows) ** 2, ALONE_ODDS))
+            # A private model is coarse, so beside many rows it counts half at most.
+            candidates = attrs.evolve(candidates, mixes=candidates.mixes[1:])
     else:
         candidates = FOR_VALUES if has_values else FOR_CLASSES
     if not has_values and recipe.readings(spec.inputs) > LOGISTIC_INPUTS_MAX:

@@ -4,14 +4,22 @@ import numpy as np
 import pytest
 
 from gossipfl.cluster.privacy.accountant import sigma_of
-from gossipfl.cluster.privacy.learner import LENGTH_MAX, OwnNoise, PrivateLearner, braked
+from gossipfl.cluster.privacy.learner import (
+    LENGTH_MAX,
+    OwnNoise,
+    PrivateLearner,
+    add_unit_gradients,
+    braked,
+)
 from gossipfl.cluster.privacy.ledger import Account, Book, Budget
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
+from gossipfl.cluster.privacy.units import Units
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import StateError, TrainingFailed
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.trainer.execution import add_clipped
+from gossipfl.learning.trainer.model_rows import ModelRows
 
 SPEC = Sequential(Dense(3), shape=(4,), loss="cross-entropy")
 TERMS = Privacy(epsilon=8, alone=True)
@@ -180,3 +188,17 @@ def test_rows_that_wait_for_the_next_course_are_already_those_of_the_own_model()
     found.replace_rows(rows(3), rows(2))
     assert found.rows == 10
     assert np.array_equal(found.own_rows()[0].features, rows(3).features)
+
+
+def test_a_day_adds_a_length_of_one_however_many_rows_it_has():
+    features, targets = data()
+    features[:30] = 1000
+    targets[:30] = 0
+    days = np.repeat([7, 3], [30, 10])
+
+    def total(first):
+        some = ModelRows(SPEC, features[first:], targets[first:])
+        return add_unit_gradients(some, Units(days[first:], 2), NOTHING)[0]
+
+    assert np.linalg.norm(total(0) - total(30)) == pytest.approx(LENGTH_MAX)
+    assert total(0) == pytest.approx(total(29), abs=1e-5)

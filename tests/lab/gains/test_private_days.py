@@ -44,4 +44,4 @@ def test_files_without_times_are_refused(tmp_path):
     with pytest.raises(DataError, match="per=day needs the date of each row"):
         gossipfl.simulate(pumps, partition="by-group", **OPTIONS)
     with pytest.raises(DataError, match="per=day needs the date of each row"):
-        gossipfl.compare(pumps, **OPTIONS)
+        gossipfl.compare_devices(pumps, **OPTIONS)

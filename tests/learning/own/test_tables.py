@@ -8,6 +8,7 @@ from gossipfl.data.transforms.pieces import Pieces, even_knots
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential, perceptron
 from gossipfl.learning.own import fitting
+from gossipfl.learning.own.choice import candidates_for
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.regression import robust_weights
@@ -54,13 +55,12 @@ def test_a_lone_device_with_40_rows_takes_the_line():
     assert np.mean(errors) < 0.125
 
 
-@pytest.mark.parametrize(("count", "uses_shared"), [(100, True), (3000, False)])
-def test_many_rows_outweigh_a_private_model_that_is_no_better(count, uses_shared):
-    history = History(values(count, 1, straight, 0.5))
-    shared = learnt(values(3000, 0, straight))
+@pytest.mark.parametrize(("rows", "most"), [(100, 1), (3000, 0.5)])
+def test_a_private_model_counts_half_beside_many_rows(rows, most):
+    spec = values(1, 0).spec
     private = attrs.evolve(TABLE, has_noised_summaries=True)
-    assert fitting.fit_own(history, shared, TABLE).uses_shared
-    assert fitting.fit_own(history, shared, private).uses_shared == uses_shared
+    assert candidates_for(spec, TABLE, rows=rows).factors[:, 0].max() == 1
+    assert candidates_for(spec, private, rows=rows).factors[:, 0].max() == most
 
 
 def test_a_private_model_teaches_an_unmet_bend_but_blurs_no_known_line():
@@ -78,8 +78,11 @@ def test_a_private_model_teaches_an_unmet_bend_but_blurs_no_known_line():
     def bent(x):
         return 3 * np.abs(x[:, 0])
 
+    def coarse(x):
+        return 3 * x[:, 0] - x[:, 0].clip(0) + x[:, 1] * x[:, 2] / 4
+
     assert error_beyond(bent, bent) < 2
-    assert error_beyond(lambda x: 3 * x[:, 0], lambda x: 3 * x[:, 0] - x[:, 0].clip(0)) < 0.2
+    assert error_beyond(lambda x: 3 * x[:, 0], coarse) < 0.2
 
 
 def test_a_lone_device_builds_on_a_released_model():
