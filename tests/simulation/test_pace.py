@@ -273,7 +273,7 @@ async def test_an_app_without_a_loss_is_quick_while_its_model_moves(autojump_clo
 
 
 @pytest.mark.long
-async def test_a_node_has_its_own_model_before_it_is_quiet(
+async def test_a_node_has_the_own_model_of_a_table_during_its_quick_start(
     autojump_clock, tmp_path, rng, monkeypatch
 ):
     monkeypatch.undo()
@@ -282,9 +282,8 @@ async def test_a_node_has_its_own_model_before_it_is_quiet(
     async with cluster.open():
         await cluster.start()
         assert await rounds_in(15, device) > 150
-        assert device.running.jobs[0].answering.own.evaluation is None
-        assert await rounds_in(30, device) > 150
         assert device.running.jobs[0].answering.own.evaluation is not None
+        assert await rounds_in(30, device) > 150
 
 
 async def test_the_clients_of_a_seed_keep_one_pace(autojump_clock, tmp_path, rng):

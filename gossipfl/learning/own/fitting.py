@@ -289,7 +289,10 @@ class _Fit:
         factors = self._candidates.factors[:, -1, None, None]
         targets = factors * self._wanted
         if not self._candidates.votes:
-            targets = targets - factors * mixed
+            errors = self._wanted - mixed
+            # Even half a correction has the whole level, which outliers have moved in the networks.
+            levels = self._mean_of_new(errors, weights)
+            targets = np.where(factors > 0, levels + factors * (errors - levels), 0)
         elif self.sample.spec.loss == "cross-entropy":
             weights = raise_small_classes(self._wanted.argmax(1), weights)
         penalties = [*self._candidates.penalties]
@@ -297,6 +300,12 @@ class _Fit:
         size = min(rows, functions)
         self.operations += size * (rows * functions + len(penalties) * size**2) + CALL_OPERATIONS
         return regress(self._values, np.hstack(list(targets)), weights, self._is_old, penalties)
+
+    def _mean_of_new(self, errors: Exact, weights: Exact) -> Exact:
+        """f64[mixes, 1, outputs] of f64[mixes, n, outputs], without rows from before a change."""
+        counted = weights * ~self._is_old
+        shares = counted / (counted.sum() or 1)
+        return np.asarray(shares[None] @ errors)
 
     def _weigh(self, outputs: Exact) -> Exact:
         """The probabilities f64[penalties, mixes] for the result of `_cross_validate`."""
