@@ -231,6 +231,7 @@ ONE_THREAD: Final = (
     "many",
     "membership",
     "months",
+    "private-fleets",
     "nodes",
     "pretrained",
     "reinforcement",

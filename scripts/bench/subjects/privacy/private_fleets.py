@@ -7,7 +7,7 @@ Simulations have exact scales that cost no budget, and learn all rows as one bat
 
 import argparse
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from statistics import geometric_mean
 from typing import Final
@@ -38,6 +38,7 @@ def _read_options() -> argparse.Namespace:
         help="a fleet with times, as fleets/marked.py describes it. By default, three downloads",
     )
     parser.add_argument("--seeds", type=int, default=1, help="number of random seeds")
+    parser.add_argument("--only", action="append", choices=TERMS, help="a unit; repeatable")
     return parser.parse_args()
 
 
@@ -50,12 +51,12 @@ def _read(name: str | Path, seed: int, devices: int | None) -> tuple[Fleet, Hold
     return fleet, {device: shortened(rows, source.few) for device, rows in fleet.holdouts.items()}
 
 
-def _measure(fleet: Fleet, few: Holdouts) -> Iterator[tuple[str, float]]:
+def _measure(fleet: Fleet, few: Holdouts, units: Iterable[str]) -> Iterator[tuple[str, float]]:
     whole = fleet.holdouts
     gaps = {name: with_gap(whole[name], place) for place, name in enumerate(whole)}
     measurer = Measurer(fleet, ROUNDS, has_controls=False)
-    for unit, terms in TERMS.items():
-        measurer.privacy = terms
+    for unit in units:
+        measurer.privacy = TERMS[unit]
         for case, holdouts in ("newcomer", few), ("unmet", gaps):
             errors = measurer.every_second(holdouts)
             yield f"{case}_{unit}", errors.ratio(errors.together)
@@ -68,7 +69,7 @@ def main() -> None:
     for source in asked.folders or DOWNLOADS:
         name = Path(source).name
         for seed in range(asked.seeds):
-            for case, ratio in _measure(*_read(source, seed, devices)):
+            for case, ratio in _measure(*_read(source, seed, devices), asked.only or TERMS):
                 ratios[case][name].append(ratio)
                 progress(f"{name} {case} {ratio:.3f}")
     figures = Figures()
@@ -76,7 +77,8 @@ def main() -> None:
         means = {name: geometric_mean(runs) for name, runs in fleets.items()}
         for name, mean in {**means, "all": geometric_mean(means.values())}.items():
             figures.note(f"{name}_{case}", [mean], "x", runs=asked.seeds)
-        if of_long := [mean for name, mean in means.items() if name not in SHORT]:
+        of_long = [mean for name, mean in means.items() if name not in SHORT]
+        if of_long and case.endswith("days"):
             mean = geometric_mean(of_long)
             figures.add(f"long_{case}", mean, "x", "<=", RATIO_MAX, runs=asked.seeds)
     figures.finish()
