@@ -164,13 +164,13 @@ async def live(path, readings) -> None:
 def test_messages_follow_from_noised_sums_alone(tmp_path, rng, sent, monkeypatch, is_control):
     """The control rehearses what the node's real rows lack."""
 
-    def divide(cells, rows):
+    def locate(cells, rows):
         """Each device seems to have one class."""
-        counts = (len(rows), 0) if len(rows) > 100 else (0, len(rows))
-        return [np.full((count, 2), place - 0.5) for place, count in enumerate(counts)]
+        place = int(len(rows) <= 100)
+        return np.full((len(rows), 2), place - 0.5), np.full(len(rows), place)
 
     private = learner.PrivateLearner
-    monkeypatch.setattr(Cells, "divide", divide)
+    monkeypatch.setattr(Cells, "locate", locate)
     monkeypatch.setattr(private, "_add_gradients", lambda self, *_: np.ones(self.size))
     # Signatures would differ each time, and with them the digests of summaries.
     monkeypatch.setattr("gossipfl.protocol.security.xeddsa.randombytes", bytes)
