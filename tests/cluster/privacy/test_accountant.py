@@ -1,6 +1,7 @@
 """The accountant against published values and against other formulas."""
 
 import math
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -62,3 +63,12 @@ def test_budgets_have_edges():
 def test_the_best_attack_is_chance_without_a_budget_and_certain_with_an_endless_one():
     assert best_attack(0, 0.01) == pytest.approx(0.01)
     assert best_attack(12, 0.01) == pytest.approx(1)
+
+
+@pytest.mark.parametrize("epsilon", [1, 3, 8])
+def test_the_guide_has_the_bounds_for_a_blank_and_between_two_contents(epsilon):
+    guide = (Path(__file__).parents[3] / "docs/guides/privacy.md").read_text()
+    mu = mu_of(epsilon)
+    of_blank = round(100 * best_attack(mu, 0.01))
+    of_content = round(100 * best_attack(2 * mu, 0.01))
+    assert f"| {epsilon} | {of_blank} | {epsilon_of(2 * mu):.1f} | {of_content} |" in guide
