@@ -103,6 +103,18 @@ async def test_only_more_rows_repeat_a_failed_count(cluster, autojump_clock):
         await until(lambda: schema_of(first), within_s=30)
 
 
+async def test_a_ledger_in_memory_leaves_out_the_earlier_rows(cluster, autojump_clock, monkeypatch):
+    monkeypatch.setattr("gossipfl.runtime.state.privacy_ledger.needs_warning", lambda _: True)
+    states = ["old", "older"] * 100 + STATES * 100
+    first = found(cluster, write(cluster, 200, state=states))
+    async with cluster.open():
+        await trio.sleep(15)
+        assert "--unused-rows" in first.device.definitions.waiting
+        write(cluster, 400, state=states)
+        await until(lambda: schema_of(first), within_s=30)
+        assert schema_of(first).classes == ("asleep", "awake")
+
+
 async def test_a_rare_key_is_neither_defined_nor_offered(cluster, autojump_clock, rng):
     first = found(cluster, **only_calls(cluster, "first"))
     async with cluster.open():
@@ -115,6 +127,16 @@ async def test_a_rare_key_is_neither_defined_nor_offered(cluster, autojump_clock
     stated = {"target": ("state",), "privacy": ROWS, "range": ("fall=0:1", "state=15:25")}
     proposal = propose("home", {"first": decode_offer(offer)}, stated)
     assert proposal.manifest.schema.row_columns == ("fall",)
+
+
+async def test_lessons_that_are_taught_again_make_no_class_frequent(cluster, autojump_clock, rng):
+    first = found(cluster, **only_calls(cluster, "first"))
+    lessons = [x | {"value": STATES[int(x["value"] > 21)]} for x in rooms(rng, 200)]
+    rare = [lesson | {"value": "fallen"} for lesson in rooms(rng, 1)]
+    async with cluster.open():
+        await teach(first, rare * 60 + lessons)
+        await until(lambda: schema_of(first), within_s=30)
+        assert schema_of(first).classes == ("asleep", "awake")
 
 
 async def test_live_sensors_get_one_definition_without_their_rare_class(

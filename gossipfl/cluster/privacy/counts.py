@@ -1,7 +1,7 @@
 """Noised counts of units, for known cases and for words that only the rows know.
 
 A word that one unit alone has must not appear. It does if its noise exceeds the threshold, and that
-chance is a part of delta (weighted Gaussian set union, Gopi et al. 2020, arXiv:2002.09745).
+chance is a part of delta.
 """
 
 import math

@@ -83,7 +83,7 @@ FLOWS: Final = (
     Flow("Names, units, classes, medians, quantiles and scales of its first rows, and texts that "
          "do not look like names; with a protection, only the texts that --columns names, and "
          "since release 0.9 no numbers of a table for classes or values but noised means and "
-         "deviations",
+         "deviations; with privacy, such a table's classes, texts and kinds need a noised count",
          "all members", "DefinitionUpdate", need=Need.FOUNDER),
     Flow("That it has an open question, or that its labels or answers are in doubt", _WATCHERS,
          "Vitals Report", "scores"),

@@ -199,8 +199,15 @@ class EarlyEndpoint:
     def _read_values(self, value: object) -> tuple[Cell, ...]:
         return tuple(map(read_cell, name_values(value, self._targets).values()))
 
+    @property
+    def _is_private(self) -> bool:
+        protections = self._definitions.joined.protection, self._definitions.promised
+        return any(each and each.privacy for each in protections)
+
     def _check_kind(self, results: Sequence[Result]) -> None:
         """One text among numbers would make each of them a class. The last result is new."""
+        if self._is_private:  # the first lesson must not decide which others count
+            return
         first, *_ = self._labels or self._timed.labels or results[0].values
         is_class = isinstance(first, str)
         if isinstance(results[-1].values[0], str) != is_class:
@@ -246,8 +253,7 @@ class EarlyEndpoint:
         store = self._lessons
         labels = self._labels or []
         has_classes = isinstance(next(iter(labels or lessons[0].values), None), str)
-        protections = self._definitions.joined.protection, self._definitions.promised
-        store.keeps_rare = has_classes and not any(each and each.privacy for each in protections)
+        store.keeps_rare = has_classes and not self._is_private
         count = store.tally.kept
         overflow = store.append(lessons)
         if store.tally.kept == count + len(lessons):

@@ -12,8 +12,9 @@ import numpy as np
 
 from gossipfl.cluster.privacy.batches.days import COUNT, NewDays, OpenDays
 from gossipfl.cluster.privacy.counts import frequent_words, noised_counts
-from gossipfl.cluster.privacy.earlier_rows import ADVICE, earlier_lines
-from gossipfl.cluster.privacy.scales import MECHANISMS, SIGNAL_MIN, cost_of_scales, noised_scales
+from gossipfl.cluster.privacy.earlier_rows import ADVICE, earlier_lines, start_of
+from gossipfl.cluster.privacy.ledger import EARLIER
+from gossipfl.cluster.privacy.scales import SIGNAL_MIN, cost_of_scales, noised_scales
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
@@ -104,9 +105,10 @@ class Mechanisms:
         A history can arrive just after the start. So days are counted once more, on the next one.
         """
         if not self._privacy.has_days:
-            self._of_rows = np.arange(len(times))
-            self._count = len(times)
-            return np.ones(len(times), np.bool_)
+            chosen = self._are_later(times)
+            self._count = int(chosen.sum())
+            self._of_rows = np.arange(self._count)
+            return chosen
         days = days_of_times(times)
         recounts = self._book.account.steps(COUNT) == 1
         self._days = self._new_days.find_open(days, now_s, recounts=recounts)
@@ -114,6 +116,14 @@ class Mechanisms:
         self._of_rows = days[chosen]
         self._count = self._days.count
         return chosen
+
+    def _are_later(self, times: Exact) -> Flags:
+        """bool[n]: all but those that a former device or a lost ledger can have spent."""
+        start_s = start_of(self._book.account)
+        if not math.isfinite(start_s):
+            return np.ones(len(times), np.bool_)
+        present = self.notes.once(f"rows at {start_s}", lambda: len(times))
+        return (np.arange(len(times)) >= present) & ~(times < start_s)
 
     @property
     def count(self) -> int:
@@ -127,7 +137,9 @@ class Mechanisms:
     @property
     def _left(self) -> float:
         if self._days is None:
-            spent = sum(entry.spent for entry in self._book.account.entries)
+            spent = sum(
+                x.spent for x in self._book.account.entries if not x.course.startswith(EARLIER)
+            )
         else:
             spent = self._new_days.most_spent(self._days.first)
         return SHARE_MAX * self._budget - spent
@@ -138,9 +150,7 @@ class Mechanisms:
     def require(self, mechanisms: float, count_min: int = 0) -> None:
         """Raises TooFewRows unless the units can pay for this many clear results."""
         if self._left < SHARE_MIN * self._budget:
-            reason = f"the rows have no privacy budget left for ranges, so {STATE_THEM}"
-            is_in_doubt = bool(earlier_lines(self._book.account.entries))
-            raise TooFewRows(f"{reason}. {ADVICE}" if is_in_doubt else reason)
+            raise TooFewRows(f"the rows have no privacy budget left for ranges, so {STATE_THEM}")
         needed = math.ceil(SIGNAL_MIN * math.sqrt(mechanisms / self._left) / self.filled)
         due, reason = self.notes.results.get("due", (0, ""))
         if self._count < due:
@@ -156,6 +166,8 @@ class Mechanisms:
 
     def _wait(self, reason: str, due: int) -> NoReturn:
         remedy = f"To begin sooner, {STATE_THEM}"
+        if earlier_lines(self._book.account.entries):
+            remedy += f". The rows from before its start do not count. {ADVICE}"
         if self._days is None:
             raise TooFewUnits(f"{reason} until there are at least {due:,} rows. {remedy}")
         missing = due - self._count
@@ -186,9 +198,9 @@ class Mechanisms:
         self._pay(cost)
         return frequent_words(headers, self._units, cost, urandom, privacy=self._privacy)
 
-    def words(self, columns: Sequence[Sequence[str]], scaled: int = 0) -> list[list[str]]:
-        """The frequent ones of each column.  scaled: the columns that still need their scales."""
-        most = min(WORDS_OF_LEFT * self._left, self._left - self._cost_of(MECHANISMS * scaled))
+    def words(self, columns: Sequence[Sequence[str]], later: int) -> list[list[str]]:
+        """The frequent ones of each column.  later: the mechanisms that still have to be paid."""
+        most = min(WORDS_OF_LEFT * self._left, self._left - self._cost_of(later))
         cost = min(most, max(WORDS_SHARE * self._budget, most * FEW_UNITS / self.count))
         self._pay(cost)
         each = cost / len(columns)

@@ -19,12 +19,13 @@ from gossipfl.data.resampling.inference import CLASSES_LIKELY, is_numbered
 from gossipfl.data.schema_inference import empty_labels
 from gossipfl.data.schema_inference.outline import ColumnOutline
 from gossipfl.data.table import number_column
-from gossipfl.operator.first_node.private.mechanisms import WORDS_OF_LEFT, Mechanisms
+from gossipfl.operator.first_node.private.mechanisms import Mechanisms
 from gossipfl.operator.first_node.private.rows import Cells, Form
 
 # The mechanisms that each step counts as. An input needs one for its kind, and then its scale.
 OF_HEADER: Final = 2
 OF_TARGET: Final = 3
+OF_CLASSES_MAX: Final = 30
 OF_COLUMN: Final = 1 + MECHANISMS
 # A count stands out from this multiple of its noise.
 CLEAR: Final = 3.5
@@ -102,8 +103,8 @@ class TargetSurvey:
         mechanisms = self._mechanisms
         name = self._target.name
         later = self._of_inputs + (OF_COLUMN if form == Form.WHOLE else 0)
-        mechanisms.require(later / (1 - WORDS_OF_LEFT))
-        (frequent,) = mechanisms.words([self._target.texts])
+        mechanisms.require(later + min(later / 2, OF_CLASSES_MAX))
+        (frequent,) = mechanisms.words([self._target.texts], later)
         classes = _spelt_once([*self._named, *frequent])
         if form == Form.WHOLE and not self._are_classes(classes):
             return [], ""
@@ -155,8 +156,8 @@ def find_inputs(
             share=float(present + CLEAR * noise) / mechanisms.count,  # in doubt, it gets no mark
         )
     if with_texts := [column for column in inputs if inputs[column].form == "words"]:
-        scaled = values + len(inputs) - len(with_texts)
-        frequent = mechanisms.words([column.texts for column in with_texts], scaled)
+        later = MECHANISMS * (values + len(inputs) - len(with_texts))
+        frequent = mechanisms.words([column.texts for column in with_texts], later)
         for column, words in zip(with_texts, frequent, strict=True):
             categories = sorted(_spelt_once(words)[:CATEGORIES_MAX])
             inputs[column] = evolve(inputs[column], words=tuple(categories))
