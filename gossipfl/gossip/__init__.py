@@ -5,6 +5,7 @@ without I/O. The files here add the waiting, sending and storing. Read them in t
 
     loop/rounds.py          one round: train, choose a neighbour, open an exchange
     loop/pace.py            when the next round begins
+    loop/public_pace.py     the same with privacy or secure aggregation
     mixing/mixer.py         one exchange: stores and sends what protocol/gossip/exchange.py returns
     mixing/training.py      what the engine needs of a learner and its rows
     mixing/checkpoints.py   when the model and the links are written

@@ -70,11 +70,14 @@ class Progress:
     news: set when new rows were read. The next round replaces it.
     announced: news that the rounds have not taken yet, as a clause.
     stirred: set and replaced when the next round may be due earlier.
+    public_news, prompted: the same two for causes that show nothing of protected rows.
+    is_between_rounds: a protected node learns locally. Nothing may be sent because of that.
     trials: the subjects of the releases that wait for a step of this node.
     interval_s, interval_reason: the present mean pause between rounds, or 0, and why it is so.
     spared_rounds: how many more rounds the usual interval would have had during long pauses.
     pace: factor by which a quiet node expects and sends signs of life less often.
     group: None without secure aggregation.
+    awaits_group: the node can make no private step now, because its group makes none.
     twins: name of a member whose key two devices use, or "" for this one -> trio time of the
         latest sign of that.
     """
@@ -130,17 +133,32 @@ class Progress:
     news: trio.Event = Factory(trio.Event)
     announced: str = ""
     stirred: Flag = Factory(Flag)
+    public_news: str = ""
+    prompted: Flag = Factory(Flag)
+    is_between_rounds: bool = False
     trials: set[str] = Factory(set)
     interval_s: float = 0.0
     interval_reason: str = ""
     spared_rounds: float = 0.0
     pace: float = 1.0
     group: "GroupStatus | None" = None
+    awaits_group: bool = False
     twins: dict[str, float] = Factory(dict)
 
     def announce(self, news: str) -> None:
         """There is more to learn, so rounds become quick.  news: a clause for the status."""
         self.announced = news
+        self.stir()
+
+    def announce_public(self, news: str) -> None:
+        """The same for news that wakes protected nodes too."""
+        self.announced = self.public_news = news
+        self.prompt()
+
+    def prompt(self) -> None:
+        """Like `stir`, for a public cause."""
+        self.prompted.set()
+        self.prompted = Flag()
         self.stir()
 
     def stir(self) -> None:

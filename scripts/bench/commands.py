@@ -48,6 +48,7 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "calls": {"calls": "calls.calls:main"},
     "device-costs": {
         "idle": "device_costs.idle:main",
+        "protected": "device_costs.protected:main",
         "light": "device_costs.installation:main",
         "many": Parts(
             "Measures README's cluster with many devices.",

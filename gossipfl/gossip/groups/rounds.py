@@ -11,6 +11,8 @@ no sums exchanges with a weight of almost 0, and so follows the others.
   then let theirs fade, as for absent nodes.
 """
 
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Protocol, runtime_checkable
 
 import numpy as np
@@ -37,6 +39,7 @@ from gossipfl.protocol.groups.promise import has_enough
 from gossipfl.protocol.groups.seat import Seat, pledge_of
 from gossipfl.protocol.wire.groups import Answer, GroupSum
 from gossipfl.runtime.context import Context
+from gossipfl.runtime.flags import Flag
 
 
 @runtime_checkable
@@ -79,8 +82,8 @@ class GroupRounds(Rounds):
         self._fallback.may_join = False
         self._rounds_before = 0
         self._has_started = False
-        # Rows often arrive soon after a start, and an idle seat would leave them unused for long.
         self._has_days = context.agreement.protection.privacy.has_days
+        # Rows often arrive soon after a start, and an idle seat would leave them unused for long.
         self._expects_rows_until_s = trio.current_time() + self._round.patience_s
 
     async def run(self) -> None:
@@ -134,6 +137,26 @@ class GroupRounds(Rounds):
             await self._exchange(nursery, is_quiet=False)  # only hosts are offered exchanges
         rests = self._progress.pause is not None and self._fallback.mode is Mode.GOSSIP
         self._rest.note_round(rests=rests)
+        self._note_pace(has_sum=has_sum)
+
+    def _note_pace(self, *, has_sum: bool) -> None:
+        pace = self._public_pace
+        seat = self._round.seat
+        if pace is None:
+            return
+        if self._round.trains and self._round.host is None:
+            pace.follow_host(rests=self._round.has_rare_sums(trio.current_time()))
+        elif has_sum or not self._round.trains:
+            pace.note_round(has_steps=has_sum and seat is not None and seat.has_steps)
+
+    def _why_steady(self) -> str:
+        lacks_answers = self._round.trains and self._round.lacks_answers
+        return super()._why_steady() or ("a member's answer is late" if lacks_answers else "")
+
+    async def _learn_locally(self) -> None:
+        await super()._learn_locally()
+        if self.group.lacks_labels != self._lacks_labels:  # its state tells the group in any case
+            self.group.news.set()
 
     def _follows_model(self) -> bool:
         """Whether a round without a sum counts. Short waits do not, nor any without a model."""
@@ -180,21 +203,27 @@ class GroupRounds(Rounds):
 
     async def _wait(self) -> bool:
         """Answer calls for the time of a pause. A sum from another host ends it, and gives True."""
-        group = self.group
+        pace = self._public_pace
+        if pace is not None and not self._why_steady():
+            self._round.begin_rest(trio.current_time())
+            has_sum = await self._serve_during(partial(pace.rest, pace.begin_rest()))
+            self._round.end_rest(trio.current_time())
+            return has_sum
+        self._rest.pace_probes()
         pause_s = self._steady_pause_s()
         if self._fallback.mode is not Mode.CENTRAL:
             pause_s = self._round.pause_s(pause_s, trio.current_time())
-        until_s = trio.current_time() + pause_s
+        return await self._serve_during(partial(_pause, trio.current_time() + pause_s))
+
+    async def _serve_during(self, pause: Callable[[Flag], Awaitable[bool]]) -> bool:
+        """pause: returns when the flag is set or the pause is over, and whether it is over."""
+        group = self.group
         while True:
-            group.news = trio.Event()
+            group.news = Flag()
             await self._serve()
             if self._round.follow():
                 return True
-            if self._round.is_due(group.roles.links):
-                return False
-            with trio.move_on_at(until_s):
-                await group.news.wait()
-            if trio.current_time() >= until_s:
+            if self._round.is_due(group.roles.links) or await pause(group.news):
                 return False
 
     async def _collect(self) -> bool:
@@ -223,7 +252,7 @@ class GroupRounds(Rounds):
     async def _await_answers(self, until_s: float) -> None:
         with trio.move_on_at(until_s):
             while self._round.lacks_answers:
-                self.group.news = trio.Event()
+                self.group.news = Flag()
                 await self.group.news.wait()
 
     async def _catch_up(self) -> None:
@@ -406,3 +435,9 @@ class GroupRounds(Rounds):
             return None
         await self._note_fit(fit)
         return seat.share_update(update, statistics, self._seen)
+
+
+async def _pause(until_s: float, news: Flag) -> bool:
+    with trio.move_on_at(until_s):
+        await news.wait()
+    return trio.current_time() >= until_s

@@ -33,6 +33,7 @@ from gossipfl.protocol.wire.groups import (
 )
 from gossipfl.protocol.wire.messages import Message
 from gossipfl.runtime.context import Context
+from gossipfl.runtime.flags import Flag
 from gossipfl.runtime.state.saved import Kept
 
 # Name under which the store keeps the seat's `Census`.
@@ -102,6 +103,7 @@ class GroupService:
         self._told: dict[Neighbour, tuple[GroupState, float, int]] = {}
         self._reported: tuple[str | None, str] = None, ""
         self._quiet_s = 0.0
+        self._facts: object = None
         # The seats whose links carried the last sum, and since when each owes this host an answer.
         self._needed: list[int | None] = []
         self._asked_s: dict[int, float] = {}
@@ -110,7 +112,7 @@ class GroupService:
         self.handed: tuple[int, Vector] | None = None
         self.delay = Delay.NONE
         self.lacks_labels = False
-        self.news = trio.Event()
+        self.news = Flag()
         self.problem: str | None = None
         self.review()
 
@@ -121,8 +123,12 @@ class GroupService:
             while True:
                 self.review()
                 self.news.set()
-                with trio.move_on_after(self._context.config.resend_s):
+                with trio.move_on_after(self._repeat_s):
                     await self._mesh.changed.wait()
+
+    @property
+    def _repeat_s(self) -> float:
+        return self._context.config.resend_s * self._context.progress.pace
 
     @property
     def is_forming(self) -> bool:
@@ -155,6 +161,17 @@ class GroupService:
             self._asked_s.clear()
         self._send_states()
         self._report()
+        self._announce_changes()
+
+    def _announce_changes(self) -> None:
+        """Wake the rounds. The whole group knows each of these facts."""
+        seat = self.round.seat
+        session = seat and seat.session
+        grown = self.round.host.grown if self.round.host else 0
+        facts = self.roles.id, self.roles.host, self.delays(), session, grown
+        if facts != self._facts:
+            self._facts = facts
+            self._context.progress.announce_public("its group has news")
 
     def _send_states(self) -> None:
         """Send the node's state where it is due. Only mates get the reasons for delays."""
@@ -301,7 +318,7 @@ class GroupService:
         is_repeat = state == last_state
         if not is_repeat or now_s >= due_s:
             repeats = min(repeats + 1, DOUBLINGS_MAX) if is_repeat else 0
-            due_s = now_s + self._context.config.resend_s * 2**repeats
+            due_s = now_s + self._repeat_s * 2**repeats
             rounds = self._rounds if state.waits not in (b"", UNLABELLED) else 0
             self.post(neighbour, attrs.evolve(state, rounds=rounds))
         return state, due_s, repeats
@@ -396,6 +413,8 @@ class GroupService:
     def _report(self) -> None:
         """Update the status, and emit an event for what has changed since the last call."""
         status = self._context.progress.group = self.status()
+        has_steps = self.round.seat is not None and self.round.seat.has_steps
+        self._context.progress.awaits_group = status.state != "training" or not has_steps
         observer = self._context.observer
         state = status.state
         last_host, last_problem = self._reported

@@ -225,7 +225,7 @@ class MembershipService:
         if noted.event == "member.suspected":
             self._mesh.announce_loss()  # another peer may take its place
         elif noted.event == "member.cleared":
-            self._context.progress.stir()  # a quiet node exchanges with it at once
+            self._context.progress.prompt()  # a quiet node exchanges with it at once
 
     def name_of(self, member: Id) -> str:
         """The name that the operator gave to a member; its id when that is unknown."""

@@ -274,7 +274,7 @@ class SummarySharing:
             return
         # Other changes wait for the next round, or each device's new rows would hurry all nodes.
         if _topics_of(others) != _topics_of(self._others):
-            self._context.progress.announce("other devices have new summaries")
+            self._context.progress.announce_public("other devices have new summaries")
         self._others = others
         self.edition += 1
 

@@ -7,6 +7,7 @@
 5. A quiet node that starts again makes one window of quick rounds, to see whether it is behind.
 
 No message states a pace, so neighbours of any version can take part.
+Protected nodes follow public_pace.py instead.
 """
 
 import math
@@ -25,6 +26,7 @@ from gossipfl.gossip.loop.seed_fallback import SeedFallback
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.learning.divergence import USELESS
 from gossipfl.learning.learner import Learner
+from gossipfl.learning.movement import DISTANCE_GAIN
 from gossipfl.learning.plateau import Plateau
 from gossipfl.learning.quality import CONVERGED, IMPROVES, is_useless
 from gossipfl.protocol.coordinator.seed_learner import IdleLearner
@@ -52,8 +54,6 @@ START_INTERVALS: Final = 32
 # Each round opens one exchange. With more than one request a round, nodes that only take part
 # cannot keep each other quick.
 REQUESTS_A_ROUND: Final = 2
-# Without a loss, a model learns while its distance from the start grows by this share.
-DISTANCE_GAIN: Final = 0.1
 # With fewer exchanges, a link's anchor is still near the initial model, and can raise the loss.
 # A jump then has to outlast this many quick rounds.
 WARMING_ROUNDS: Final = 20
@@ -70,13 +70,17 @@ def why_fixed(context: Context, learner: Learner) -> str:
         return "--interval-s or the preset says so"
     if config.rounds:
         return "--rounds is set"
-    if not context.agreement.protection.is_plain("scores"):
-        return "another pace would reveal something about the rows"
     if config.environment is not None:
         return "each round acts in the environment"
     if isinstance(learner, IdleLearner):
         return "microcontrollers keep that pace"
     return ""
+
+
+def follow_with_probes(context: Context, peers: Peers, pause_s: float) -> None:
+    """Viewers learn from failed probes that a device is silent, so they keep the usual pace."""
+    factor = 1.0 if peers.mesh.viewers else pause_s / context.config.usual_interval_s
+    pace_probes(context, peers, min(max(factor, 1.0), SLOWEST_PROBES))
 
 
 class LearningPace:
@@ -274,7 +278,7 @@ class LearningPace:
                 self._restart(news)
             pause_s, reason = self._choose()
             progress.note_pace(pause_s, reason)
-            self._pace_probes(pause_s)
+            follow_with_probes(self._context, self._peers, pause_s)
             due_s = min(start_s + spread * pause_s, self._checkpoints.latest_save_s)
             if self._is_prompted(pause_s):
                 shortest_s = self._usual_s if self._has_byte_limit else self._trickle.shortest_s
@@ -286,11 +290,6 @@ class LearningPace:
             with until_set(progress.stirred, self._mesh.changed):
                 await trio.sleep_until(due_s)
                 return
-
-    def _pace_probes(self, pause_s: float) -> None:
-        """Viewers learn from failed probes that a device is silent, so they keep the usual pace."""
-        factor = 1.0 if self._mesh.viewers else pause_s / self._usual_s
-        pace_probes(self._context, self._peers, min(max(factor, 1.0), SLOWEST_PROBES))
 
     def _is_prompted(self, pause_s: float) -> bool:
         """Whether one round is due early, for a high loss, the neighbours or new rows."""

@@ -67,15 +67,18 @@ class Rest:
         self._rested = 0
 
     async def wait(self, pause_s: float, called: Callable[[], Awaitable[None]]) -> None:
-        """Waits for the next round. It begins earlier if `called` returns, and with new rows or
-        another neighbour if this node rests.
+        """Waits for the next round. It begins earlier if `called` returns, and with unprotected
+        new rows or another neighbour if this node rests.
         """
-        self._pace_probes()
+        self.pace_probes()
         with trio.move_on_after(pause_s):
             if self.factor == 1:
                 await called()
                 return
-            await wait_for_any(called, self._progress.news.wait, self._mesh.changed.wait)
+            wakers = [called, self._mesh.changed.wait]
+            if self._context.agreement.protection.is_plain("scores"):
+                wakers.append(self._progress.news.wait)
+            await wait_for_any(*wakers)
 
     def note_round(self, *, rests: bool) -> None:
         """Set the pace after a round. `rests` is whether the node has a reason to rest."""
@@ -92,9 +95,9 @@ class Rest:
         else:
             self.factor = 1.0
         if self.factor != former:
-            self._pace_probes()
+            self.pace_probes()
 
-    def _pace_probes(self) -> None:
+    def pace_probes(self) -> None:
         pace_probes(self._context, self._peers, min(self.factor, SLOWEST_PROBES))
 
     def _factor_max(self) -> float:

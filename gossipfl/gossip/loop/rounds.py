@@ -15,6 +15,7 @@ from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.loop.following import Following
 from gossipfl.gossip.loop.judge import Judge
 from gossipfl.gossip.loop.pace import LearningPace, why_fixed
+from gossipfl.gossip.loop.public_pace import PublicPace
 from gossipfl.gossip.loop.rest import Pauses, Rest
 from gossipfl.gossip.loop.seed_fallback import SeedFallback
 from gossipfl.gossip.mixing.model import NodeModel
@@ -60,7 +61,7 @@ class Rounds:
         self._rng = context.rng
         self._run_blocking = context.run_blocking
         self._progress = context.progress
-        self._may_rest = context.agreement.protection.is_plain("scores")  # others notice a rest
+        self._may_show_scores = context.agreement.protection.is_plain("scores")
         self._training = model.training
         self._private = model.training.private
         self._peers = peers
@@ -79,8 +80,13 @@ class Rounds:
         self._rest = Rest(context, peers)
         self._why_fixed = why_fixed(context, self._learner)
         self._pace: LearningPace | None = None
-        if not self._why_fixed:
+        self._public_pace: PublicPace | None = None
+        if not self._why_fixed and self._may_show_scores:
             self._pace = LearningPace(context, peers, model, self._fallback)
+        elif not self._why_fixed:
+            self._public_pace = PublicPace(
+                context, peers, model, self._fallback, self._learn_locally
+            )
         self._asked: Neighbour | None = None
         self._pause_max_s = math.inf if model.mixer.replica.rounds else FIRST_PAUSE_MAX_S
         self._is_stale = False
@@ -147,12 +153,17 @@ class Rounds:
         await self._releases.attend()  # first: it waits until no exchange is open
         self._checkpoints.note_round()
         await self._exchange(nursery, is_quiet=self._pauses.is_quiet)
+        if self._public_pace is not None:
+            has_steps = self._private is not None and self._private.steps_left.total > 0
+            self._public_pace.note_round(has_steps=has_steps)
         # A seed waits for all its clients.
         rests = self._progress.pause is not None and self._fallback.mode is Mode.GOSSIP
         self._rest.note_round(rests=rests)
 
     async def _wait_for_round(self) -> None:
-        if self._pace is None or self._why_steady():
+        if self._public_pace is not None and not self._why_steady():
+            await self._public_pace.rest(self._public_pace.begin_rest(), self._fallback.call)
+        elif self._pace is None or self._why_steady():
             await self._rest.wait(self._steady_pause_s(), self._fallback.called)
         else:
             with until_set(self._fallback.call):
@@ -165,7 +176,13 @@ class Rounds:
             return "the node rests"
         if self._fallback.mode is Mode.CENTRAL:
             return self._why_fixed or "a seed waits for all its clients"
-        return self._why_fixed
+        return self._why_fixed if self._public_pace is None else self._public_pace.why_awake()
+
+    async def _learn_locally(self) -> None:
+        """The part of a round that serves the device's own answers."""
+        await self._inputs.refresh()
+        if self._mixer.replica.rounds:
+            await self._try_to_measure()
 
     def _candidates(self) -> list[Neighbour]:
         return self._mesh.peers
@@ -204,6 +221,8 @@ class Rounds:
     def _steady_pause_s(self) -> float:
         """The pause is random, to spread the messages. A seed waits for all, so there it is not."""
         interval_s = self._rest.factor * self._config.usual_interval_s
+        if interval_s < self._progress.interval_s:  # other services have slowed down too
+            self._progress.stir()
         self._progress.note_pace(interval_s, self._why_steady())
         if self._fallback.mode is Mode.CENTRAL:
             return interval_s
@@ -324,12 +343,16 @@ class Rounds:
         if self._app is None and trio.current_time() - self._evaluated_s < interval_s:
             return
         self._evaluated_s = trio.current_time()
+        if await self._try_to_measure():
+            self._judge.report_round(neighbours=len(self._mesh))
+
+    async def _try_to_measure(self) -> bool:
         try:
             await self._measure()
         except TrainingFailed as error:
             self._observer.emit("evaluation.failed", error=str(error))
-            return
-        self._judge.report_round(neighbours=len(self._mesh))
+            return False
+        return True
 
     async def _measure(self) -> None:
         """Judge the model, and rest if it no longer improves. Raises TrainingFailed."""
@@ -339,7 +362,7 @@ class Rounds:
         await self._judge.measure(may_train=self._pauses.pause is None, is_starting=is_starting)
         if self._training.must_beat_constant and not self._progress.has_local_rows:
             self._progress.constant_loss = (self._private or self._rates).constant_loss
-        stop_after = self._config.stop_after if self._may_rest else 0
+        stop_after = self._config.stop_after if self._may_show_scores else 0  # others notice a rest
         self._is_stale = 0 < stop_after <= self._best.stale
         self._note_pause()
 

@@ -188,7 +188,7 @@ class Mixer:
         if outcome.records and isinstance(message, Request):
             self.requests += 1
             neighbour.requested_s = trio.current_time()
-            self._progress.stir()
+            self._progress.prompt()
         return outcome.answer
 
     async def send(self, neighbour: Neighbour, answer: ExchangeMessage | None) -> None:

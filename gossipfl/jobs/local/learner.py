@@ -193,7 +193,15 @@ class LocalLearner:
                 return
             with until_set(progress.stirred):
                 await trio.sleep(max(self._interval_s, UPDATE_S))
+                await self._wait_for_round(due_s)
         self._quiet_intervals = 1
+
+    async def _wait_for_round(self, due_s: float) -> None:
+        """While the rounds rest, the shared model seldom changes without a message."""
+        cluster = self._context.progress
+        if cluster.interval_s > self._interval_s and not self._has_cluster_news():
+            with until_set(cluster.stirred):
+                await trio.sleep_until(due_s)
 
     def _has_cluster_news(self) -> bool:
         before = self._knowledge

@@ -72,14 +72,33 @@ class Batches(ABC):
         self._joined: tuple[int, int] = context.saved.kept.get(JOINED) or (1, 0)
         self._budget: BatchBudget | None = None
         self._problem = ""
-        self._has_run = False
+        self._has_run = self._may_begin = False
+        self._rounds = self._replica.rounds
         self._learner.check_ledger(self._records.book)
         self._inputs.after_refresh = self._refresh
 
     async def _refresh(self) -> None:
+        if self._context.progress.is_between_rounds:
+            self._wake_if_due()
+        else:
+            await self._attend()
+        if self._summaries is not None:
+            await self._summaries.refresh()
+
+    def _wake_if_due(self) -> None:
+        """Rows have arrived while the node rests. With days, only a round may read the calendar."""
+        if self._may_begin and self._is_due_by_rows:
+            self._context.progress.announce_public("a batch is due")
+
+    @property
+    def _is_due_by_rows(self) -> bool:
+        return False
+
+    async def _attend(self) -> None:
         self._count_members()
+        self._stay_awake()
         # A stored course opens at the end of the first round.
-        may_begin = self._has_run and not self._why_held()
+        may_begin = self._may_begin = self._has_run and not self._why_held()
         self._has_run = True
         if self._must_look(may_begin=may_begin):
             try:
@@ -89,8 +108,13 @@ class Batches(ABC):
                 self._note_problem(f"no private step without its ledger: {error}")
         if self._budget is not None:
             self._budget.devices = self._peers.others() + 1
-        if self._summaries is not None:
-            await self._summaries.refresh()
+
+    def _stay_awake(self) -> None:
+        """The first batch waits for a number of rounds, which a rest would stretch to hours."""
+        has_counted = self._replica.rounds > self._rounds
+        self._rounds = self._replica.rounds
+        if has_counted and self._counts_rounds:
+            self._context.progress.announce_public("the first batch waits for more devices")
 
     def _note_problem(self, problem: str) -> None:
         if problem != self._problem:
@@ -112,6 +136,20 @@ class Batches(ABC):
     def _is_learning(self) -> bool:
         return self._learner.budget is not None and not self._learner.has_ended
 
+    @property
+    def _first_round(self) -> int:
+        """The earliest one for the first batch."""
+        members, since = self._joined
+        may_make_run = self._manifest.has_courses and members >= MEMBERS_MIN
+        return since + (COURSE_ROUNDS if may_make_run else JOINING_ROUNDS)
+
+    @property
+    def _counts_rounds(self) -> bool:
+        if self._manifest.privacy.alone or self._learner.budget is not None:
+            return False
+        is_put_off = self._manifest.has_courses and self._awaits_devices
+        return self._replica.rounds < self._first_round and not is_put_off
+
     def _why_held(self) -> str:
         """What new rows wait for, as words that follow "until". Empty if only for more rows."""
         if self._is_learning:
@@ -122,15 +160,12 @@ class Batches(ABC):
             return "the device has a new --state, because its ledger is full"
         if self._manifest.privacy.alone or self._budget is not None:
             return ""
-        members, since = self._joined
+        members, _ = self._joined
         if members == 1:
             return "a second device has joined"
-        may_make_run = self._manifest.has_courses
-        if may_make_run and self._awaits_devices:
+        if self._manifest.has_courses and self._awaits_devices:
             return "the invited devices have joined, in case they make a training run"
-        last = since + (
-            COURSE_ROUNDS if may_make_run and members >= MEMBERS_MIN else JOINING_ROUNDS
-        )
+        last = self._first_round
         rounds_left = last - self._replica.rounds
         if rounds_left <= 0:
             return ""
@@ -159,7 +194,19 @@ class Batches(ABC):
         """Begin a batch if one is due, or resume one. It blocks, and can raise StateError."""
 
     @abstractmethod
-    def status(self) -> "BatchStatus": ...
+    def _count(self) -> "BatchStatus":
+        """The status, as if the device had no group."""
+
+    def status(self) -> "BatchStatus":
+        status = self._count()
+        if not (status.learning_rows and self._context.progress.awaits_group):
+            return status
+        return evolve(
+            status,
+            learning_rows=0,
+            waiting_rows=status.waiting_rows + status.learning_rows,
+            until="all members of its group are present and have a batch",
+        )
 
 
 class RowBatches(Batches):
@@ -184,8 +231,8 @@ class RowBatches(Batches):
         self._is_dated = True
         self._weigh()
 
-    async def _refresh(self) -> None:
-        await super()._refresh()
+    async def _attend(self) -> None:
+        await super()._attend()
         self._weigh()
 
     def _weigh(self) -> None:
@@ -207,8 +254,12 @@ class RowBatches(Batches):
         """At most this many rows count for the next batch. A look at all rows would take long."""
         return self._unused + max(0, self._seen_now - self._seen)
 
+    @property
+    def _is_due_by_rows(self) -> bool:
+        return self._waiting >= rows_needed(self._used)
+
     def _must_look(self, *, may_begin: bool) -> bool:
-        is_due = may_begin and self._waiting >= rows_needed(self._used)
+        is_due = may_begin and self._is_due_by_rows
         is_outdated = self._removed != self._inputs.removed
         return self._inputs.places > 0 and (is_due or is_outdated)
 
@@ -300,7 +351,7 @@ class RowBatches(Batches):
         _, budget.elsewhere = self._new_rows.spent
         return budget
 
-    def status(self) -> "BatchStatus":
+    def _count(self) -> "BatchStatus":
         from gossipfl.fleet.status import BatchStatus
 
         learning = self._learner.rows if self._is_learning else 0

@@ -217,7 +217,7 @@ class Track(Generic[T]):
         self._reported = found
         (number, phase, stage) = found
         if (number, phase) != known[:2]:
-            self._progress.announce("there is a release")
+            self._progress.announce_public("there is a release")
             self._tell_device()
             self._keep()
             self._observer.emit(f"{self.subject}.{phase.replace('-', '_')}", release=number)

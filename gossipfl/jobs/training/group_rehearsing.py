@@ -91,7 +91,8 @@ class GroupRehearsing(Rehearsing):
     async def _refresh(self) -> None:
         kept = {serials: x for serials, x in self._signed.items() if self._may_keep(serials)}
         is_first = not self._rounds_since_start
-        if kept != self._signed or (kept and is_first):
+        is_due = kept != self._signed or (kept and is_first)
+        if is_due and not self._context.progress.is_between_rounds:
             self._sign(kept)
         await super()._refresh()
 

@@ -41,6 +41,7 @@ class Host:
     this until it `is_summing`, then `finish`. Its own seat is one like the others.
 
     totals: the newest that it knows.  sums: number of finished ones.
+    grown: how many seats have rows for a new edition. The sum does not show which.
     rehearsed: see `Totals`. A change begins a new session after the next sum.
     """
 
@@ -54,6 +55,7 @@ class Host:
         self._size = size
         self.totals: Totals | None = None
         self.sums = 0
+        self.grown = 0
         self.rehearsed: tuple[bytes, ...] = ()
         self._in_session: tuple[bytes, ...] = ()
         self._guard = ResidualGuard()
@@ -213,6 +215,7 @@ class Host:
         end = session.model + session.expand(numbers) + session.common + correction
         replica.trained(session.model, end, step_size)
         self.sums += 1
-        if numbers[RENEWS] == self._size or self.rehearsed != self._in_session:
+        self.grown = int(numbers[RENEWS])
+        if self.grown == self._size or self.rehearsed != self._in_session:
             self._gather()
         return True

@@ -65,6 +65,7 @@ class GroupRound:
         """Begin in another group, or in none."""
         self.seat, self.sums, self.waits, self._has_news = seat, 0, False, False
         self._summed_s = deque([now_s], maxlen=3)
+        self._rests_since_s: float | None = None
         self.set_role(hosts=False)
 
     def set_role(self, *, hosts: bool) -> None:
@@ -92,9 +93,28 @@ class GroupRound:
 
         host_trains: whether another member hosts, and says that the group makes sums.
         """
+        if self._rests_since_s is not None:
+            return
         usual_s = min((b - a for a, b in pairwise(self._summed_s)), default=0.0)
         is_overdue = now_s - self._summed_s[-1] >= max(self.patience_s, 2 * usual_s)
         self.waits = self.seat is not None and (self.waits or (is_overdue and not host_trains))
+
+    def begin_rest(self, now_s: float) -> None:
+        """A host's time until `end_rest` is neither a wait, nor made up for."""
+        if self.host is not None:
+            self._rests_since_s = now_s
+            self._pace = Pace(self._interval_s)
+
+    def end_rest(self, now_s: float) -> None:
+        if self._rests_since_s is not None:
+            rested_s = now_s - self._rests_since_s
+            self._summed_s = deque((at_s + rested_s for at_s in self._summed_s), maxlen=3)
+            self._rests_since_s = None
+
+    def has_rare_sums(self, now_s: float) -> bool:
+        """Whether the present gap between sums, or a recent one, shows that the host rests."""
+        times = [*self._summed_s, now_s]
+        return any(b - a >= self.patience_s for a, b in pairwise(times))
 
     def pause_s(self, usual_s: float, now_s: float) -> float:
         """The pause before the next round. A host makes up for lost ones."""

@@ -186,6 +186,12 @@ class Seat:
         return bool(is_next) and call in self._calls
 
     @property
+    def has_steps(self) -> bool:
+        """Whether all seats of the session have private steps left."""
+        steps = joint(self.pledges).steps if self.session else None
+        return steps is not None and steps.total > self._steps
+
+    @property
     def spent(self) -> list[int]:
         """The seats because of which the others leave private steps with their rows unused."""
         pledges = enumerate(self.pledges if self.session else ())
