@@ -12,7 +12,7 @@ from gossipfl.learning.plateau import NEGLIGIBLE, Plateau
 DISTANCE_GAIN: Final = 0.1
 # A move is unusual if it is longer than this number of moves before the model has settled.
 USUAL_MOVES: Final = 60
-# It is a jump if it is longer by this factor.
+# It is a jump if it is longer by this factor, or follows another unusual one.
 JUMP: Final = 2.0
 
 
@@ -39,8 +39,9 @@ class Movement:
         move = float(np.linalg.norm(model - self._latest))
         self._latest = model.copy()
         longest = max([NEGLIGIBLE * length, *self._moves])
+        was_unusual = self.is_unusual
         self.is_unusual = self.has_settled and move > longest
-        self.has_jumped = self.has_settled and move > JUMP * longest
+        self.has_jumped = self.is_unusual and (was_unusual or move > JUMP * longest)
         if not self.has_settled:
             self._moves.append(move)
         self._distances.note(-float(np.linalg.norm(model - self._origin)), length)

@@ -106,7 +106,8 @@ def test_rows_of_a_day_teach_the_own_model_and_move_no_message(tmp_path, monkeyp
         home(homes, "b")
         async with homes.open():
             await come_to_rest(homes)
-            own = device.agent.jobs[0].answering.own
+            answering = device.agent.jobs[0].answering
+            own = (answering.local or answering).own
             fits = own.fits
             homes.day = 30  # a batch is due, but rows must not make the node notice that
             homes.write("a", [30], rows=rows)

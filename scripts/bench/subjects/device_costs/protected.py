@@ -49,8 +49,7 @@ def teach(folder: Path, flags: tuple[str, ...]) -> dict[Computer, str]:
         stack.enter_context(first.serving(*NODE, *HASTE, "--target", "power", *flags))("node.ready")
         invitation = first.run("cluster", "invite", "--devices", "2").strip()
         for device in invited:
-            joining = "--join", invitation, "--name", device.home.name
-            stack.enter_context(device.serving(*NODE, *HASTE, *joining))("link.up")
+            stack.enter_context(device.serving(*NODE, *HASTE, "--join", invitation))("link.up")
         until(lambda: _status(devices[-1])["rounds"] >= ROUNDS)
         return {device: _status(device)["address"] for device in devices}
 
