@@ -20,7 +20,7 @@ from gossipfl.protocol.wire.groups import GroupBegin, GroupShare
 from gossipfl.protocol.wire.messages import KnownMoments, MomentsUpdate, MomentsWanted, decode
 from gossipfl.protocol.wire.releases import ReleaseUpdate
 from gossipfl.transports.secure import SecureLink
-from tests.simulation.cluster import SteadyCluster, until
+from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE, frames
@@ -67,6 +67,16 @@ async def live(path, readings, manifest, *, has_seed) -> None:
             await trio.sleep(15)
 
 
+async def live_until_rest(path, readings, manifest, **_) -> None:
+    """One group at the default pace."""
+    cluster = Cluster(path, readings[:3], manifest=manifest)
+    async with cluster.open():
+        await cluster.start()
+        await form_groups(cluster, cluster.devices)
+        await trio.sleep(3600)
+        assert cluster.devices[0].status()["pace"]["interval_s"] == 320
+
+
 @pytest.fixture
 def sent(monkeypatch) -> list[bytes]:
     """All frames by time and link. Within one instant, the order of links is the scheduler's."""
@@ -100,14 +110,14 @@ def swap(tmp_path, rng, sent, monkeypatch):
     monkeypatch.setattr("trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING", True)
     monkeypatch.setattr("trio._core._run._r.shuffle", lambda _: None)
 
-    def run(kind, one, other, *, has_seed=False):
+    def run(kind, one, other, *, has_seed=False, life=live):
         readings = unlike(rng)
         if kind == "summaries":  # the second group lacks a class
             readings[3:] = (rows.take(np.flatnonzero(rows.targets)) for rows in readings[3:])
         swapped = readings.copy()
         swapped[one], swapped[other] = readings[other], readings[one]
         return [
-            frames(sent, partial(live, tmp_path / str(i), rows, MANIFESTS[kind], has_seed=has_seed))
+            frames(sent, partial(life, tmp_path / str(i), rows, MANIFESTS[kind], has_seed=has_seed))
             for i, rows in enumerate((readings, swapped))
         ]
 
@@ -142,6 +152,12 @@ def test_members_that_swap_their_rows_change_only_masked_shares(swap, kind, one,
     kinds = {type(each).__name__ for each in first}
     assert {"Request", "Reply", "GroupSum", "Vitals", "Report"} <= kinds
     assert votes_in(first), "no node has reported on the release"
+    assert first != second
+    assert without_shares(first) == without_shares(second)
+
+
+def test_a_swap_does_not_change_when_a_group_rests(swap):
+    first, second = swap("plain", 0, 1, life=live_until_rest)
     assert first != second
     assert without_shares(first) == without_shares(second)
 

@@ -16,6 +16,9 @@ from tests.simulation.test_private import run_in_order, without_signatures
 
 LOG = Log(0, 10, rows=200, bend=1, has_modes=True, has_classes=True, has_codes=False, seed=1)
 LIFE_S = 60
+# The two halves of a life at the default pace.
+SETTLING_S = 3000
+RESTING_S = 600
 LOCAL_WORK_S = 0.37
 
 
@@ -53,29 +56,31 @@ def remove_chance(monkeypatch):
     monkeypatch.setattr(SealedBox, "encrypt", seal_once)
 
 
-async def live(folder, monkeypatch, protection, change, word):
+async def live(folder, monkeypatch, protection, interval_s, change, word):
     """Returns the inputs and classes with which the device answers at the end."""
     folder.mkdir()
     monkeypatch.setenv("HOME", str(folder))
     cluster = Drafted(folder, monkeypatch)
     data = LOG.write(folder / "first.csv", rows=600, salt=1, change=without_mode)
-    cluster.found_by("first", data=data, target="power", interval_s=2.0, **protection)
+    cluster.found_by("first", data=data, target="power", interval_s=interval_s, **protection)
     data = LOG.write(folder / "other.csv", salt=2, change=without_mode)
-    cluster.admit("other", data=data, interval_s=2.0)
+    cluster.admit("other", data=data, interval_s=interval_s)
     data = LOG.write(folder / "device.csv", change=change)
-    device = cluster.admit("device", data=data, interval_s=2.0)
+    device = cluster.admit("device", data=data, interval_s=interval_s)
     async with cluster.open():
         cluster.watch()
-        await trio.sleep(LIFE_S / 2)
+        await trio.sleep(LIFE_S / 2 if interval_s else SETTLING_S)
+        assert device.status()["pace"]["interval_s"] == (interval_s or 320)
         await call(device, "learn", lessons(word, 20))
-        await trio.sleep(LIFE_S / 2)
+        await trio.sleep(LIFE_S / 2 if interval_s else RESTING_S)
         schema = device.agent.jobs[0].answering.model().manifest.schema
         return {*schema.row_columns, *schema.classes}
 
 
+@pytest.mark.parametrize("interval_s", [2.0, pytest.param(None, marks=pytest.mark.soak)])
 @pytest.mark.parametrize("protection", [{"privacy": "epsilon=3"}, {"secure_aggregation": True}])
 def test_other_local_columns_classes_and_fits_give_equal_messages_at_equal_times(
-    tmp_path, monkeypatch, protection
+    tmp_path, monkeypatch, protection, interval_s
 ):
     sent = []
     put = SecureLink.put
@@ -86,7 +91,7 @@ def test_other_local_columns_classes_and_fits_give_equal_messages_at_equal_times
 
     def run(name, change, word):
         sent.append([])
-        main = partial(live, tmp_path / name, monkeypatch, protection, change, word)
+        main = partial(live, tmp_path / name, monkeypatch, protection, interval_s, change, word)
         with seeded("both"):
             return run_in_order(main)
 

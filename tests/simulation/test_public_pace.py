@@ -118,6 +118,9 @@ def test_rows_of_a_day_teach_the_own_model_and_move_no_message(tmp_path, monkeyp
             assert batches(device)["learning_rows"] == 30
 
     remove_chance(monkeypatch)
+    # Local summaries would shift the seeded noise.
+    secret_rng = "gossipfl.jobs.training.remembering.secret_rng"
+    monkeypatch.setattr(secret_rng, lambda _: np.random.default_rng(0))
     monkeypatch.setattr(SecureLink, "put", noting)
     for rows in (0, 200):
         sent.append([])
@@ -127,9 +130,12 @@ def test_rows_of_a_day_teach_the_own_model_and_move_no_message(tmp_path, monkeyp
         assert one == other
 
 
-@pytest.mark.parametrize(("count", "flow"), [(100, 0), (40, 14)], ids=["many", "few but new"])
+@pytest.mark.parametrize(
+    ("count", "flow", "pauses"),
+    [pytest.param(100, 0, 2, id="many"), pytest.param(40, 14, 4, id="few but new")],
+)
 async def test_the_sums_wake_a_group_for_the_rows_of_one_member(
-    tmp_path, monkeypatch, autojump_clock, count, flow
+    tmp_path, monkeypatch, autojump_clock, count, flow, pauses
 ):
     cluster = three_devices(tmp_path, monkeypatch, SECURE)
     host, _, member = cluster.machines
@@ -137,7 +143,7 @@ async def test_the_sums_wake_a_group_for_the_rows_of_one_member(
         await come_to_rest(cluster)
         before = host.agent.model.rounds
         add_rows(member, count, flow)
-        await trio.sleep(2 * LONGEST_PAUSE_S)
+        await trio.sleep(pauses * LONGEST_PAUSE_S)
         assert host.agent.model.rounds > before + 50
 
 
