@@ -23,6 +23,7 @@ from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.drawing import CELLS_MAX, ROWS_MAX, draw_like
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.publishing import choose_published
+from gossipfl.learning.rehearsal.regions import find_regions
 from gossipfl.learning.rehearsal.summary import Summary
 from gossipfl.learning.rehearsal.sums import Cells
 from gossipfl.learning.trainer.rehearsed import Rehearsal
@@ -55,8 +56,15 @@ class SummedSummaries:
             # The sum of a few powers of two would show each of them.
             count = summary.count * rng.uniform(1.3, 1.7)
             rows = self._draw(summary, DRAWN_ROWS, rng)
-            sums += count / DRAWN_ROWS * self._cells.add_up(rows)
+            sums += count / DRAWN_ROWS * self._add_rows(rows)
         return sums.ravel()
+
+    def _add_rows(self, rows: Dataset) -> Exact:
+        scores, cells = self._cells.locate(rows)
+        if self._cells.has_values:
+            inputs, values = np.hsplit(WIDENING * scores, [self._cells.inputs])
+            cells = find_regions(inputs, values[:, 0])
+        return self._cells.add_up(scores, cells)
 
     def describe(self, sums: Exact) -> bytes:
         """The encoded summaries of a group's sums f64[size]. A member can have sent any numbers."""
@@ -67,9 +75,22 @@ class SummedSummaries:
         except (ValueError, np.linalg.LinAlgError):
             return b""
 
+    def merge(self, contents: Iterable[bytes]) -> list[Summary]:
+        """The summaries of a group, and the classes and ranges that only its former ones had."""
+        merged: list[Summary] = []
+        for content in contents:
+            summaries = self._codec.decode(content)
+            if not self._cells.has_values:
+                labels = {summary.label for summary in merged}
+                summaries = [summary for summary in summaries if summary.label not in labels]
+            elif coverage := self._coverage(merged):
+                summaries = [*filter(coverage.lacks, summaries)]
+            merged += summaries
+        return merged
+
     def choose(self, own: bytes, entries: Iterable[bytes]) -> tuple[bytes, ...]:
         """The entries with something that a group with the summaries `own` lacks, classes first."""
-        coverage = self._coverage(own)
+        coverage = self._coverage(self._codec.decode(own))
         if coverage is None:
             return ()
         lacking = {
@@ -88,15 +109,14 @@ class SummedSummaries:
         self, own: bytes, chosen: Sequence[bytes], scale: Scale | None
     ) -> Rehearsal | None:
         """What each member of that group rehearses for the shared model."""
-        coverage = self._coverage(own) if chosen else None
+        coverage = self._coverage(self._codec.decode(own)) if chosen else None
         if coverage is None:
             return None
         groups = [self._codec.decode(content) for content in chosen]
         return prepare_rehearsal(self._manifest, groups, coverage, scale, np.random.default_rng(0))
 
-    def _coverage(self, content: bytes) -> Coverage | None:
+    def _coverage(self, summaries: Sequence[Summary]) -> Coverage | None:
         """That of rows which are drawn from a group's summaries."""
-        summaries = self._codec.decode(content)
         if not summaries:
             return None
         schema = self._manifest.schema

@@ -19,7 +19,7 @@ from gossipfl.jobs.training.remembering import secret_rng
 from gossipfl.learning.rehearsal.claims import draw_claims
 from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.drawing import mix_rehearsals
-from gossipfl.learning.rehearsal.publishing import choose_published, topic_of, topics_of
+from gossipfl.learning.rehearsal.publishing import choose_published, topics_of
 from gossipfl.learning.rehearsal.summary import Summary
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.gossip.summaries import CONTENT_MAX, TOPICS_MAX
@@ -103,10 +103,7 @@ class GroupRehearsing(Rehearsing):
         codec = self._codec
         self._signed = dict(signed)
         self._journal.put(Kept(self._name, tuple(signed.items())))
-        summaries: list[Summary] = []
-        for content in signed.values():
-            topics = {topic_of(codec, summary) for summary in summaries}
-            summaries += [x for x in codec.decode(content) if topic_of(codec, x) not in topics]
+        summaries = [] if self._summed is None else self._summed.merge(signed.values())
         summaries = choose_published(codec, summaries, (), CONTENT_MAX)
         self._entry = codec.encode(summaries)
         self._summaries.publish(self._entry, topics_of(codec, summaries, TOPICS_MAX), codec)

@@ -58,11 +58,6 @@ class Cells:
             second = np.full(len(first), self.inputs)
         return np.concatenate([every, first]), np.concatenate([every, second])
 
-    def divide(self, rows: Dataset) -> list[Exact]:
-        """For each cell, the inputs and values f64[n, width] of its rows, in deviations."""
-        scores, cells = self.locate(rows)
-        return [scores[cells == cell] for cell in range(self.shape[0])]
-
     def locate(self, rows: Dataset) -> tuple[Exact, Indices]:
         """The inputs and values f64[n, width] in deviations, and the cell i64[n] of each row."""
         numbers = np.hstack([rows.features, rows.targets]) if self.has_values else rows.features
@@ -82,11 +77,12 @@ class Cells:
         """f64[..., pairs] of f64[..., width]."""
         return np.asarray(scores[..., self.first] * scores[..., self.second])
 
-    def add_up(self, rows: Dataset) -> Exact:
-        """The exact sums of labelled rows. A row adds at most SCORE_MAX squared to a number."""
+    def add_up(self, scores: Exact, cells: Indices) -> Exact:
+        """The exact sums of located rows. A row adds at most SCORE_MAX squared to a number."""
         sums = np.zeros(self.shape)
-        for cell, scores in enumerate(self.divide(rows)):
-            sums[cell] = np.hstack([len(scores), scores.sum(0), self.products(scores).sum(0)])
+        for cell in range(len(sums)):
+            inside = scores[cells == cell]
+            sums[cell] = np.hstack([len(inside), inside.sum(0), self.products(inside).sum(0)])
         return sums
 
     def summarise(self, sums: Exact) -> list[Summary]:
