@@ -158,7 +158,8 @@ async def defining(rig: Rig) -> AsyncIterator[Definitions]:
         parts = {"recorders": {"": recorder}, "definitions": definitions, "observer": rig.observer}
         offering = Offering(rig.config, {"": recorder})
         nursery.start_soon(
-            alone.Definer(operator, rig.config).run, SimpleNamespace(offering=offering, **parts)
+            alone.Definer(operator, rig.config).run,
+            SimpleNamespace(agent=None, offering=offering, **parts),
         )
         yield definitions
         nursery.cancel_scope.cancel()
