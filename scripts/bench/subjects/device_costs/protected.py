@@ -4,7 +4,7 @@ Run it as scripts/bench/device-costs protected [--quick].
 
 Three clusters of three real nodes run side by side. One node of each has a column of its own, and
 so a local learner. They learn at a short interval, start again with all defaults, and are watched
-once they rest. That takes about half an hour. Each figure is that of a cluster's costliest node.
+once they rest. That takes up to an hour. Each figure is that of a cluster's costliest node.
 """
 
 import json
@@ -33,7 +33,8 @@ PROTECTIONS: Final = {
 NODE: Final = "node", "--data", "rows.csv"
 HASTE: Final = "--interval-s", "0.03"
 ROUNDS: Final = small(500, 0)
-SETTLING_S: Final = small(1020.0, 0.0)
+SETTLING_MINUTES_MAX: Final = small(90, 0)
+RESTING_INTERVAL_S: Final = 320
 RATIO_MAX: Final = 3
 UNITS: Final = {"bytes": "bytes a minute", "processor": "s a minute"}
 
@@ -69,6 +70,14 @@ def _is_ready(log: Path) -> bool:
     return "node.ready" in log.read_text()
 
 
+def wait_for_rest(devices: list[Computer]) -> None:
+    """Nodes that never rest are measured too."""
+    for _ in range(SETTLING_MINUTES_MAX):
+        time.sleep(60)
+        if all(_status(x)["pace"]["interval_s"] == RESTING_INTERVAL_S for x in devices):
+            return
+
+
 def watch(devices: list[Computer], minutes: float) -> Exact:
     """f64[devices, 2]: the costs in UNITS. The work for `status` is left out."""
     sent = np.array([_status(device)["sent_bytes"] for device in devices])
@@ -89,7 +98,7 @@ def main() -> None:
                 _start(stack, device, address)
                 devices.append(device)
         progress("waiting for the nodes to rest")
-        time.sleep(SETTLING_S)
+        wait_for_rest(devices)
         costs = watch(devices, small(6 if is_quick else 15, 0.01))
     most = costs.reshape(len(PROTECTIONS), -1, len(UNITS)).max(axis=1)
     figures = Figures()
