@@ -58,7 +58,7 @@ def with_local_inputs(readings: Any, model: UsableModel) -> Any:
     """
     if not (isinstance(model, TrainedModel) and model.is_local):
         return readings
-    base = model.cluster_schema
+    base = model.cluster_inputs
     local = model.manifest.schema
     if base is not None and base.names == local.names:
         return readings

@@ -307,21 +307,32 @@ class TrainedModel(UsableModel):
         )
 
     @property
-    def cluster_schema(self) -> Schema | None:
-        """The one that a local model extends. None if it stands alone, and for other models."""
+    def cluster_inputs(self) -> Schema | None:
+        """The cluster's schema, if this model is local and has those inputs in their order."""
         cluster = self.stands_for.manifest if self.stands_for else self.extends
         if cluster is None or not self.is_local:
             return None
         base = cluster.schema
-        own = self.manifest.schema
         wanted = {*base.names}
-        has_inputs = tuple(name for name in own.names if name in wanted) == base.names
+        found = tuple(name for name in self.manifest.schema.names if name in wanted)
+        return base if found == base.names else None
+
+    @property
+    def cluster_schema(self) -> Schema | None:
+        """The same, if it also begins with the cluster's classes and has its offsets."""
+        base = self.cluster_inputs
+        if base is None:
+            return None
+        own = self.manifest.schema
+        own_rules = own.named_rules
+        rules = base.named_rules.items()
+        has_offsets = all(own_rules.get(name, rule).offset == rule.offset for name, rule in rules)
         has_classes = own.classes[: len(base.classes)] == base.classes
-        return base if has_inputs and has_classes else None
+        return base if has_offsets and has_classes else None
 
     @property
     def local_columns(self) -> tuple[str, ...]:
-        base = self.cluster_schema
+        base = self.cluster_inputs
         if base is None:
             return ()
         known = base.row_columns

@@ -14,7 +14,7 @@ from gossipfl.data.transforms.picture_inputs import PictureInputs
 from gossipfl.errors import ConfigError
 from gossipfl.standalone.c_names import subtractions
 from gossipfl.standalone.c_source import c_header, name_of
-from gossipfl.standalone.export_positions import with_positions
+from gossipfl.standalone.export_positions import gives_shared, with_positions
 from gossipfl.standalone.export_sizes import offer_shared
 from gossipfl.standalone.formats.c_run import run_c
 from gossipfl.standalone.formats.numpy_file import numpy_file
@@ -87,6 +87,8 @@ def export_model(
     model = model.folded()
     notes: list[str] = []
     if form != "model":  # which takes arrays of either width
+        if gives_shared(model, path):
+            origin = []
         model, notes = with_positions(model, path)
     lines = _export(model, path, form, name)
     warn(notes)

@@ -14,6 +14,13 @@ from gossipfl.errors import StateError
 LOCAL: Final = ".local"
 
 
+def gives_shared(model: UsableModel, path: Path) -> bool:
+    """Whether only the shared model has the positions, as while a device has a question."""
+    if not (isinstance(model, TrainedModel) and model.is_local) or LOCAL in path.suffixes:
+        return False
+    return model.has_shared and model.cluster_schema is None
+
+
 def with_positions(model: UsableModel, path: Path) -> tuple[UsableModel, list[str]]:
     """The model to write, and lines for the user. Raises StateError."""
     if not (isinstance(model, TrainedModel) and model.is_local):
@@ -23,6 +30,12 @@ def with_positions(model: UsableModel, path: Path) -> tuple[UsableModel, list[st
 
     wants_local = LOCAL in path.suffixes
     local_name = f"{path.stem}{LOCAL}{path.suffix}"
+    if gives_shared(model, path):
+        note = (
+            "it is the cluster's model, because this device learns alone with other inputs or "
+            f"classes; for this device's answers, export to {local_name}"
+        )
+        return model.as_shared().folded(), [note]
     base = model.cluster_schema
     if base is None:
         if wants_local:

@@ -8,10 +8,19 @@ import trio
 from attrs import evolve
 
 import gossipfl
+from gossipfl.api.model import Model
 from gossipfl.standalone.export import export_model
 from tests.simulation.drafted import Drafted
 from tests.simulation.local_logs import call, without_mode
-from tests.simulation.test_one_answer import PROTECTIONS, STATES, VALUES, floods, model_of, readings
+from tests.simulation.test_one_answer import (
+    PROTECTIONS,
+    STATES,
+    VALUES,
+    floods,
+    join,
+    model_of,
+    readings,
+)
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* (is missing, so|without a value)")
 
@@ -87,3 +96,22 @@ async def test_a_local_class_adds_no_output(autojump_clock, cluster):
     known = model.probabilities(features)[:, :-1]
     exported = run_export(model, cluster.folder, features, "the class flooded")
     assert exported == pytest.approx(known / known.sum(1, keepdims=True), abs=1e-4)
+
+
+async def test_a_question_about_labels_stops_neither_arrays_nor_exports(autojump_clock, cluster):
+    device = join(cluster, STATES)
+    data = device.config.data
+    for label, other in {",ok": ",gut", ",worn": ",alt", ",dry": ",leer"}.items():
+        data.write_text(data.read_text().replace(label, other))
+    async with cluster.open():
+        await trio.sleep(40)
+        assert device.status()["learns_alone"]
+        own = Model(model_of(device))
+        shared = Model(model_of(device, shared=True))
+    features = [[row[name] for name in shared.inputs] for row in readings(STATES)]
+    assert [*own.predict(features)] == [*own.predict(readings(STATES))]
+    note = export_model(own.trained, cluster.folder / "own.onnx")[-1]
+    assert note.startswith("it is the cluster's model")
+    session = onnxruntime.InferenceSession(cluster.folder / "own.onnx")
+    exported = session.run(None, {"features": np.asarray(features, np.float32)})[0]
+    assert exported == pytest.approx(shared.probabilities(features), abs=1e-4)
