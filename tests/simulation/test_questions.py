@@ -125,6 +125,18 @@ async def test_the_other_answer_makes_the_cluster_grow(
         assert not proposal(b)
 
 
+async def test_a_device_with_other_sensors_is_told_that_it_learns_alone(cluster, autojump_clock):
+    found(cluster, Device("a", columns=("flow",)))
+    async with cluster.open():
+        b = join(cluster, Device("b", columns=("wear",)))
+        await until(lambda: proposal(b), within_s=60)
+        assert "it can only learn alone" in str(problems(b))
+        await answer(cluster, b, proposal(b, 1))
+        await until(lambda: b.found("definition.unusable"), within_s=60)
+        assert "'flow' in 100%" in b.found("definition.unusable")[0]["reason"]
+        await until(lambda: b.status()["learns_alone"], within_s=60)
+
+
 async def test_viewers_see_the_question_with_its_command(cluster, autojump_clock):
     found(cluster, Device("a"))
     async with cluster.open():

@@ -215,10 +215,13 @@ def mostly_there(timeline: Timeline, features: Features, schema: Schema) -> NDAr
     if schema.grid is not None or kept.all():
         return np.ones_like(kept)
     if kept.sum() < len(kept) / 2:
-        empty = max(timeline.table.columns, key=lambda column: int(column.missing.sum()))
-        share = empty.missing.mean()
+        gaps = [(column.name, column.missing) for column in timeline.table.columns]
+        # The file can lack an input altogether.
+        gaps += [pair for pair in features.gaps.items() if pair[0] not in schema.optional]
+        name, missing = max(gaps, key=lambda pair: float(pair[1].mean()))
+        share = missing.mean()
         raise DataError(
-            f"{timeline.table.source}: most inputs are missing in most rows; {empty.name!r} in "
+            f"{timeline.table.source}: most inputs are missing in most rows; {name!r} in "
             f"{share:.0%}: is its sensor connected?"
         )
     return kept

@@ -7,6 +7,7 @@ from itertools import combinations
 from typing import Final, Literal
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
@@ -44,6 +45,10 @@ BETTER: Final = 0.05
 AGREES: Final = 0.1
 # Rows show something new if the mean of an input is this many deviations from the cluster's.
 NOVEL: Final = 2.0
+NO_COMMON_INPUT: Final = (
+    "It has none of the cluster's inputs, so these are guesses. With other sensors, it can only "
+    "learn alone."
+)
 
 
 class Asker:
@@ -98,6 +103,8 @@ class Asker:
         likely = [x for x in pairs if x.looks_alike or (must_match and x.lacking.is_expected)]
         trial = self._try(likely)
         found = [self._ask_column(each, is_likely=each in likely) for each in pairs]
+        if must_match and not all(each.looks_alike for each in pairs):
+            found[0] = evolve(found[0], text=f"{NO_COMMON_INPUT} {found[0].text}")
         found += self._ask_labels(trial, likely)
         inputs = self._schema.row_columns
         units = trial.units if found else []
