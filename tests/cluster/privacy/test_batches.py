@@ -21,11 +21,15 @@ from tests.cluster.privacy.test_spending import HOUR_S, START_S, TERMS, Device, 
 
 
 class Logger(Device):
-    """rows: the true number of each row in the log. Its time and its readings follow from it."""
+    """rows: the true number of each row in the log. Its time and its readings follow from it.
+
+    held: the same for the validation rows.
+    """
 
     def __init__(self, *, is_dated: bool, tasks: int = 1) -> None:
         super().__init__(is_dated=is_dated)
         self.rows: list[int] = []
+        self.held: list[int] = []
         self.tasks = tasks
         self.written = 0
         self.unit = 1.0
@@ -40,15 +44,18 @@ class Logger(Device):
         return new
 
     def present(self) -> Present:
-        rows = np.array(self.rows)[:, None]
-        log = Dataset(
+        held = {"": self._read(self.held)} if self.held else {}
+        return Present.of({"": self._read(self.rows)}, held)
+
+    def _read(self, numbers: list[int]) -> Dataset:
+        rows = np.array(numbers)[:, None]
+        return Dataset(
             features=np.float32(rows + 1 / (1 + self.unit)),
-            targets=np.where(np.isin(self.rows, self.blank), -1, self.label),
+            targets=np.where(np.isin(numbers, self.blank), -1, self.label),
             columns=("x",),
             source="",
             spans=START_S + HOUR_S * rows.repeat(2, 1) if self.is_dated else None,
         )
-        return Present.of({"": log}, {})
 
     def learn(self, task: int = 0, steps: int = STEPS) -> list[int]:
         """Ends the last batch, and begins one. Returns its rows."""
@@ -180,6 +187,21 @@ def test_a_successor_learns_only_later_rows(is_dated, tasks):
     assert not any(map(logger.learn, range(tasks)))
     new = logger.append(30)
     assert [*map(logger.learn, range(tasks))] == [new] * tasks
+
+
+@pytest.mark.parametrize("spent", [0.3, 1], ids=["scales", "successor"])
+def test_a_copy_of_a_validation_row_changes_neither_the_count_nor_the_noise(spent):
+    logger = Logger(is_dated=False)
+    logger.records.book.enter("earlier rows", spent * TERMS.budget)
+    logger.append(30)
+    logger.held = [1000]
+    logger.learn()
+    new = logger.append(30)
+    logger.rows += logger.held
+    assert logger.learn() == new
+    assert logger.counts[-1] == 31
+    steps, sums = logger.records.book.account.entries[-2:]
+    assert steps.spent + sums.spent == pytest.approx(TERMS.budget)
 
 
 def live_randomly(seed: int) -> Logger:

@@ -64,6 +64,7 @@ class NewRows:
 
     known, witnesses: the keys of all known rows, and of those that were present last.
     early: those that another line than its batches can have used.
+    only_held: the early ones that only validation rows have had.
     copies, spare: those that were taken for copies, and those that its batches have left out.
     counted, classes: the places of the rows that have counted, and the number of classes then.
     first, lines: the number of the ledger's lines when it first saw rows, and last.
@@ -90,16 +91,17 @@ class NewRows:
             self._follow_edit(rows)
         if self._has_unknown_lines():
             note_first_rows(self._records, self._reader, rows.spans)
-            early = np.union1d(self._read("known"), np.append(rows.keys, rows.held))
-            self._note_known(rows, rows.held, early=early, spare=self._spare_after_lines())
+            self._note_early(rows)
         if (copies := self._find_copies(rows)).size:
             known = np.union1d(self._read("known"), copies)
             self._write(known=known, copies=np.union1d(self._read("copies"), copies))
         of_others = self._spent_elsewhere(rows)
         left = np.minimum(self.share, self._budget - of_others)
-        can_pay = left >= LEFT_SHARE_MIN * self.share
+        # Readings may decide which rows are read, but neither the count nor the noise.
+        public = np.where(self._repeat_held(rows), self.share, left)
+        can_pay = public >= LEFT_SHARE_MIN * self.share
         counted = can_pay & ~np.isin(rows.places, self._read("counted"))
-        cost = float(left[counted].min(initial=self.share))
+        cost = float(public[counted].min(initial=self.share))
         # With other rows, the span of the batch would change the counts of other tasks.
         may_join = left >= cost if self._is_only_task else counted
         chosen = may_join & self._are_unused(rows) & ~rows.is_blank
@@ -185,7 +187,12 @@ class NewRows:
         counted = rows.places[has_counted]
         sizes = _as_array(len(counted), len(counted))
         self._write(
-            known=known, early=known, counted=counted, sizes=sizes, spent=spent.view(np.uint64)
+            known=known,
+            early=known,
+            only_held=np.setdiff1d(rows.held, rows.keys),
+            counted=counted,
+            sizes=sizes,
+            spent=spent.view(np.uint64),
         )
 
     @property
@@ -211,6 +218,22 @@ class NewRows:
         lines = self._number("lines")
         later = self._records.book.account.entries[lines:]
         return lines is None or any(entry.course != REPORTS for entry in later)
+
+    def _note_early(self, rows: Present) -> None:
+        known = self._read("known")
+        held = np.union1d(self._read("only_held"), np.setdiff1d(rows.held, known))
+        self._note_known(
+            rows,
+            rows.held,
+            early=np.union1d(known, np.append(rows.keys, rows.held)),
+            only_held=np.setdiff1d(held, rows.keys),
+            spare=self._spare_after_lines(),
+        )
+
+    def _repeat_held(self, rows: Present) -> Flags:
+        """bool[n]: later rows that seem early only because a validation row has their readings."""
+        repeats = np.isin(rows.keys, self._read("only_held")) & ~rows.is_dated
+        return np.asarray(repeats & self._is_only_task)  # with several, all rows pay alike
 
     def _spare_after_lines(self) -> Keys:
         """An older copy of `privacy.rows` does not know what later batches have read."""
