@@ -24,7 +24,7 @@ from gossipfl.learning.trainer.snapshot import has_steps
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import (
-    end_doubt,
+    forget_succession,
     open_ledger,
     open_used_rows,
     settle_doubt,
@@ -93,7 +93,7 @@ def open_job(
             warning = f"{reason}, so its present rows have no privacy budget. {ADVICE}"
             observer.emit("data.warning", warning=warning)
     elif home.database.exists():  # at the first start, a private definition can still arrive
-        end_doubt(home)
+        forget_succession(home)
     needs_rows = bool(agreement.private) or agreement.trust == "open"
     is_live = any(each.is_live or not each.has_rows_in_files for each in sources.values())
     may_wait = (is_live or home.database.exists()) and not needs_rows

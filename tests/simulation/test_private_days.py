@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from gossipfl.cluster.privacy.learner import PrivateLearner
-from gossipfl.cluster.privacy.terms import parse_privacy
+from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
@@ -187,6 +187,23 @@ async def test_days_stay_spent_when_the_owner_accepts_rows(homes, autojump_clock
         await trio.sleep(10)
         assert home.agent.context.privacy.book.account.count_batches() == 1
         assert batches(home)["waiting_rows"] == 0
+
+
+async def test_a_ledger_in_memory_is_in_doubt_when_privacy_arrives_later(
+    tmp_path, monkeypatch, autojump_clock
+):
+    """A read-only card has the former definition again after each reboot."""
+    homes = Homes(tmp_path, monkeypatch, attrs.evolve(ROWS, privacy=Privacy(), continual=False))
+    home = homes.home("a", HISTORY)
+    async with homes.open():
+        await trio.sleep(2)
+        monkeypatch.setattr("gossipfl.runtime.state.privacy_ledger.needs_warning", lambda _: True)
+        await restart(homes, home)
+        await trio.sleep(2)
+        await home.device.take_definition(homes.sign(1, ROWS))
+        await trio.sleep(10)
+        assert not homes.begun
+        assert batches(home)["earlier_rows"] == pytest.approx(180, abs=5)
 
 
 async def test_two_tasks_share_the_budget_of_each_day(homes, autojump_clock):

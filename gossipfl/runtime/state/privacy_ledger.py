@@ -64,7 +64,7 @@ def note_start(home: Home, *, has_unused_rows: bool) -> None:
     has_unused_rows: the owner's word. It also undoes `settle_doubt`, until a step is made.
     """
     if has_unused_rows:
-        end_doubt(home)
+        _end_doubt(home)
         entries = read_account(home).entries
         if entries and entries == earlier_lines(entries):
             home.used_rows.unlink(missing_ok=True)
@@ -78,11 +78,20 @@ def settle_doubt(home: Home, book: Book, budget: float) -> str | None:
     reason = recorded_terms(home, DOUBT)
     if reason is not None:
         spend_earlier(book, budget, time.time())
-        end_doubt(home)
+        _end_doubt(home)
     return reason
 
 
-def end_doubt(home: Home) -> None:
+def forget_succession(home: Home) -> None:
+    """For a cluster without privacy, in which no former device has spent a budget.
+
+    A state in memory stays in doubt: a reboot can have undone the definition that brought privacy.
+    """
+    if not needs_warning(home.path):
+        _end_doubt(home)
+
+
+def _end_doubt(home: Home) -> None:
     record_decision(home, DOUBT, None)
 
 
