@@ -23,10 +23,12 @@ from gossipfl.node.joining.request import Search
 from gossipfl.node.listeners import Listeners
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.first_node.founding import open_alone
-from gossipfl.operator.invitations.book import Book
+from gossipfl.operator.invitations.book import Book, Offer
 from gossipfl.protocol.invitations.text import write_invitation
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.service import running
+from gossipfl.runtime.state.decisions import recorded_terms
+from gossipfl.runtime.state.privacy_ledger import DOUBT, REPLACES
 from gossipfl.runtime.state.protections import note_leaving
 from gossipfl.sources.calls.places import with_calls
 from gossipfl.sources.program.inbox import with_inbox
@@ -317,6 +319,21 @@ async def test_copies_of_a_card_that_has_run_without_an_invitation_are_different
                 names.append(copy.status()["name"])
             file.unlink()
     assert names == ["hall-2", "hall-3"]
+
+
+@pytest.mark.parametrize(("unused_rows", "doubt"), [(False, REPLACES), (True, None)])
+async def test_a_replacement_doubts_the_budget_of_its_rows_unless_they_are_unused(
+    autojump_clock, site, unused_rows, doubt
+):
+    site.admit("broken")
+    site.machines.clear()
+    offer = Offer(former=site.operator.members[-1])
+    _, invitation = site.book.issue(1, DAY_S, ["hall:7411"], offer)
+    pi = site.newcomer(target="setpoint", unused_rows=unused_rows)
+    async with site.open(), site.joining(pi, Path(write_invitation(invitation))):
+        await site.admit_waiting(pi)
+        assert pi.status()["name"] == "broken"
+    assert recorded_terms(pi.home, DOUBT) == doubt
 
 
 async def test_a_service_stays_out_of_a_cluster_that_lacks_a_required_protection(

@@ -203,6 +203,7 @@ def observe(folder, case, own, others, former=None):
     return sent, noise.notes
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("per", "source", "has_classes"),
     [
@@ -210,6 +211,7 @@ def observe(folder, case, own, others, former=None):
         ("row", "undated", True),
         ("row", "calls", False),
         ("day", "log", False),
+        pytest.param("day", "calls", True, marks=pytest.mark.soak),
     ],
 )
 def test_neighbouring_logs_give_equal_messages_at_equal_times(

@@ -17,6 +17,8 @@ from attrs import evolve
 from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy import learner
 from gossipfl.cluster.privacy.accountant import epsilon_of
+from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
+from gossipfl.cluster.privacy.used_rows import decode_courses, encode_courses
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.jobs.private import batches
 from gossipfl.operator.backups.succession import succeed
@@ -261,3 +263,25 @@ async def test_a_successor_learns_earlier_rows_only_at_its_owners_word(
         await life.restart()
         await trio.sleep(5)
         assert life.losses.calls["blurred"] == 50, "the option revives no row that it has spent"
+
+
+@pytest.mark.long
+async def test_status_shows_what_repeated_lessons_have_cost_under_release_0_9(
+    tmp_path, monkeypatch, autojump_clock
+):
+    """That release recognised no repetition, and lacked the array `early`."""
+    life = Life(tmp_path, monkeypatch, has_log=False)
+    async with life.cluster.open():
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(LessonHistory, "find_repeated", lambda _: np.zeros(0))
+            await life.teach(400)
+            await until(lambda: life.losses.calls["blurred"] == 50, within_s=100)
+            await life.repeat()
+            await until(lambda: life.losses.calls["blurred"] == 100, within_s=100)
+        path = life.node.home.used_rows
+        arrays = decode_courses(path.read_bytes(), "")
+        path.write_bytes(encode_courses({x: arrays[x] for x in arrays if not x.endswith(" early")}))
+        await life.restart()
+        epsilon = life.node.status()["privacy"]["epsilon"]
+    assert life.losses.epsilon == pytest.approx(4.5, abs=0.1)
+    assert epsilon == pytest.approx(life.losses.epsilon, abs=0.1)
