@@ -77,7 +77,7 @@ class Quality:
         """See `Judge`."""
         may_train &= not (is_starting and self._can_postpone_fits())
         async with self._answering.switching:
-            await self._measure(may_train=may_train)
+            await self._measure(may_train=may_train, is_starting=is_starting)
         self._return_memory()
 
     def _can_postpone_fits(self) -> bool:
@@ -87,14 +87,14 @@ class Quality:
         adapts = answering.own is not None and answering.own.adapts
         return bool(has_own) or not (adapts and is_table(self._context.agreement))
 
-    async def _measure(self, *, may_train: bool) -> None:
+    async def _measure(self, *, may_train: bool, is_starting: bool) -> None:
         training = self._training
         progress = self._progress
         answering = self._answering
         average = copy_vector(self._mixer.replica.average)
         may_decay = self._rehearsing is None or self._rehearsing.may_decay
         statistics = training.moments.entries() if may_decay else ()
-        now = self._moment(may_train=may_train)
+        now = self._moment(may_train=may_train, is_starting=is_starting)
         learner = self._learner
 
         def judge() -> tuple[Vector, Vector, Evaluation, Evaluation]:
@@ -122,13 +122,14 @@ class Quality:
             self._returned_s = now_s
             return_freed()
 
-    def _moment(self, *, may_train: bool) -> Moment:
+    def _moment(self, *, may_train: bool, is_starting: bool) -> Moment:
         training = self._training
         return Moment(
             rounds=self._mixer.replica.rounds,
             edition=training.inputs.edition,
             release=self._progress.release,
             may_train=may_train,
+            is_starting=is_starting,
             spared_rounds=self._progress.spared_rounds,
             has_company=self._model.has_company,
             has_gaps=self._others.has_gaps,

@@ -85,6 +85,8 @@ class Moment:
     edition: changes with the rows and their scale.
     release: number of the release that the shared model has adopted, or 0.
     may_train: False while the device has to save power.
+    is_starting: whether the shared model changes so quickly that a fit would soon be outdated.
+        Only urgent fits and those for a new class or range are made then.
     spared_rounds: those that a quiet node has left out since its start. They pay for fits too.
     has_new_rows, change: see `Evidence`.  order: returns that of `History`.
     judges_held: whether `OwnTraining.held_outputs` are needed.
@@ -99,6 +101,7 @@ class Moment:
     edition: bytes = b""
     release: int = 0
     may_train: bool = True
+    is_starting: bool = False
     spared_rounds: float = 0.0
     has_new_rows: bool = False
     change: Change | None = None
@@ -193,10 +196,10 @@ class OwnTraining:
         """Fit what is due, on the whole shared model f32[d]."""
         if not (self._prepare(shared, now) and now.may_train):
             return
-        if self._is_due(shared, now):
+        if self._is_urgent(now):
             self._fit(shared, now)
-        elif now.has_shared and _has_aged(self._built_at, now, REBUILD_SHARE):
-            self._rebuild(shared, now)
+        elif not now.is_starting:
+            self._refresh(shared, now)
         if self._lacks_news(shared, now):
             self._fit(shared, now)
 
@@ -243,18 +246,30 @@ class OwnTraining:
         self.model = self.ensemble = self.twin = self.held_outputs = self.evaluation = None
         self._fitted = None
 
-    def _is_due(self, shared: Vector, now: Moment) -> bool:
+    def _moved_weight(self) -> float:
+        """The share of the mix that has gone to other candidates since the latest fit."""
+        return float(np.abs(self.weights.of_kinds - self._fitted_weights).sum() / 2)
+
+    def _is_urgent(self, now: Moment) -> bool:
+        """Whether a fit cannot wait until it is paid for."""
         last = self._fitted
-        moved = np.abs(self.weights.of_kinds - self._fitted_weights).sum() / 2
-        if last is None or moved > WEIGHT_JUMPED:
+        if last is None or self._moved_weight() > WEIGHT_JUMPED:
             return True
         if now.change and (last.change is None or last.change.number != now.change.number):
             return True
-        if _sources(now) != _sources(last) or self._count() >= RENEWED * self._fitted_rows:
-            return True
-        if now.usual_rounds < self._paid_at:
+        return _sources(now) != _sources(last) or self._count() >= RENEWED * self._fitted_rows
+
+    def _refresh(self, shared: Vector, now: Moment) -> None:
+        if self._is_due(shared, now):
+            self._fit(shared, now)
+        elif now.has_shared and _has_aged(self._built_at, now, REBUILD_SHARE):
+            self._rebuild(shared, now)
+
+    def _is_due(self, shared: Vector, now: Moment) -> bool:
+        last = self._fitted
+        if last is None or now.usual_rounds < self._paid_at:
             return False
-        if _needs(last) != _needs(now) or moved > WEIGHT_MOVED:
+        if _needs(last) != _needs(now) or self._moved_weight() > WEIGHT_MOVED:
             return True
         if now.has_shared and _has_aged(last.rounds, now):
             return True

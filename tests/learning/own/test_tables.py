@@ -175,6 +175,20 @@ def test_without_a_shared_model_the_twin_answers(has_company):
     np.testing.assert_array_equal(*own.held_outputs)
 
 
+def test_during_the_quick_start_only_twice_the_rows_are_worth_a_second_fit():
+    rows = [values(100, 0), None]
+    own = OwnTraining(lambda: tuple(rows), Terms(recipe=TABLE))
+    shared = learnt(values(3000, 1))
+    for rounds in range(0, 250, 10):
+        own.update(shared * rounds / 250, Moment(rounds=rounds, is_starting=True))
+    assert own.fits == 1
+    rows[0] = values(200, 0)
+    own.update(shared / 2, Moment(rounds=245, is_starting=True))
+    assert own.fits == 2
+    own.update(shared, Moment(rounds=400))
+    assert own.fits == 3
+
+
 def test_the_first_own_model_does_not_wait_and_trains_its_networks_once(monkeypatch):
     trained = []
     train = fitting.train_lone_networks
