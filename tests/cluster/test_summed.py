@@ -49,5 +49,6 @@ def test_the_high_flows_of_one_member_are_rehearsed(law, inputs, founder, is_reg
     flows = rows.features[:, 0]
     is_high = (flows > 7) & (flows < 10)
     errors = rows.targets[:, 0] - LAWS[law](flows)
-    assert is_high.mean() > 0.25
-    assert np.sqrt(np.mean(errors[is_high] ** 2)) < 8
+    # For the peak, cells by the value alone give at most 0.13, and errors from 7.
+    assert is_high.mean() > 0.18
+    assert np.sqrt(np.mean(errors[is_high] ** 2)) < 6

@@ -5,12 +5,19 @@ notes the date of the newest among its first rows, so that later rows do not pay
 """
 
 import math
-from collections.abc import Iterable
 from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.privacy.ledger import EARLIER, OF_DAYS, Account, Book, Entry, Span
+from gossipfl.cluster.privacy.ledger import (
+    EARLIER,
+    OF_DAYS,
+    Account,
+    Book,
+    Entry,
+    Span,
+    earlier_lines,
+)
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Exact
 from gossipfl.data.cells.counts import DAY_S
@@ -21,10 +28,6 @@ ADVICE: Final = "If no device has learnt them, start once with --unused-rows"
 def spend_earlier(book: Book, budget: float, now_s: float) -> None:
     """Raises StateError."""
     book.enter(f"{EARLIER}{len(book.account.entries)}-{int(now_s)}", budget)
-
-
-def earlier_lines(entries: Iterable[Entry]) -> list[Entry]:
-    return [entry for entry in entries if entry.course.startswith(EARLIER)]
 
 
 def start_of(account: Account) -> float:

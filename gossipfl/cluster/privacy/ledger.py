@@ -11,7 +11,7 @@ stays short for years.
 
 import hashlib
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final
 
@@ -127,6 +127,10 @@ class Account:
             hashed = _hash(hashed, text)
             lines.append(f"{text} {hashed}")
         return "".join(f"{line}\n" for line in lines).encode()
+
+
+def earlier_lines(entries: Iterable[Entry]) -> list[Entry]:
+    return [entry for entry in entries if entry.course.startswith(EARLIER)]
 
 
 def decode_account(content: bytes, name: str) -> Account:

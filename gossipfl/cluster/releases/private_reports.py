@@ -3,8 +3,7 @@
 import math
 from typing import Final
 
-from gossipfl.cluster.privacy.earlier_rows import earlier_lines
-from gossipfl.cluster.privacy.ledger import DEFINED, REPORTS, Book, Budget
+from gossipfl.cluster.privacy.ledger import DEFINED, REPORTS, Book, Budget, earlier_lines
 from gossipfl.cluster.privacy.noise import RandomBytes, standard_normal
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.releases.comparison import CHANGE_MAX, Comparison

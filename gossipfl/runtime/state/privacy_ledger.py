@@ -9,8 +9,8 @@ import time
 from functools import partial
 from typing import Final
 
-from gossipfl.cluster.privacy.earlier_rows import earlier_lines, spend_earlier
-from gossipfl.cluster.privacy.ledger import LEDGER_MAX, Account, Book, decode_account
+from gossipfl.cluster.privacy.earlier_rows import spend_earlier
+from gossipfl.cluster.privacy.ledger import LEDGER_MAX, Account, Book, decode_account, earlier_lines
 from gossipfl.cluster.privacy.used_rows import FILE_MAX, UsedRows, decode_courses
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.errors import StateError

@@ -6,8 +6,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
-from gossipfl.cluster.privacy.earlier_rows import earlier_lines
-from gossipfl.cluster.privacy.ledger import BATCH, SUMS, Book, Budget, Span
+from gossipfl.cluster.privacy.ledger import BATCH, SUMS, Book, Budget, Span, earlier_lines
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.data.transforms.statistics import COUNT_MIN

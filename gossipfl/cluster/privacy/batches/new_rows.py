@@ -16,8 +16,16 @@ import numpy as np
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch
 from gossipfl.cluster.privacy.batches.present import Present
-from gossipfl.cluster.privacy.earlier_rows import earlier_lines, note_first_rows
-from gossipfl.cluster.privacy.ledger import ALWAYS, BATCH, BLANK, DEFINED, REPORTS, Entry
+from gossipfl.cluster.privacy.earlier_rows import note_first_rows
+from gossipfl.cluster.privacy.ledger import (
+    ALWAYS,
+    BATCH,
+    BLANK,
+    DEFINED,
+    REPORTS,
+    Entry,
+    earlier_lines,
+)
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Exact, Flags

@@ -12,8 +12,8 @@ import numpy as np
 
 from gossipfl.cluster.privacy.batches.days import COUNT, NewDays, OpenDays
 from gossipfl.cluster.privacy.counts import frequent_words, noised_counts
-from gossipfl.cluster.privacy.earlier_rows import ADVICE, earlier_lines, start_of
-from gossipfl.cluster.privacy.ledger import EARLIER
+from gossipfl.cluster.privacy.earlier_rows import ADVICE, start_of
+from gossipfl.cluster.privacy.ledger import EARLIER, earlier_lines
 from gossipfl.cluster.privacy.scales import SIGNAL_MIN, cost_of_scales, noised_scales
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.units import Units
