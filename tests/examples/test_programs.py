@@ -8,6 +8,24 @@ import pytest
 from tests.examples.conftest import Run
 from tests.examples.printed import after, percentages
 
+# Prints which of two packages have run on the thread of the example's event loop.
+WATCHED = """
+import asyncio, runpy, sys
+from gossipfl import Node
+
+packages = set()
+
+def note(frame, event, argument):
+    module = frame.f_globals.get("__name__", "")
+    if asyncio._get_running_loop() and module != "gossipfl.moved":  # each import asks that one
+        packages.add(module.partition(".")[0])
+
+sys.setprofile(note)
+runpy.run_path("thermostat_asyncio.py")
+sys.setprofile(None)
+print("in the loop:", *sorted(packages & {"asyncio", "gossipfl"}))
+"""
+
 
 @pytest.mark.long
 def test_a_messy_file_is_learnt_and_a_later_one_predicted(run: Run, folder: Path) -> None:
@@ -23,6 +41,12 @@ def test_a_node_learns_inside_an_asyncio_program(run: Run) -> None:
         run("python thermostat_asyncio.py"), "At 0 °C outside, the setpoint is"
     ).split()
     assert 20 <= float(degrees) <= 22
+
+
+@pytest.mark.long
+def test_no_code_of_the_node_runs_in_the_loop_of_that_program(shell: Run, folder: Path) -> None:
+    (folder / "watched.py").write_text(WATCHED)
+    assert "in the loop: asyncio\n" in shell("python watched.py")
 
 
 @pytest.mark.long
