@@ -431,6 +431,8 @@ def show(name: str | None, cluster: str | None) -> None:
             )
         else:
             console.print("predictions for a device are shown only there")
+    if people and (privacy := manifest.protection.privacy):
+        console.print(f"differential privacy: {privacy.text}", highlight=False)
     table = Table(box=None, pad_edge=False)
     for heading in ("device", "no.", "roles", "public key", ""):
         table.add_column(heading, overflow="fold", no_wrap=people or heading == "public key")

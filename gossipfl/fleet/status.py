@@ -224,6 +224,8 @@ class BatchStatus:
     until: what the waiting rows wait for, as words that follow "until".
     skipped_rows: those that count as used only because their log has changed since the last batch.
     blank_rows: those of all these that teach nothing, such as repeated lessons.
+    paused_rows: the waiting ones whose batch has begun, in a group that makes no steps now.
+    first_day: the date, with `per` "day", before which further rows have no budget.
     earlier_rows: the used ones that count as spent on a former device, or in a lost ledger.
     """
 
@@ -237,12 +239,18 @@ class BatchStatus:
     per: str = "row"
     missing_days: int | None = None
     earlier_rows: int = 0
+    paused_rows: int = 0
+    first_day: str | None = None
 
     def describe(self) -> str:
         learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
         waiting = f"{self.waiting_rows:,} new ones" if self.waiting_rows else "new ones"
+        if self.paused_rows:
+            waiting = f"{self.paused_rows:,} in an unfinished batch"
         used = f"{self.used_rows:,} {self.per}s are used up"
         text = f"{used}{learning}; {waiting} wait until {self.until}"
+        if self.first_day:
+            text += f"; further rows from before {self.first_day} teach only this device"
         if self.earlier_rows:
             text += (
                 f"; {self.earlier_rows:,} have no budget, because a former device or start can "

@@ -6,6 +6,7 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import attrs
 import click
@@ -107,6 +108,13 @@ def test_private_clusters_have_their_own_default_settings(ok, tmp_path):
     assert isinstance(manifest, Manifest)
     assert manifest.privacy == Privacy(epsilon=8, alone=True)
     assert (manifest.standardise, manifest.layers, manifest.keep_ratio) == ("row", (), 0.1)
+
+
+def test_a_terminal_shows_the_terms_of_a_private_cluster(ok, readings, monkeypatch):
+    ok("cluster", "create", "home", "--like", str(readings), "--privacy", "epsilon=8,alone")
+    terminal = SimpleNamespace(stdout=SimpleNamespace(isatty=lambda: True))
+    monkeypatch.setattr("gossipfl.cli.cluster.sys", terminal)
+    assert "differential privacy: epsilon=8,alone" in ok("cluster", "show")
 
 
 def test_the_inputs_of_a_private_cluster_are_scaled_by_the_example_file(ok, readings, tmp_path):
@@ -260,6 +268,7 @@ def test_every_flag_reaches_its_setting(key):
         "preset": ("wan", "wan"),
         "require": ("privacy", ("privacy",)),
         "allow_downgrade": ("", True),
+        "unused_rows": ("", True),
         "topology": ("torus", "torus"),
         "train_when": ("charging, 22:00-06:00", "charging, 22:00-06:00"),
         "alarm": ("clogged for 10 min", ("clogged for 10 min",)),

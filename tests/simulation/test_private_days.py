@@ -96,6 +96,7 @@ async def test_a_history_and_then_each_30_ended_days_are_learnt_once(homes, auto
         await uses(home, 100)
         assert homes.begun == [twice(HISTORY)] * 2, "a resumed batch takes no late row"
         assert batches(home)["until"] == "30 more days have ended"
+        assert batches(home)["first_day"] == f"{datetime.fromtimestamp(NOW_S, UTC):%Y-%m-%d}"
         homes.write("a", [7, 29, 30])
         homes.day = 29
         await until(lambda: home.found("data.arrived"), within_s=200)

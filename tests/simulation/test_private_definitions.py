@@ -183,6 +183,17 @@ async def test_a_new_home_says_how_many_days_it_waits(cluster, autojump_clock, m
         assert schema_of(first).row_columns == ("pulse", "outdoor")
 
 
+async def test_a_history_of_lessons_counts_in_the_first_minute(cluster, autojump_clock, rng):
+    first = found(cluster, privacy=DAYS, **only_calls(cluster, "first"))
+    times = hours(-200, 4800)[::24]
+    lessons = [x | {"time": at} for x, at in zip(rooms(rng, 200), times, strict=True)]
+    async with cluster.open():
+        await trio.sleep(10)
+        await teach(first, lessons)
+        assert "after a minute" in first.device.definitions.waiting
+        await until(lambda: schema_of(first), within_s=90)
+
+
 def test_days_need_dates(cluster):
     with pytest.raises(DataError, match="has no dates"):
         found(cluster, write(cluster, 200, state=STATES), DAYS)

@@ -169,3 +169,4 @@ async def test_a_resting_group_says_what_its_rows_wait_for(tmp_path, monkeypatch
         await cluster.stop(others[1])
         await trio.sleep(120)
         assert "being learnt" not in described()
+        assert "in an unfinished batch wait" in described()

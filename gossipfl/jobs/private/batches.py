@@ -204,6 +204,7 @@ class Batches(ABC):
         return evolve(
             status,
             learning_rows=0,
+            paused_rows=status.learning_rows,
             waiting_rows=status.waiting_rows + status.learning_rows,
             until="all members of its group are present and have a batch",
         )
@@ -229,6 +230,7 @@ class RowBatches(Batches):
         self._removed: int | None = None
         self._seen = self._used = self._unused = self._blank = self._earlier = 0
         self._is_dated = True
+        self._entered: int | None = None  # the rows of the newest batch, with blank ones
         self._weigh()
 
     async def _attend(self) -> None:
@@ -277,6 +279,7 @@ class RowBatches(Batches):
             if not may_begin or self._is_learning or self._unused < rows_needed(self._used):
                 return
             line, of_sums = self._enter(present, batch)
+        self._entered = self._unused
         self._note_look(present, 0)
         rows = _chosen_rows(machines, batch.chosen)
         if self._summaries is not None and of_sums:
@@ -354,7 +357,7 @@ class RowBatches(Batches):
     def _count(self) -> "BatchStatus":
         from gossipfl.fleet.status import BatchStatus
 
-        learning = self._learner.rows if self._is_learning else 0
+        learning = (self._entered or self._learner.rows) if self._is_learning else 0
         needed = rows_needed(self._used)
         until = self._why_held()
         if self._waiting < needed and not self._learner.is_in_course:

@@ -161,7 +161,12 @@ class DayBatches(Batches):
             until=until or "the next round",
             per=self._manifest.privacy.per,
             missing_days=missing,
+            first_day=_date(self._open.first) if self._open and self._open.first else None,
         )
+
+
+def _date(day: int) -> str:
+    return str(np.datetime64(day, "D"))
 
 
 def _take(rows: Dataset | None, chosen: Flags) -> Dataset | None:

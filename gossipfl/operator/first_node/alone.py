@@ -72,6 +72,7 @@ class Definer:
         self._config = config
         self._command = f"gossipfl cluster define{cluster_flag(operator.path)}"
         self._asked = config.task_options  # until a definition has them
+        self._started_s = 0.0
         self._pause_s = 0.0
         self._next_s = -math.inf
         self._told = ""
@@ -88,6 +89,7 @@ class Definer:
         recorder = next(iter(recorders), None)  # all have the same step
         assert offering is not None
         definitions.waiting = RECORDS
+        self._started_s = trio.current_time()
         self._pause_s = PAUSE_ROWS * (recorder.row_s if recorder else FILE_ROW_S)
         with suppress(StateError):
             write_private(self._operator.path / ALONE, b"")
@@ -180,8 +182,9 @@ class Definer:
 
         self._private = self._private or PrivateTasks(device, has_example(self._config))
         former = tasks_of(self._operator)
+        running_s = trio.current_time() - self._started_s
         try:
-            made, notes = await run_in_thread(self._private.make, tasks)
+            made, notes = await run_in_thread(self._private.make, tasks, running_s)
         except TooFewRows as error:
             device.definitions.waiting = f"The shared model waits: {error}."
             raise

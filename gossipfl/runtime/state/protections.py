@@ -44,7 +44,7 @@ FILE_MAX: Final = 1000
 DISCLOSED_MAX: Final = 2**22
 OPTIONS: Final = {
     SECURE_AGGREGATION: "--secure-aggregation",
-    PRIVACY: "--privacy epsilon=8,alone",
+    PRIVACY: "--privacy epsilon=3",
     PER_DAY: "--privacy epsilon=3,per=day",
 }
 

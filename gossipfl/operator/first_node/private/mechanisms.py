@@ -102,7 +102,7 @@ class Mechanisms:
     def open(self, times: Exact, now_s: float) -> Flags:
         """bool[n]: the rows that may be read.
 
-        A history can arrive just after the start. So days are counted once more, on the next one.
+        A history can arrive after the first count. So days are counted once more, on the next one.
         """
         if not self._privacy.has_days:
             chosen = self._are_later(times)
@@ -110,12 +110,15 @@ class Mechanisms:
             self._of_rows = np.arange(self._count)
             return chosen
         days = days_of_times(times)
-        recounts = self._book.account.steps(COUNT) == 1
-        self._days = self._new_days.find_open(days, now_s, recounts=recounts)
+        self._days = self._new_days.find_open(days, now_s, recounts=self._counts_again)
         chosen = self._new_days.choose(days, self._days)
         self._of_rows = days[chosen]
         self._count = self._days.count
         return chosen
+
+    @property
+    def _counts_again(self) -> bool:
+        return self._book.account.steps(COUNT) == 1
 
     def _are_later(self, times: Exact) -> Flags:
         """bool[n]: all but those that a former device or a lost ledger can have spent."""
@@ -170,6 +173,8 @@ class Mechanisms:
             remedy += f". The rows from before its start do not count. {ADVICE}"
         if self._days is None:
             raise TooFewUnits(f"{reason} until there are at least {due:,} rows. {remedy}")
+        if self._counts_again:
+            remedy += ". A history that arrives from now on is counted within a day"
         missing = due - self._count
         days = "day" if missing == 1 else "days"
         raise TooFewUnits(f"{reason} for at least {missing:,} more {days}. {remedy}")

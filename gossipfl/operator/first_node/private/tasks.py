@@ -7,6 +7,7 @@ import math
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.batches.days import ended_days
@@ -22,6 +23,10 @@ from gossipfl.operator.first_node.private.models import PrivateModel
 from gossipfl.operator.first_node.published import can_hide
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import note_start, open_ledger, open_used_rows
+
+# Days are counted this long after the start. A count that the first lessons began would show them.
+TEACHING_S: Final = 60.0
+COUNTS_SOON: Final = "the node counts its days after a minute, so that a history can arrive first"
 
 
 def for_new_cluster(
@@ -49,8 +54,13 @@ class PrivateTasks:
         self._has_example = has_example
         self._waits: dict[int | None, str] = {}  # the last one, by `_age`
 
-    def make(self, tasks: Sequence[Task]) -> tuple[list[Task], list[str]]:
-        """The tasks with a model for each that needs one, and notes for the owner."""
+    def make(self, tasks: Sequence[Task], running_s: float) -> tuple[list[Task], list[str]]:
+        """The tasks with a model for each that needs one, and notes for the owner.
+
+        running_s: the seconds since the node's start.
+        """
+        if self._has_days and not self._has_example and running_s < TEACHING_S:
+            raise TooFewUnits(COUNTS_SOON)
         age = self._age()
         if age is not None and age in self._waits:
             raise TooFewUnits(self._waits[age])
@@ -61,9 +71,13 @@ class PrivateTasks:
             self._waits = {age: str(error)}
             raise
 
+    @property
+    def _has_days(self) -> bool:
+        return self._device.definitions.joined.protection.privacy.has_days
+
     def _age(self) -> int | None:
         """A look can read months of rows. It is repeated when this changes, or always for None."""
-        if self._device.definitions.joined.protection.privacy.has_days:
+        if self._has_days:
             return ended_days(time.time())
         rows = sum(recorder.rows for recorder in self._device.recorders.values())
         return int(math.log(rows, GROWTH)) if rows else None
