@@ -137,7 +137,7 @@ async def test_no_definition_takes_the_protection_away_or_changes_a_group_withou
         await a.device.take_definition(cluster.sign(2, manifest_of("x", "y")))
         await until(lambda: bool(a.found("definition.unusable")), within_s=30)
         assert "secure aggregation" in a.found("definition.unusable")[0]["reason"]
-        await until(lambda: "not training" in a.status()["description"], within_s=30)
+        await until(lambda: a.status()["learns_alone"], within_s=30)
 
         await cluster.stop(others[1])  # so the new model makes no share
         await a.device.take_definition(cluster.sign(3, manifest_of("x", **SECURE)))
