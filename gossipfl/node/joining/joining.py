@@ -45,7 +45,6 @@ from gossipfl.runtime.state.moving import (
     stored_admission,
     take_admission,
 )
-from gossipfl.runtime.state.privacy_ledger import note_successor
 from gossipfl.runtime.state.volatile import ADVICE, needs_warning
 
 if TYPE_CHECKING:
@@ -144,6 +143,8 @@ class Join:
         former = stored_admission(home.admission, key)
         returns = former is not None and former.certificate_of(key).name == name
         if invitation.replaces and not (returns or self.config.unused_rows):
+            from gossipfl.runtime.state.privacy_ledger import note_successor  # it loads NumPy
+
             note_successor(home)
         note_inviter(home, invitation.cluster_id, reply.address)
         take_admission(home, reply.join_file)
