@@ -82,7 +82,7 @@ def _make_trainer(manifest: Manifest, inputs: TrainingData, seed: int, newest: i
 def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData) -> PrivateLearner:
     # Only private clusters need it.
     from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
-    from gossipfl.jobs.private.close_rows import CloseRowsNote
+    from gossipfl.jobs.training.close_rows import CloseRowsNote
 
     if context.privacy is None:
         raise LocalProtocolError("a private cluster trains only with a ledger")
