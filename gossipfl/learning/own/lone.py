@@ -12,7 +12,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Floats, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.history import PARTS, History
@@ -21,6 +21,7 @@ from gossipfl.learning.own.own_model import Term, with_layers
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import regress
 from gossipfl.learning.settings import TrainingSettings
+from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 UNITS: Final = 24
@@ -74,6 +75,7 @@ def train_lone_networks(
             seed=part,
             passes=PASSES,
             patience=patience,
+            loss_of=_absolute_error if lines else ModelRows.loss,
         )
         for part in range(PARTS)
     ]
@@ -81,6 +83,12 @@ def train_lone_networks(
     if lines:
         terms = [Term.sum(pair) for pair in zip(terms, lines, strict=True)]
     return terms, sum(network.operations for network in networks)
+
+
+def _absolute_error(rows: ModelRows, parameters: Vector) -> float:
+    """With squares, the few rows of a new habit would stop a network before it has learnt any."""
+    errors = execution.forward(rows.spec, parameters, rows.features) - rows.targets
+    return float(np.abs(errors).mean())
 
 
 def _less(line: Term, rows: ModelRows) -> ModelRows:

@@ -1,6 +1,7 @@
 """Trains networks on the rows of one device."""
 
 import math
+from collections.abc import Callable
 from typing import Final
 
 import attrs
@@ -68,12 +69,14 @@ def train_network(
     steps_max: int = STEPS,
     passes: int = 1,
     patience: int = PATIENCE,
+    loss_of: Callable[[ModelRows, Vector], float] = ModelRows.loss,
 ) -> Network:
     """Train the model f32[d]. The result depends only on the arguments.
 
     is_left_out: bool[n], rows that are not learnt. The result is the one that suits them best.
     operations: about the most multiply-adds.
     passes: over each copy of some rows. Encoding a row takes longer than a small network's step.
+    loss_of: judges parameters on the left-out rows.
     """
     every = np.arange(len(history))
     trained = every if is_left_out is None else every[~is_left_out]
@@ -83,7 +86,7 @@ def train_network(
     judge = history.take(run.draw(judged, most) if len(judged) > most else judged)
     run.begin(start)
     best = start
-    lowest = first = judge.loss(start)
+    lowest = first = loss_of(judge, start)
     made = best_at = 0
     can_be_solved = is_left_out is not None and _shows_each_class(judge, history)
     solved = SOLVED_LOSS / max(len(judge), SOLVED_ROWS) if can_be_solved else -math.inf
@@ -91,7 +94,7 @@ def train_network(
         if run.operations > operations:
             return Network(best, run.operations, is_cut_short=made < STEPS)
         steps = min(max(int(GROWTH * made), CHECK_STEPS_MIN), CHECK_STEPS_MAX)
-        loss = judge.loss(run.mean) if run.step(steps) else math.inf
+        loss = loss_of(judge, run.mean) if run.step(steps) else math.inf
         made += steps
         run.operations += len(judge) * history.spec.operations
         if not loss < EXPLOSION * max(first, 1.0):
