@@ -26,7 +26,7 @@ def model_at_start(computer: Computer, *arguments: str):
     """No other node may run: a round moves the model, and so does a new link by itself."""
     with computer.serving("node", *arguments, "--interval-s", "86400") as node:
         node("node.ready")
-        return find_model(None, state_of(computer))
+        return find_model(None, state_of(computer)).as_shared()
 
 
 @pytest.mark.long
@@ -40,7 +40,7 @@ def test_each_device_moves_to_the_new_cluster_and_predicts_as_before(tmp_path):
         with second.serving("node", "--join", invitation, "--data", "rows.csv", "--save") as node:
             node("exchange.first")
             until(lambda: rounds_of(first) and rounds_of(second))
-    before = [find_model(None, state_of(each)) for each in (first, second)]
+    before = [find_model(None, state_of(each)).as_shared() for each in (first, second)]
     # The device that was invited makes the new cluster.
     second.run("leave")
     of_second = model_at_start(second)

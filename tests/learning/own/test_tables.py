@@ -175,6 +175,25 @@ def test_without_a_shared_model_the_twin_answers(has_company):
     np.testing.assert_array_equal(*own.held_outputs)
 
 
+def test_a_new_habit_does_not_stop_the_network_that_it_judges():
+    def bent(x):
+        return np.tanh(3 * x[:, 0] + x[:, 1])
+
+    later = values(500, 9, bent, 0.02)
+
+    def error_of_last(rows):
+        network = own_model(rows, np.zeros(rows.spec.parameters, "f4")).lone[-1]
+        return np.std(network.outputs(later.features) - later.targets)
+
+    ratios = []
+    for seed in range(4):
+        rows = values(400, seed, bent, 0.02)
+        before = error_of_last(rows)
+        rows.targets[(np.arange(400) >= 300) & (rows.features[:, 0] > 0.8)] -= 2
+        ratios.append(error_of_last(rows) / before)
+    assert np.mean(ratios) < 1.2
+
+
 def test_during_the_quick_start_only_twice_the_rows_are_worth_a_second_fit():
     rows = [values(100, 0), None]
     own = OwnTraining(lambda: tuple(rows), Terms(recipe=TABLE))
