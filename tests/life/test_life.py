@@ -116,7 +116,7 @@ class Life:
         coast = self.coast
         command = "gossipfl node --columns wind=ws --save"
         until(lambda: f"`{command}`" in " ".join(coast.attempt("gossipfl status").stdout.split()))
-        assert coast.status()["learns_alone"]
+        assert len(coast.run("gossipfl predict rows.csv").splitlines()) == 1 + 21 * 24
         coast.run(command)
         coast.wait_for("data.plausible")
         assert len(coast.run("gossipfl predict rows.csv").splitlines()) == 1 + 21 * 24
