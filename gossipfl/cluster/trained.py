@@ -314,12 +314,12 @@ class TrainedModel(UsableModel):
             return None
         base = cluster.schema
         wanted = {*base.names}
-        found = tuple(name for name in self.manifest.schema.names if name in wanted)
-        return base if found == base.names else None
+        common = tuple(name for name in self.manifest.schema.names if name in wanted)
+        return base if common == base.names else None
 
     @property
     def cluster_schema(self) -> Schema | None:
-        """The same, if it also begins with the cluster's classes and has its offsets."""
+        """The cluster's schema, if this local model has its inputs, offsets and first classes."""
         base = self.cluster_inputs
         if base is None:
             return None

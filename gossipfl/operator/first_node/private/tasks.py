@@ -24,7 +24,7 @@ from gossipfl.operator.first_node.published import can_hide
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import note_start, open_ledger, open_used_rows
 
-# Days are counted this long after the start. A count that the first lessons began would show them.
+# The node counts its days this long after its start. A count at the first lesson would reveal it.
 TEACHING_S: Final = 60.0
 COUNTS_SOON: Final = "the node counts its days after a minute, so that a history can arrive first"
 
