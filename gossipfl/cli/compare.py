@@ -77,9 +77,8 @@ def command(
     together  the model of its node, in a simulated cluster of all devices
     pooled    `gossipfl train` on the earlier rows of all devices, as in a cloud
 
-    The verdict compares together with alone. It is "gain" or "worse" only if the difference is
-    larger than chance, and "unclear" if chance could hide a large gain. A gain also
-    has to beat train.
+    The result compares together with alone on the tested rows, such as "20 % less error". With
+    --json, each device also has a cautious verdict that allows for chance.
 
     \b
     gossipfl compare watch

@@ -3,19 +3,17 @@
 from typing import Final
 
 from gossipfl.common.listing import first_names
-from gossipfl.learning.quality import ROWS_MIN, name_rows
+from gossipfl.learning.quality import name_rows
 from gossipfl.learning.verdicts import Gain, Growth, Helped
 
 CLASSES_SHOWN: Final = 6
-# A range that reaches below this saving has no useful end.
-OPEN_END: Final = -2.0
 # Below this saving, the error alone is so near zero that a ratio says nothing.
 SAVING_MIN: Final = -10.0
 TOO_FEW: Final = "too few rows to tell"
 
 
 def describe_gain(gain: Gain) -> str:
-    """Such as "18 % less error than alone, probably 5 to 30 %, on the last 140 rows (...)"."""
+    """Such as "18 % less error than alone on the last 140 rows (...)"."""
     return "; ".join(filter(None, [_comparison(gain), describe_others(gain)]))
 
 
@@ -30,35 +28,28 @@ def describe_others(gain: Gain) -> str:
 
 def summarise_gain(gain: Gain) -> str:
     """A few words for a table, such as "20 % less error"."""
-    if gain.verdict == "gain" and gain.saving is not None:
-        return f"{_change(gain.saving)} error"
-    if gain.verdict == "gain" and gain.helped is not None:
+    outcome = gain.outcome
+    if outcome == "unknown":
+        return "too few rows"
+    if outcome == "same":
+        return "about the same"
+    if gain.helped is not None:
         if gain.classes_from_others_count:
             return "Knows more faults"
         return "Watched earlier" if gain.helped.early else "Fewer alarms"
-    return "not known yet" if gain.verdict == "too few rows" else gain.verdict
+    saving = gain.saving
+    if saving is None or saving < SAVING_MIN or (saving < 0 and _is_flawless_alone(gain)):
+        return f"{outcome} error"
+    return f"{100 * abs(saving):,.0f} % {outcome} error"
 
 
 def describe_estimate(gain: Gain) -> str:
-    """Such as "18 % less error than alone, probably 5 to 30 %", or "" without any error alone.
-
-    A difference that can be chance gets no percentage, which would seem to contradict its verdict.
-    """
-    if gain.verdict == "no gain":
-        return "no clear difference from learning alone"
-    if gain.verdict == "too few rows":
-        return TOO_FEW if gain.rows < ROWS_MIN else "not known yet, as the difference can be chance"
-    if gain.saving is None:
-        return ""
-    if gain.saving < SAVING_MIN or (gain.saving < 0 and _is_flawless_alone(gain)):
-        return "more error than alone"
-    estimate = f"{_change(gain.saving)} error than alone"
-    if gain.least is None or gain.most is None or gain.least <= OPEN_END:
-        return estimate
-    if gain.least < 0 < gain.most:
-        return estimate
-    low, high = sorted(round(100 * abs(end)) for end in (gain.least, gain.most))
-    return f"{estimate}, probably {low} to {high} %"
+    """Such as "18 % less error than alone". It is "" for a gain that has no errors."""
+    if gain.outcome == "unknown":
+        return TOO_FEW
+    if gain.outcome == "same":
+        return "about the same as alone" if gain.helped else "about the same error as alone"
+    return "" if gain.helped else f"{summarise_gain(gain)} than alone"
 
 
 def describe_growth(growth: Growth) -> str:
@@ -71,10 +62,6 @@ def describe_growth(growth: Growth) -> str:
 def _is_flawless_alone(gain: Gain) -> bool:
     """Whether the error alone is shown as zero."""
     return write_error(gain.alone or 0.0, gain) == write_error(0.0, gain)
-
-
-def _change(saving: float) -> str:
-    return f"{100 * abs(saving):,.0f} % {'less' if saving > 0 else 'more'}"
 
 
 def write_error(error: float, gain: Gain | Growth) -> str:
@@ -104,7 +91,6 @@ def _comparison(gain: Gain) -> str:
     errors = f"{write_error(gain.together, gain)} with the cluster, "
     errors += f"{write_error(gain.alone, gain)} alone"
     rows = name_rows(gain.rows, gain.basis)
-    estimate = describe_estimate(gain)
-    if gain.verdict in ("no gain", "too few rows"):
-        return f"{estimate}: error {errors}, on {rows}"
-    return f"{estimate}, on {rows} ({errors})" if estimate else f"error {errors}, on {rows}"
+    if gain.outcome == "unknown":
+        return f"{TOO_FEW}: error {errors}, on {rows}"
+    return f"{describe_estimate(gain)} on {rows} ({errors})"

@@ -1,11 +1,25 @@
 """What a device says about its gain and its error. Commands show these without NumPy."""
 
-from typing import Literal
+from typing import Final, Literal
 
 from gossipfl.common.records import frozen
-from gossipfl.learning.quality import Basis
+from gossipfl.learning.quality import ROWS_MIN, Basis
 
 Verdict = Literal["gain", "no gain", "worse", "too few rows"]
+"""The cautious claim about a cluster's gain, after a test of chance."""
+Outcome = Literal["less", "same", "more", "unknown"]
+"""What has happened on the judged rows: less error than alone, about the same, or more."""
+
+# Smaller shares of the error do not matter, however sure they are.
+NEGLIGIBLE: Final = 0.05
+# Of two equal classifiers, one often has this many more wrong answers.
+CHANCE_ANSWERS: Final = 2
+_OUTCOMES: Final[dict[Verdict, Outcome]] = {
+    "gain": "less",
+    "no gain": "same",
+    "worse": "more",
+    "too few rows": "unknown",
+}
 
 
 @frozen
@@ -56,6 +70,21 @@ class Gain:
         if self.together is None or not self.alone:
             return None
         return 1 - self.together / self.alone
+
+    @property
+    def outcome(self) -> Outcome:
+        """It follows from the errors, so a viewer also has it for nodes of earlier releases."""
+        if self.together is None or self.alone is None or self.verdict == "gain":
+            return _OUTCOMES[self.verdict]
+        if self.rows < ROWS_MIN:
+            return "unknown"
+        difference = abs(self.together - self.alone)
+        is_small = difference <= NEGLIGIBLE * self.alone
+        if self.is_share and round(difference * self.rows) <= CHANCE_ANSWERS:
+            is_small = True
+        if is_small and self.verdict != "worse":
+            return "same"
+        return "less" if self.together < self.alone else "more"
 
 
 @frozen(kw_only=True)

@@ -61,7 +61,7 @@ VARYING_FIGURES: Final = {
     "tutorial-files.md#4-see-what-the-drill-has-learnt",  # real nodes; see tests/examples
 }
 # A number, or a verdict of `compare` that follows from numbers.
-FIGURE: Final = re.compile(r"\d+(\.\d+)?|(?<=%  )(no gain|gain|worse|unclear)")
+FIGURE: Final = re.compile(r"\d+(\.\d+)?|(?<=%  )(too few rows|about the same|.+ error)")
 # A node that has just started needs some rounds. Pages show the answers that then last.
 ASKS_A_NODE: Final = re.compile(r"gossipfl status.*|.* --state drill|python ask\.py")
 PATIENCE_S: Final = 600.0

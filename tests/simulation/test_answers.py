@@ -207,7 +207,7 @@ async def test_a_newcomer_is_told_its_gain_when_the_cold_comes(autojump_clock, c
         gain = machine.status()["gain"]
         assert (gain["verdict"], gain["rows"]) == ("gain", 100)
         assert 0 < gain["least"] < 1 - gain["together"] / gain["alone"] <= gain["most"]
-        assert "less error than alone, probably" in facts(machine)["gain"]
+        assert "less error than alone on" in facts(machine)["gain"]
         (target,) = describe_answers(own_page._read_answers(machine.agent))["targets"]
         assert target["measured"] == [float(line.split(",")[2]) for line in new.lines[200:]]
         past = await own_page._read_past(machine.agent, "new", 0, 2e9)

@@ -97,7 +97,7 @@ async def test_status_viewer_and_metrics_say_the_gain(autojump_clock, tmp_path, 
             await until(lambda: sum(bool(d.gain) for d in viewer.view().devices) == 4, within_s=60)
             view = viewer.view()
     print_fleet(view)
-    assert "less error than alone, probably" in capsys.readouterr().out
+    assert "less error than alone on" in capsys.readouterr().out
     labels = f'node="{small.name}",cluster="simulated"'
     assert f'gossipfl_gain_rows{{{labels},verdict="gain"}} {gain["rows"]}' in write_metrics(view)
 

@@ -1,12 +1,12 @@
-"""Draws the findings of a comparison as SVG: three bars and a verdict for each device."""
+"""Draws the findings of a comparison as SVG: three bars and a result for each device."""
 
 import textwrap
 from collections.abc import Iterator
 from typing import Final
 
 from gossipfl.common.listing import escaped, shortened
-from gossipfl.fleet.gain import write_error
-from gossipfl.lab.gains.findings import VERDICTS, Finding, Findings
+from gossipfl.fleet.gain import summarise_gain, write_error
+from gossipfl.lab.gains.findings import Finding, Findings
 from gossipfl.lab.gains.table import caption
 from gossipfl.lab.plots.sketch import BLUE, GREY
 from gossipfl.lab.plots.svg import document, element, text, title
@@ -16,7 +16,7 @@ WIDTH: Final = 760
 MARGIN: Final = 20
 BARS_LEFT: Final = 160
 BARS_WIDTH: Final = 380
-VERDICTS_LEFT: Final = 615
+RESULTS_LEFT: Final = 615
 BAR: Final = 13
 DEVICE: Final = 3 * BAR + 14
 LINE: Final = 21
@@ -26,7 +26,7 @@ HEADING_LENGTH: Final = 78
 MUTED: Final = "#555555"
 # Paul Tol's colours, which also differ for colour-blind readers.
 COLOURS: Final = {"alone": GREY, "together": BLUE, "pooled": "#ccbb44"}
-VERDICT_COLOURS: Final = {"gain": "#228833", "worse": "#cc3311"}
+OUTCOME_COLOURS: Final = {"less": "#228833", "more": "#cc3311"}
 
 
 def draw_chart(findings: Findings) -> str:
@@ -67,8 +67,8 @@ def _device(finding: Finding, top: int, pixels_per_unit: float) -> Iterator[str]
         label = write_error(error, finding.gain)
         yield element("rect", x=BARS_LEFT, y=y, width=length, height=BAR - 2, fill=colour)
         yield text(BARS_LEFT + length + 5, y + BAR - 3, label, font_size=11, fill=MUTED)
-    verdict = finding.gain.verdict
-    yield text(VERDICTS_LEFT, middle, VERDICTS[verdict], fill=VERDICT_COLOURS.get(verdict, MUTED))
+    colour = OUTCOME_COLOURS.get(finding.gain.outcome, MUTED)
+    yield text(RESULTS_LEFT, middle, summarise_gain(finding.gain), fill=colour)
 
 
 def _name(name: str, y: int) -> str:

@@ -25,17 +25,16 @@ from gossipfl.lab.gains.training import (
 from gossipfl.lab.spec import PRIVATE_ROUNDS
 from gossipfl.learning.own.gain import measure_gain, without_shared
 from gossipfl.learning.quality import ROWS_MIN
-from gossipfl.learning.verdicts import Gain, Verdict
+from gossipfl.learning.verdicts import Gain, Outcome
 from gossipfl.runtime.kernels import prepare_model
 from gossipfl.tasks.holdout import Holdout
 
 # Gets what is trained next, such as "alone: attic (2 of 5)".
 Progress = Callable[[str], object]
-VERDICTS: Final[dict[Verdict, str]] = {
-    "gain": "gain",
-    "no gain": "no gain",
-    "worse": "worse",
-    "too few rows": "unclear",
+OUTCOMES: Final[dict[Outcome, str]] = {
+    "less": "less error",
+    "same": "about the same error",
+    "more": "more error",
 }
 # One device with almost no error would decide the mean of all ratios.
 RATIO_MAX: Final = 10.0
@@ -61,6 +60,11 @@ class Finding:
     pooled: float
     has_failed: bool = False
     protected: float | None = None
+
+    @property
+    def is_train_as_good(self) -> bool:
+        """Whether the cluster beats the lone twin, but not `gossipfl train`."""
+        return self.gain.outcome == "less" and self.train <= self.together
 
     def plain(self) -> dict[str, Any]:
         """The finding as JSON values."""
@@ -126,9 +130,9 @@ class Findings:
         """What a cluster does for all devices, in words."""
         learners = sum(bool(each.gain.classes_from_others) for each in self.devices)
         if not learners:
-            return self._verdicts()
+            return self._outcomes()
         # The test rows of a device can lack the classes that it learns from others.
-        return f"{self._verdicts()} {learners} of them would also know classes from others."
+        return f"{self._outcomes()} {learners} of them would also know classes from others."
 
     @property
     def cost(self) -> str:
@@ -140,18 +144,16 @@ class Findings:
         change = evolve(self, devices=devices)._change().removeprefix("; ")
         return f"With the protection, {change}." if change else ""
 
-    def _verdicts(self) -> str:
-        counts = Counter(each.gain.verdict for each in self.devices)
+    def _outcomes(self) -> str:
+        counts = Counter(each.gain.outcome for each in self.devices)
         total = len(self.devices)
-        if counts["too few rows"] == total:
-            return "All differences can be chance: record longer to tell whether a cluster helps."
-        helped = counts["gain"] or "none"
-        clauses = [f"helps {helped} of {total} devices"]
-        if counts["worse"]:
-            clauses.append(f"harms {counts['worse']}")
-        sentence = f"A cluster {join(clauses)}"
-        if unknown := counts["too few rows"]:
-            sentence += f" (for {unknown}, the difference can be chance)"
+        if counts["unknown"] == total:
+            return "The test rows are too few to tell whether a cluster helps: record longer."
+        clauses = [f"{text} on {counts[x]}" for x, text in OUTCOMES.items() if counts[x]]
+        clauses[0] += f" of {total} devices"
+        sentence = f"A cluster has {join(clauses)}"
+        if unknown := counts["unknown"]:
+            sentence += f" (too few test rows on {unknown})"
         return f"{sentence}{self._change()}."
 
     def _change(self) -> str:

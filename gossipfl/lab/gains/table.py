@@ -5,10 +5,10 @@ from shlex import quote
 from typing import Final
 
 from gossipfl.common.listing import escaped, first_names
-from gossipfl.fleet.gain import CLASSES_SHOWN, write_error
-from gossipfl.lab.gains.findings import VERDICTS, Finding, Findings
+from gossipfl.fleet.gain import CLASSES_SHOWN, summarise_gain, write_error
+from gossipfl.lab.gains.findings import Finding, Findings
 
-HEADINGS: Final = ("device", "rows", "tested", "train", "alone", "together", "pooled", "verdict")
+HEADINGS: Final = ("device", "rows", "tested", "train", "alone", "together", "pooled", "result")
 INPUTS_SHOWN: Final = 40
 
 
@@ -22,9 +22,9 @@ def write_table(findings: Findings) -> str:
         rows.append((escaped(name), *["-"] * (len(headings) - 2), f"left out: {reason}"))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = [caption(findings), ""]
-    for name, *numbers, verdict in rows:
+    for name, *numbers, result in rows:
         aligned = map(str.rjust, numbers, widths[1:])
-        lines.append("  ".join([name.ljust(widths[0]), *aligned, verdict]))
+        lines.append("  ".join([name.ljust(widths[0]), *aligned, result]))
     ending = filter(None, (findings.conclusion, findings.cost))
     return "\n".join([*lines, "", *_remarks(findings), *ending])
 
@@ -40,7 +40,7 @@ def _cells(finding: Finding) -> tuple[str, ...]:
     numbers = finding.train, finding.alone, finding.together, finding.protected, finding.pooled
     errors = (write_error(error, gain) for error in numbers if error is not None)
     counts = (f"{finding.rows:,}", f"{gain.rows:,}")
-    return escaped(finding.name), *counts, *errors, VERDICTS[gain.verdict]
+    return escaped(finding.name), *counts, *errors, summarise_gain(gain)
 
 
 def _remarks(findings: Findings) -> Iterator[str]:
@@ -66,6 +66,8 @@ def _remarks(findings: Findings) -> Iterator[str]:
         if classes := each.gain.classes_from_others:
             shown = first_names(classes, CLASSES_SHOWN)
             yield escaped(f"{each.name} has learnt these cases only from others: {shown}.")
+    if matched := [escaped(each.name) for each in findings.devices if each.is_train_as_good]:
+        yield f"On {first_names(matched, 3)}, `gossipfl train` alone is as good as the cluster."
     if failed := [escaped(each.name) for each in findings.devices if each.has_failed]:
         yield (
             f"On {first_names(failed, 3)}, all models are worse than a fixed answer: the "

@@ -21,15 +21,14 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Indices
 from gossipfl.common.records import frozen
 from gossipfl.learning.quality import ROWS_MIN, Basis
-from gossipfl.learning.verdicts import Gain, Helped, Verdict
+from gossipfl.learning.verdicts import CHANCE_ANSWERS, NEGLIGIBLE, Gain, Helped, Verdict
 
 # Successive rows have similar errors, so chance is estimated from blocks. As usual for batch means,
 # their number is a factor times the square root of the rows.
 BLOCKS_FACTOR: Final = 2.0
 BLOCKS_MIN: Final = 12
+# The fewest rows for a gain. A loss needs ROWS_MIN, since a new device's first rows mislead.
 VERDICT_ROWS: Final = 5
-# Of two equal classifiers, one often has this many more wrong answers. Blocks cannot show that.
-CHANCE_ANSWERS: Final = 2
 # The probability that a range misses the truth, and the standard errors for one look.
 ALPHA: Final = 0.05
 STANDARD_ERRORS: Final = 1.96
@@ -38,8 +37,6 @@ PLANNED_ROWS: Final = 1000
 CORRELATION_MAX: Final = 0.97
 # Two fits of one method differ by about this share of their error, however many rows judge them.
 FIT_DEVIATION: Final = 0.05
-# Smaller shares of the error do not matter, however sure they are.
-NEGLIGIBLE: Final = 0.05
 NODE_MARGIN: Final = NEGLIGIBLE + FIT_DEVIATION
 # "No gain" needs enough rows to exclude a gain of this share of the error, or else of this share
 # of the rows for classes.
@@ -147,7 +144,7 @@ def measure_gain(
         return gain
     (score,) = blocks.scores(np.ones(1))
     if is_share and abs(together.sum() - alone.sum()) <= CHANCE_ANSWERS:
-        score = 0.0
+        score = 0.0  # blocks cannot show the chance of so few answers
     unweighted = [float(losses.mean()) ** power for losses in (together, alone)]
     comparisons = (*unweighted, margin), (*errors, NEGLIGIBLE)
     is_less = all(own < (1 - share) * twin for own, twin, share in comparisons)
@@ -155,7 +152,7 @@ def measure_gain(
     # The test has excluded the other sign, so the widened range ends at 0.
     if score < -width and is_less:
         return attrs.evolve(gain, verdict="gain", least=gain.least and max(0.0, gain.least))
-    if score > width and is_more:
+    if score > width and is_more and rows >= ROWS_MIN:
         return attrs.evolve(gain, verdict="worse", most=gain.most and min(0.0, gain.most))
     large = max(LARGE * errors[1], LARGE_SHARE_OF_ROWS * is_share)
     is_small = rows >= ROWS_MIN and (gain.most or 0) * errors[1] <= large

@@ -3,6 +3,7 @@
 import attrs
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.vitals import Vitals, decode, encode, from_codes, to_codes
@@ -76,7 +77,7 @@ def test_better_usual_rows_are_no_gain_if_a_few_far_worse_ones_outweigh_them():
 @pytest.mark.parametrize(("together", "alone"), [(0.019, 0.00008), (0.002, 0.0004), (0.1, 0.001)])
 def test_an_error_near_zero_gets_no_ratio(together, alone):
     gain = Gain(verdict="worse", together=together, alone=alone, rows=500, is_share=True)
-    assert describe_gain(gain).startswith("more error than alone, on ")
+    assert describe_gain(gain).startswith("more error than alone on ")
 
 
 def test_a_few_rows_on_which_two_classifiers_agree_exclude_no_gain():
@@ -93,39 +94,38 @@ def test_two_more_right_rows_are_no_gain_wherever_they_are(first):
 
 
 @pytest.mark.parametrize(
-    ("verdict", "together", "least", "most", "start"),
+    ("verdict", "together", "start"),
     [
-        ("gain", 1.64, 0.05, 0.3, "18 % less error than alone, probably 5 to 30 %"),
-        ("worse", 2.5, -0.4, -0.1, "25 % more error than alone, probably 10 to 40 %"),
-        ("worse", 4, -9, -0.1, "100 % more error than alone, on"),
-        ("gain", 1.64, None, None, "18 % less error than alone, on"),
+        ("gain", 1.64, "18 % less error than alone"),
+        ("too few rows", 0.8, "60 % less error than alone"),
+        ("no gain", 2.06, "about the same error as alone"),
+        ("too few rows", 1.94, "about the same error as alone"),
+        ("no gain", 2.5, "25 % more error than alone"),
+        ("worse", 4, "100 % more error than alone"),
     ],
 )
-def test_the_sentence_has_the_estimate_its_range_and_its_rows(
-    verdict, together, least, most, start
-):
-    numbers = {"together": together, "alone": 2.0, "least": least, "most": most, "rows": 140}
+def test_the_sentence_says_what_has_happened_whatever_the_verdict(verdict, together, start):
+    numbers = {"together": together, "alone": 2.0, "least": -9.0, "most": 0.7, "rows": 140}
     gain = Gain(verdict=verdict, basis="last", unit="K", **numbers)
-    assert describe_gain(gain).startswith(start)
-    assert describe_gain(gain).endswith(
-        f", on the last 140 rows ({together:.2f} K with the cluster, 2.00 K alone)"
-    )
+    errors = f"{together:#.3g} K with the cluster, 2.00 K alone"
+    assert describe_gain(gain) == f"{start} on the last 140 rows ({errors})"
     assert from_codes(decode(encode(to_codes(Vitals(gain=gain)), {}), {})).gain == gain
 
 
-@pytest.mark.parametrize(
-    ("verdict", "rows", "start"),
-    [
-        ("no gain", 800, "no clear difference from learning alone"),
-        ("too few rows", 800, "not known yet, as the difference can be chance"),
-        ("too few rows", 12, "too few rows to tell"),
-    ],
-)
-def test_a_difference_that_can_be_chance_has_no_percentage(verdict, rows, start):
-    numbers = {"together": 2.06, "alone": 2.0, "least": -0.16, "most": 0.04, "rows": rows}
-    gain = Gain(verdict=verdict, basis="last", unit="K", **numbers)
-    errors = "error 2.06 K with the cluster, 2.00 K alone"
-    assert describe_gain(gain) == f"{start}: {errors}, on the last {rows} rows"
+@pytest.mark.parametrize(("wrong", "outcome"), [(1, "less"), (2, "same"), (6, "same"), (7, "more")])
+def test_two_wrong_answers_make_no_difference(wrong, outcome):
+    gain = Gain(verdict="too few rows", together=wrong / 40, alone=0.1, rows=40, is_share=True)
+    assert gain.outcome == outcome
+
+
+def test_rows_that_are_too_few_to_say_show_no_loss():
+    together = squared_errors(30, 5, 1)
+    alone = squared_errors(30, 1, 2)
+    assert measure_gain(together, alone, is_share=False).verdict == "worse"
+    gain = measure_gain(together[:28], alone[:28], is_share=False)
+    assert gain.verdict == "too few rows"
+    assert describe_gain(gain).startswith("too few rows to tell: error ")
+    assert evolve(gain, verdict="worse").outcome == "unknown"  # as release 0.9 reports it
 
 
 def test_the_range_mostly_has_the_truth_from_the_first_rows_on():

@@ -14,23 +14,23 @@ A gain is large if it is more than a tenth. Errors of classes count as at least 
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice
+from pathlib import Path
 from typing import Final, Literal
 
 import numpy as np
 from attrs import evolve, frozen
 
 from gossipfl.common.arrays import Exact
-from gossipfl.common.options import read_options
-from gossipfl.data.datasets.named import find_file
-from gossipfl.lab.gains.fleet import Fleet, read_fleet
+from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.learning.verdicts import Gain
-from gossipfl.runtime.kernels import prepare_model
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.holdout import Holdout
 from scripts.bench.common.figures import Figures, make_parser, progress, small
-from scripts.bench.subjects.fleets.cases import LEAST, shortened
-from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS, MADE_UP, Source, data_of
+from scripts.bench.subjects.fleets.cases import LEAST, Holdouts, shortened
+from scripts.bench.subjects.fleets.gains import read_source
+from scripts.bench.subjects.fleets.marked import Marked
+from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS, MADE_UP, Source
 from scripts.bench.subjects.shown.later_rows import Claim, Shown, follow_cluster
 
 ROUNDS: Final = 300
@@ -91,29 +91,27 @@ def main() -> None:
     parser = make_parser(__doc__, "two small fleets, in fewer rounds")
     parser.add_argument("--only", action="append", choices=fleets, help="a fleet; repeatable")
     parser.add_argument(
-        "--also",
+        "--marked",
         action="append",
-        nargs=3,
         default=[],
-        metavar=("FOLDER", "TARGET", "ROWS"),
-        help="a further fleet with a file for each device, and the rows of a newcomer; repeatable",
+        type=Path,
+        metavar="FOLDER",
+        help="a further fleet, as fleets/marked.py describes it; repeatable",
     )
     asked = parser.parse_args()
     every = *GROUPS["tuning"], *GROUPS["untouched"]
     usual = small(QUICK_FLEETS if asked.quick else every, [*fleets])
-    chosen = {name: fleets[name] for name in asked.only or usual}
-    for folder, target, rows in asked.also:
-        chosen[folder] = Source(about="", licence="", options={"target": target}, few=int(rows))
+    chosen: dict[str, Source | Path] = {name: fleets[name] for name in asked.only or usual}
+    chosen |= {folder.name: folder for folder in asked.marked}
+    rounds = QUICK_ROUNDS if asked.quick else ROUNDS
     results = defaultdict[str, list[Shown]](list)
     by_group = defaultdict[str, defaultdict[str, list[Shown]]](lambda: defaultdict(list))
     for name, source in chosen.items():
-        options = read_options(TrainSpec, source.options)
-        fleet = read_fleet(find_file(data_of(name, source)), None, options)
         group = next((group for group, names in GROUPS.items() if name in names), "further")
-        for case, shown in run_cases(fleet, source, QUICK_ROUNDS if asked.quick else ROUNDS):
+        for case, shown in run_cases(*read(name, source), rounds):
             results[case] += shown
             by_group[group][case] += shown
-            progress(f"{name}, {case}: {', '.join(each.looks[-1].verdict for each in shown)}")
+            progress(f"{name}, {case}: {', '.join(each.looks[-1].outcome for each in shown)}")
     figures = Figures()
     for group, own in by_group.items() if len(by_group) > 1 else ():
         add_figures(figures, own, f"{group}_")
@@ -121,13 +119,21 @@ def main() -> None:
     figures.finish()
 
 
-def run_cases(fleet: Fleet, source: Source, rounds: int) -> Iterator[tuple[str, list[Shown]]]:
-    prepare_model(fleet.manifest)
+def read(name: str, source: Source | Path) -> tuple[Fleet, Holdouts]:
+    """A fleet, and its devices as newcomers."""
+    if isinstance(source, Path):
+        return Marked.read(source).prepare(0)
+    fleet = read_source(name, source, 0, None)
+    shorten = partial(shortened, rows=source.few, is_by_class=source.is_by_class)
+    return fleet, {device: shorten(each) for device, each in fleet.holdouts.items()}
+
+
+def run_cases(fleet: Fleet, young: Holdouts, rounds: int) -> Iterator[tuple[str, list[Shown]]]:
     whole = fleet.holdouts
     judged = [*islice(whole, JUDGED)]
     yield "all", follow_cluster(fleet, whole, judged, rounds)
     for new in (judged[::2], judged[1::2]):
-        few = {x: shortened(whole[x], source.few, is_by_class=source.is_by_class) for x in new}
+        few = {name: young[name] for name in new}
         yield "newcomer", follow_cluster(fleet, {**whole, **few}, new, rounds)
     rng = np.random.default_rng(0)
     for name in judged[:BESIDE_SHUFFLED]:
