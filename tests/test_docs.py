@@ -19,7 +19,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.learning.models.declaration import KINDS
 from scripts import result
 from tests.manual.pages import PARTS, anchor_of
-from tests.manual.test_figures import FIGURE, RECORDED
+from tests.manual.test_figures import FIGURE, RECORDED, figures_in
 
 ROOT: Final = Path(__file__).parents[1]
 CODE_COLUMNS: Final = 82  # longer lines scroll sideways on the site
@@ -84,10 +84,10 @@ def repeats(claim: str, line: str) -> bool:
     )
 
 
-def runs_of(line: str, text: str) -> int:
+def runs_of(line: str, text: str, page: Path) -> int:
     """The fewest runs behind a line's figures, or the random seeds of its console block."""
     blocks = "".join(block for block in FENCED.findall(text) if line in block)
-    runs = [RECORDED[name]["runs"] for _, name in FIGURE.findall(line)]
+    runs = [RECORDED[name]["runs"] for name in figures_in(line, page)]
     runs += map(int, re.findall(r"^\$ gossipfl .* --seeds (\d+)", blocks, re.MULTILINE))
     return min(runs, default=0)
 
@@ -237,7 +237,8 @@ def test_figures_of_the_readme_are_those_of_the_measurements(claim, link):
     text = section(ROOT / name, anchor)
     lines = [x for x in text.splitlines() if repeats(claim, FIGURE.sub(r"\1", x))]
     assert lines, f"{link} has no line with: {claim}"
-    assert max(runs_of(x, text) for x in lines) >= RUNS_MIN, "measure it again, with --record"
+    runs = max(runs_of(line, text, ROOT / name) for line in lines)
+    assert runs >= RUNS_MIN, "measure it again, with --record"
 
 
 def test_the_picture_of_the_demo_has_the_recorded_figures():
