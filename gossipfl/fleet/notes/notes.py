@@ -9,6 +9,7 @@ from attrs import define, field, frozen
 from gossipfl.common.listing import escaped, shortened
 from gossipfl.fleet.notes.sentences import ANOMALY, INTERRUPTED, ROUND, SENTENCES, Sentence
 from gossipfl.fleet.words import day_and_hour, since, stretch
+from gossipfl.protocol.coordinator.fallback import NO_MEMBERS
 from gossipfl.tasks.live.deviations import describe_change, describe_sequel
 
 # Longest text of a field, such as an error message.
@@ -85,6 +86,8 @@ class _Group:
             fields["quality"] = _quality(self.first, self.last)
         if self.last["event"] == ANOMALY and self.last.get("finding"):
             fields["columns"] = self.last["finding"]
+        if self.last.get("mode") == "alone" and self.last.get("reason") == NO_MEMBERS:
+            fields["mode"] = "alone, until another device of its cluster is online"
         if _is_label_drift(self.last):
             fields.update(drift=self.last["label_drift"], drift_feature="the target")
         if "{period}" in self.sentence.text:

@@ -26,6 +26,8 @@ PROVED: Final = 4
 # If neighbours are alive but do not reply, the node waits this many times longer, because requests
 # are repeated first.
 STALL: Final = 2
+# The reason of a node that lacks no neighbour, because there is none to have.
+NO_MEMBERS: Final = "no other member is online"
 
 
 class Mode(Enum):
@@ -104,6 +106,7 @@ class FallbackPolicy:
         self.mode = Mode.GOSSIP
         self._settings = settings
         self._patience = 1
+        self._has_known_others = False
         self._returned_s = -math.inf
         self._too_few = _Timer()
         self._stalled = _Timer()
@@ -123,6 +126,7 @@ class FallbackPolicy:
         enough = observed.living >= wanted and not self._is_quiet(observed)
         if self._settings.prefers_seed and observed.has_seed:
             return self._prefer_seed(now_s)
+        self._await_first_members(observed, now_s)
         self._too_few.note(not enough, now_s)
         self._stalled.note(enough and observed.stalled, now_s)
         self._enough.note(enough and not observed.stalled, now_s)
@@ -135,6 +139,13 @@ class FallbackPolicy:
             reason = f"{observed.living} neighbours for {enough_s:.1f} s"
             return self._switch(Mode.GOSSIP, reason)
         return self._check_seed(observed, now_s)
+
+    def _await_first_members(self, observed: Observation, now_s: float) -> None:
+        """The first members get the whole waiting time to link. A linked seed need not wait."""
+        if observed.others and not self._has_known_others:
+            self._has_known_others = True
+            if not observed.has_seed:
+                self._too_few.note(False, now_s)
 
     def _prefer_seed(self, now_s: float) -> Switch | None:
         """Use the linked seed at once. The time until a return begins when it is lost."""
@@ -150,7 +161,7 @@ class FallbackPolicy:
         if too_few_s >= self._settings.after_s and self._is_quiet(observed):
             reason = f"no message from {observed.living} neighbours for {observed.silent_s:.1f} s"
         elif too_few_s >= self._settings.after_s and not observed.others:
-            reason = "no other member is online"
+            reason = NO_MEMBERS
         elif too_few_s >= self._settings.after_s:
             reason = f"{observed.living} of {wanted} neighbours for {too_few_s:.1f} s"
         elif stalled_s >= STALL * self._settings.after_s:

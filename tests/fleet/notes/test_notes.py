@@ -248,3 +248,15 @@ def test_a_node_that_opens_its_model_after_its_start_had_no_power_cut(step):
     assert INTERRUPTED not in [note.event for note in notes_of(*run)]
     notes = notes_of(*run, (60, step, {}), (61, "node.starting", start))
     assert [note.event for note in notes].count(INTERRUPTED) == 1
+
+
+def test_a_node_without_other_members_is_not_said_to_lack_neighbours():
+    def text_for(reason: str) -> str:
+        event = {"event": "fallback.switched", "time_s": 0.0, "mode": "alone", "reason": reason}
+        (note,) = write_notes([event], str)
+        return note.text
+
+    assert text_for("no other member is online") == (
+        "The node now learns alone, until another device of its cluster is online."
+    )
+    assert text_for("1 of 2 neighbours for 15.0 s").endswith("without enough neighbours.")

@@ -20,6 +20,7 @@ STARVED = evolve(FED, living=1)
 LEFT = evolve(STARVED, has_seed=False)
 STALLED = evolve(FED, stalled=True)
 SILENT = evolve(FED, silent_s=13.0)
+FIRST = evolve(LEFT, living=0, others=0)
 STEP_S = 1.0
 
 
@@ -50,6 +51,9 @@ CASES = {
     "they fall silent and speak": ([(SILENT, 9), (FED, 9)] * 3, []),
     "one answers at times": ([(STALLED, 15), (FED, 1)] * 4, []),
     "the cluster has no more": ([(evolve(FED, living=1, others=1), 100)], []),
+    "the first members link": ([(FIRST, 9), (LEFT, 5), (FED, 50)], []),
+    "the first members do not link": ([(FIRST, 9), (LEFT, 30)], [(19, Mode.ALONE)]),
+    "the first members come with a seed": ([(FIRST, 9), (STARVED, 30)], [(10, Mode.CENTRAL)]),
     "nobody is known": ([(evolve(FED, living=0, others=0), 30)], [(10, Mode.CENTRAL)]),
 }
 
