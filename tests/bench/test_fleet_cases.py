@@ -1,4 +1,4 @@
-"""The cases and the rival of the benchmark of fleets."""
+"""The cases, the rival and the figures of the benchmark of fleets."""
 
 import numpy as np
 import pytest
@@ -6,11 +6,14 @@ import pytest
 from gossipfl.common.options import read_options
 from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.standalone.spec import TrainSpec
-from scripts.bench.subjects.fleets.cases import with_gap
+from scripts.bench.common.figures import Figures
+from scripts.bench.subjects.fleets.cases import Errors, with_gap
 from scripts.bench.subjects.fleets.cloud import with_names
 from scripts.bench.subjects.fleets.marked import Marked
 from scripts.bench.subjects.fleets.rival import Outputs, choose
 from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS
+from scripts.bench.subjects.fleets.stored import folder_for, load_or_measure
+from scripts.bench.subjects.fleets.summary import add_group
 
 
 @pytest.fixture
@@ -75,3 +78,36 @@ def test_marks_divide_the_rows_and_are_no_input(tmp_path):
 
 def test_each_fleet_is_in_one_group():
     assert sorted(name for names in GROUPS.values() for name in names) == sorted(FLEETS)
+
+
+def errors_with(*ratios: float) -> Errors:
+    """Devices whose errors in the cluster are these multiples of those alone."""
+    names = [f"device{place}" for place in range(len(ratios))]
+    unmeasured = [np.full(len(ratios), np.nan)] * 6
+    return Errors(names, False, np.ones(len(ratios)), np.array(ratios), *unmeasured)
+
+
+def test_a_group_counts_gaining_fleets_and_worse_devices_for_each_seed(capsys):
+    runs = {
+        "gains": [errors_with(0.5, 0.5), errors_with(0.5, 1.1)],
+        "varies": [errors_with(0.9), errors_with(1.1)],
+    }
+    equal = {name: [errors_with(1.0)] * 2 for name in runs}
+    add_group(Figures(), "both", {"all": runs, "few": equal})
+    assert {
+        "both_all_gaining_fleets 1 fleets",
+        "both_all_gaining_fleets_by_seed 2 1 fleets",
+        "both_all_losing_fleets 0 fleets",
+        "both_all_losing_fleets_by_seed 0 1 fleets",
+        "both_all_worse_devices 0 75 %",
+        "both_worse_devices 0 37.5 %",
+    } <= {*capsys.readouterr().out.splitlines()}
+
+
+def test_a_later_call_uses_the_stored_errors_of_the_same_options(tmp_path):
+    path = tmp_path / "errors" / "pumps-0.json"
+    load_or_measure(path, lambda: [("few", errors_with(0.5, 1.1))])
+    errors = load_or_measure(path, lambda: pytest.fail("measured again"))["few"]
+    assert errors.together.tolist() == [0.5, 1.1]
+    assert np.isnan(errors.cloud).all()
+    assert folder_for({"quick": True}) != folder_for({"quick": False})

@@ -121,6 +121,14 @@ def test_recorded_figures_are_of_todays_benchmarks():
     assert {name.split()[0] for name in RECORDED} <= set(SUBJECT_OF)
 
 
+def test_the_same_random_seeds_again_are_no_further_runs(tmp_path):
+    path = tmp_path / "figures.json"
+    for _ in range(2):
+        figures = {"ratio": Measured([0.8, 0.9], "x", 2)}
+        record.record(path, ["scripts/bench/fleets"], figures, replaces=True)
+    assert json.loads(path.read_text())["fleets ratio"]["runs"] == 2
+
+
 def test_runs_accumulate_until_the_code_or_the_command_changes(tmp_path, monkeypatch):
     path = tmp_path / "figures.json"
 

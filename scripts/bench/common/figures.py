@@ -11,6 +11,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
+from statistics import fmean
 from typing import Final, Literal, TypeVar
 
 from attrs import define, field, frozen
@@ -84,6 +85,18 @@ class Figures:
         self._found.append(Figure(name, value, unit, relation, target))
         self._measured[name] = Measured([value], unit, runs)
 
+    def add_mean(
+        self,
+        name: str,
+        values: Sequence[float],
+        unit: str,
+        relation: Literal["<=", ">="],
+        target: float,
+    ) -> None:
+        """Adds the mean of several runs with a target. Each run's value is recorded."""
+        self._found.append(Figure(self.prefix + name, fmean(values), unit, relation, target))
+        self.note(name, values, unit)
+
     def note(self, name: str, values: Sequence[float], unit: str, *, runs: int = 0) -> None:
         """Prints and records a figure without a target. By default, each value is of one run."""
         name = self.prefix + name
@@ -93,13 +106,17 @@ class Figures:
     def __iter__(self) -> Iterator[Figure]:
         return iter(self._found)
 
-    def finish(self) -> None:
-        """Prints and records all figures, and exits: with status 1 if one misses its target."""
+    def finish(self, *, is_repeatable: bool = False) -> None:
+        """Prints and records all figures, and exits: with status 1 if one misses its target.
+
+        is_repeatable: whether another call gives the same values, so that it is no further run.
+        """
         for figure in self._found:
             print(figure, flush=True)
         if not SMOKE and sys.argv[0].startswith("scripts/bench/"):
             command = [word for word in sys.argv if word != RECORD]
-            record(PUBLISHED if RECORD in sys.argv else LATEST, command, self._measured)
+            path = PUBLISHED if RECORD in sys.argv else LATEST
+            record(path, command, self._measured, replaces=is_repeatable)
         sys.exit(not SMOKE and not all(figure.met for figure in self._found))
 
 

@@ -48,11 +48,14 @@ def code_hash() -> str:
     return found.hexdigest()[:12]
 
 
-def record(path: Path, command: Sequence[str], figures: Mapping[str, Measured]) -> None:
+def record(
+    path: Path, command: Sequence[str], figures: Mapping[str, Measured], *, replaces: bool = False
+) -> None:
     """Adds the figures of one call, each under "BENCHMARK NAME".
 
     The command begins with "scripts/bench/BENCHMARK" or "scripts/bench/SUBJECT BENCHMARK".
     Folders in the command are stored as FOLDER, because their paths mean nothing to readers.
+    replaces: whether to discard the earlier values of these figures in any case.
     """
     benchmark, *options = command
     words = ["FOLDER" if Path(word).is_absolute() or "/" in word else word for word in options]
@@ -69,7 +72,8 @@ def record(path: Path, command: Sequence[str], figures: Mapping[str, Measured]) 
         for name, measured in figures.items():
             if all(map(math.isfinite, measured.values)):  # JSON has no other numbers
                 key = f"{Path(benchmark).name.split()[-1]} {name}"
-                entries[key] = _extended(entries.get(key), setting, measured)
+                earlier = None if replaces else entries.get(key)
+                entries[key] = _extended(earlier, setting, measured)
         lines = (f"{json.dumps(key)}: {json.dumps(entries[key])}" for key in sorted(entries))
         file.truncate(0)
         file.write("{\n" + ",\n".join(lines) + "\n}\n")

@@ -17,22 +17,23 @@ random seed.
 device's own rows, chosen on its validation rows. "beside" divides the cluster's error by that.
 
 The untouched fleets run only if --only names them. Never choose a setting by their results.
+The group `tables` has them and the fleets of `tuning`.
+
+The errors of each fleet and seed are kept in build/bench/fleet-errors, and are used again while the
+code and the options stay the same. So calls for single fleets can run side by side, and a last
+call for all of them only sums up.
 """
 
 import argparse
-import math
-import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from statistics import fmean, geometric_mean
 from typing import Final
 
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
 from gossipfl.common.options import read_options
 from gossipfl.data.datasets.named import find_file
 from gossipfl.lab.gains.fleet import Fleet, read_fleet
@@ -58,25 +59,24 @@ from scripts.bench.subjects.fleets.sources import (
     Source,
     data_of,
 )
+from scripts.bench.subjects.fleets.stored import folder_for, load_or_measure
+from scripts.bench.subjects.fleets.summary import add_fleets, add_group, add_young, mean_ratio
 
 ROUNDS: Final = 600
 QUICK_ROUNDS: Final = small(150, 3)
 QUICK_FLEETS: Final = ("hospitals", "london", "watch")
 QUICK_DEVICES: Final = 4
 YOUNG: Final = "three days"
-# A case -> the highest mean ratio, and the highest percentage of devices that are worse off.
-TARGETS: Final = {"all": (0.97, 25), "few": (0.96, 30), "newcomer": (0.91, 15), "unmet": (0.91, 15)}
 WORST_MAX: Final = 1.10
-# Beside the stronger rival, in each case.
-RIVAL_MAX: Final = 1.0
+# The group of the fleets of `tuning` and `untouched`.
+TABLES: Final = "tables"
 # The group of the fleets of all folders of --marked.
 MARKED: Final = "marked"
+CHANGING_OPTIONS: Final = "quick", "controls", "no_cloud", "privacy"
 HEADINGS: Final = (
     *("train", "rival", "together", "ratio", "beside"),
     *("ridge", "trees", "cloud", "pooled", "lone", "worse"),
 )
-# A fleet -> its errors for each random seed. The first ones have the controls.
-Runs = Mapping[str, Sequence[Errors]]
 
 
 def _read_options(names: Sequence[str]) -> argparse.Namespace:
@@ -127,6 +127,7 @@ def _measure(
 def main() -> None:
     fleets = dict[str, Source | Path](small(FLEETS, MADE_UP))
     groups = dict[str, Sequence[str]](small(GROUPS, {"tuning": ("classes",)}))
+    groups[TABLES] = [*groups["tuning"], *groups.get("untouched", ())]
     asked = _read_options([*groups, *fleets])
     usual = [name for name in fleets if name not in UNTOUCHED]
     for folder in asked.marked:
@@ -139,25 +140,40 @@ def main() -> None:
     names = dict.fromkeys(name for each in chosen for name in groups.get(each, [each]))
     results = defaultdict[str, dict[str, list[Errors]]](lambda: defaultdict(list))
     lines = [_line("fleet", "rows", *HEADINGS)]
+    stored = folder_for({option: getattr(asked, option) for option in CHANGING_OPTIONS})
     for name in names:
         for seed in range(asked.seeds):
-            for case, errors in _measure(name, fleets[name], seed, asked):
+            measure = partial(_measure, name, fleets[name], seed, asked)
+            if isinstance(fleets[name], Path):  # its files can change
+                cases = dict(measure())
+            else:
+                cases = load_or_measure(stored / f"{name}-{seed}.json", measure)
+            for case, errors in cases.items():
                 results[case][name].append(errors)
                 lines.append(_line(name, case, *_cells(errors)))
                 progress(lines[-1])
     print(*lines, sep="\n")
-    figures = figures_for(asked.privacy)
+    _sum_up(results, groups, figures_for(asked.privacy))
+
+
+def _sum_up(
+    results: dict[str, dict[str, list[Errors]]],
+    groups: Mapping[str, Sequence[str]],
+    figures: Figures,
+) -> None:
+    """results: by case and fleet."""
     for (errors,) in results.pop(YOUNG, {}).values():
-        _add_young(figures, errors)
+        add_young(figures, errors)
     for case, runs in results.items():
-        _add_fleets(figures, case, runs)
-        for group, members in groups.items():
-            # A mean over a part of a group would be recorded under the name of the whole.
-            if group != "series" and runs.keys() >= {*members}:
-                _add_group(figures, group, case, {name: runs[name] for name in members})
-    worst = max(_mean_ratio(seeds) for runs in results.values() for seeds in runs.values())
+        add_fleets(figures, case, runs)
+    for group, members in groups.items():
+        # A mean over a part of a group would be recorded under the name of the whole.
+        if group != "series" and results["all"].keys() >= {*members}:
+            cases = {case: {name: runs[name] for name in members} for case, runs in results.items()}
+            add_group(figures, group, cases)
+    worst = max(mean_ratio(seeds) for runs in results.values() for seeds in runs.values())
     figures.add("worst_ratio", worst, "x", "<=", WORST_MAX)
-    figures.finish()
+    figures.finish(is_repeatable=True)
 
 
 def read_source(name: str, source: Source, seed: int, devices: int | None) -> Fleet:
@@ -198,77 +214,10 @@ def _line(fleet: str, case: str, *cells: str) -> str:
 def _cells(errors: Errors) -> list[str]:
     means = errors.alone.mean(), errors.rival.mean(), errors.together.mean()
     others = errors.ridge, errors.trees, errors.cloud, errors.pooled, errors.lone
-    ratios = _mean_ratio([errors]), _mean_ratio([errors.beside_rival]), *map(errors.ratio, others)
+    ratios = mean_ratio([errors]), mean_ratio([errors.beside_rival]), *map(errors.ratio, others)
     cells = [
         *(f"{mean:.1%}" if errors.is_share else f"{mean:.4g}" for mean in means),
         *(f"{ratio:.3f}" for ratio in ratios),
         f"{errors.worse(errors.together)} of {len(errors.names)}",
     ]
     return ["-" if cell.startswith("nan") else cell for cell in cells]
-
-
-def _mean_ratio(runs: Sequence[Errors]) -> float:
-    return fmean(errors.ratio(errors.together) for errors in runs)
-
-
-def _percent_worse(errors: Errors, of: Exact) -> float:
-    return 100 * errors.worse(of) / len(errors.names)
-
-
-def _add_fleets(figures: Figures, case: str, runs: Runs) -> None:
-    for name, seeds in runs.items():
-        figures.note(f"{name}_{case}_ratio", [each.ratio(each.together) for each in seeds], "x")
-        beside = [each.beside_rival.ratio(each.together) for each in seeds]
-        if not math.isnan(beside[0]):
-            figures.note(f"{name}_{case}_beside_rival", beside, "x")
-        cloud = seeds[0].ratio(seeds[0].cloud)
-        if not math.isnan(cloud):
-            figures.note(f"{name}_{case}_ratio_cloud", [cloud], "x")
-
-
-def _add_group(figures: Figures, group: str, case: str, runs: Runs) -> None:
-    prefix = f"{group}_{case}"
-    firsts = [seeds[0] for seeds in runs.values()]
-    if not math.isnan(firsts[0].lone[0]):
-        lone = geometric_mean(each.ratio(each.lone) for each in firsts)
-        figures.note(f"{prefix}_ratio_lone_node", [lone], "x")
-        pooled = geometric_mean(each.ratio(each.pooled) for each in firsts)
-        figures.note(f"{prefix}_ratio_pooled", [pooled], "x")
-    if not math.isnan(firsts[0].cloud[0]):
-        cloud = geometric_mean(each.ratio(each.cloud) for each in firsts)
-        figures.note(f"{prefix}_ratio_cloud", [cloud], "x")
-        worse = fmean(_percent_worse(each, each.cloud) for each in firsts)
-        figures.note(f"{prefix}_worse_devices_cloud", [worse], "%")
-    everyone = [each for seeds in runs.values() for each in seeds]
-    seed_count = len(everyone) // len(runs)
-    ratio = geometric_mean(map(_mean_ratio, runs.values()))
-    worse = fmean(_percent_worse(each, each.together) for each in everyone)
-    ratio_max, worse_max = TARGETS[case]
-    figures.add(f"{prefix}_ratio", ratio, "x", "<=", ratio_max, runs=seed_count)
-    figures.add(f"{prefix}_worse_devices", worse, "%", "<=", worse_max, runs=seed_count)
-    if not math.isnan(firsts[0].rival[0]):
-        _add_rival(figures, prefix, everyone, seed_count)
-
-
-def _add_rival(figures: Figures, prefix: str, runs: Sequence[Errors], seeds: int) -> None:
-    for name in ("rival", "ridge", "trees"):
-        ratio = geometric_mean(each.ratio(getattr(each, name)) for each in runs)
-        figures.note(f"{prefix}_ratio_{name}", [ratio], "x", runs=seeds)
-    worse = fmean(_percent_worse(each.beside_rival, each.together) for each in runs)
-    figures.note(f"{prefix}_worse_than_rival", [worse], "%", runs=seeds)
-    beside = geometric_mean(each.beside_rival.ratio(each.together) for each in runs)
-    figures.add(f"{prefix}_beside_rival", beside, "x", "<=", RIVAL_MAX, runs=seeds)
-
-
-def _add_young(figures: Figures, errors: Errors) -> None:
-    for half, rest in (("tuning", 0), ("other", 1)):
-        own = errors.of([name for name in errors.names if _number_in(name) % 2 == rest])
-        figures.note(f"three_days_ratio_{half}_homes", [own.ratio(own.together)], "x")
-    if not math.isnan(errors.lone[0]):
-        figures.note("three_days_ratio_lone_node", [errors.ratio(errors.lone)], "x")
-    figures.note("three_days_worse_devices", [_percent_worse(errors, errors.together)], "%")
-    figures.add("three_days_ratio", errors.ratio(errors.together), "x", "<=", 1.0)
-
-
-def _number_in(name: str) -> int:
-    return int(re.sub(r"\D", "", name))

@@ -101,6 +101,7 @@ def main() -> None:
         figures.add("highest_tenth_covered_worst_fleet", min(highest), "%", ">=", 80)
     if beyond := [fmean(shares) for shares in map(_beyond, fleets.values()) if shares]:
         figures.add("beyond_covered", fmean(beyond), "%", ">=", 70)
+        figures.note("beyond_covered_worst_fleet", [min(beyond)], "%")
     ratios = [geometric_mean(device.missing for device in fleet) for fleet in fleets.values()]
     figures.add("missing_ratio", geometric_mean(ratios), "x", "<=", 0.8)
     figures.finish()
