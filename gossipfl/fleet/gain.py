@@ -19,11 +19,21 @@ def describe_gain(gain: Gain) -> str:
 
 def describe_others(gain: Gain) -> str:
     """What the device knows only from others, or ""."""
-    count = gain.classes_from_others_count
     if named := (*gain.classes_from_others, *gain.ranges_from_others):
         return f"has learnt these cases only from others: {first_names(named, CLASSES_SHOWN)}"
-    one, several = ("class", "classes") if gain.helped is None else ("fault", "faults")
-    return f"knows {count} {one if count == 1 else several} only from others" if count else ""
+    counted = count_others(gain)
+    return f"knows {counted} only from others" if counted else ""
+
+
+def count_others(gain: Gain) -> str:
+    """Such as "1 class and 2 ranges of readings", or ""."""
+    parts = []
+    if classes := gain.classes_from_others_count:
+        one, several = ("class", "classes") if gain.helped is None else ("fault", "faults")
+        parts.append(f"{classes} {one if classes == 1 else several}")
+    if ranges := gain.ranges_from_others_count:
+        parts.append(f"{ranges} {'range' if ranges == 1 else 'ranges'} of readings")
+    return " and ".join(parts)
 
 
 def summarise_gain(gain: Gain) -> str:

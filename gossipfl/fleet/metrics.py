@@ -168,6 +168,11 @@ METRICS: Final = (
         "Classes or taught faults that the device knows only from others.",
         lambda device: {(): device.gain.classes_from_others_count} if device.gain else {},
     ),
+    Metric(
+        "gossipfl_ranges_from_others",
+        "Ranges of readings that the device knows only from others.",
+        lambda device: {(): device.gain.ranges_from_others_count} if device.gain else {},
+    ),
     Metric("gossipfl_validation_loss", "Loss on validation rows.", "loss"),
     Metric(
         "gossipfl_drift_ratio",

@@ -48,6 +48,7 @@ _SINGLE_MAX: Final = 3e38
 _GAIN: Final = struct.Struct("<BffHB")
 _UNIT_MAX: Final = 16
 # Earlier releases read a gain to its end, so its basis and range in per cent have their own place.
+# They ignore further bytes there. The first is the number of ranges of readings, unless that is 0.
 _RANGE_PLACE: Final = 32
 _RANGE: Final = struct.Struct("<Bhh")
 _NO_RANGE: Final = -(2**15)
@@ -119,7 +120,7 @@ class Vitals:
     faulty_rows: number of kept rows that these leave out or limit, if there are any.
     weakest_share: share of its validation rows that the model recognises, for the class with the
         lowest one. The class is not named, because that would say what the device has recorded.
-    gain: what the cluster gains it. Classes are only counted, for the same reason.
+    gain: what the cluster gains it. Classes and ranges are only counted, for the same reason.
     release: number of the newest model release. neighbours: the first bytes of their ids.
     rests_until: what ends the pause of a resting node, such as "the device has external power".
     classes, shares, days, unusual: what its model says. See `predictions_in`.
@@ -328,19 +329,27 @@ def _unpack_gain(code: bytes) -> Gain | None:
     )
 
 
+def _needs_range_place(gain: Gain) -> bool:
+    return gain.most is not None or gain.basis != _BASES[0] or gain.ranges_from_others_count > 0
+
+
 def _pack_range(gain: Gain) -> bytes:
     ends = (
         _NO_RANGE if end is None else max(round(100 * end), _NO_RANGE + 1)
         for end in (gain.least, gain.most)
     )
-    return _RANGE.pack(_BASES.index(gain.basis), *ends)
+    code = _RANGE.pack(_BASES.index(gain.basis), *ends)
+    if gain.ranges_from_others_count:
+        code += bytes([min(gain.ranges_from_others_count, 255)])
+    return code
 
 
 def _with_range(gain: Gain, code: bytes) -> Gain:
     if len(code) < _RANGE.size or code[0] >= len(_BASES):
         return gain
     basis, least, most = _RANGE.unpack_from(code)
-    gain = evolve(gain, basis=_BASES[basis])
+    count = code[_RANGE.size] if len(code) > _RANGE.size else 0
+    gain = evolve(gain, basis=_BASES[basis], ranges_from_others_count=count)
     has_range = _NO_RANGE < least <= most <= 100
     return evolve(gain, least=least / 100, most=most / 100) if has_range else gain
 
@@ -412,7 +421,7 @@ def to_codes(vitals: Vitals) -> dict[int, int | bytes]:
     if vitals.reading_s is not None and vitals.reading_s < _FIRST_S:
         found[_EARLY_READING.place] = _EARLY_READING.code(vitals.reading_s)
     gain = vitals.gain
-    if gain is not None and (gain.most is not None or gain.basis != _BASES[0]):
+    if gain is not None and _needs_range_place(gain):
         found[_RANGE_PLACE] = _pack_range(gain)
     return found
 

@@ -44,6 +44,7 @@ class Gain:
     rows: the number of rows on which both were measured.  basis: which rows these are.
     ranges_from_others: readings that only other devices have had, such as "outside below -2".
         They stay on the device.
+    ranges_from_others_count: their number, which other devices get. 0 from nodes up to release 0.9.
     classes_from_others: the classes that the model knows although the device has no row of them.
     classes_from_others_count: their number. Other devices get it without the names.
     helped: replaces the errors in anomaly detection. `rows` are then all that were judged, and the
@@ -62,6 +63,7 @@ class Gain:
     classes_from_others: tuple[str, ...] = ()
     classes_from_others_count: int = 0
     ranges_from_others: tuple[str, ...] = ()
+    ranges_from_others_count: int = 0
     helped: Helped | None = None
 
     @property

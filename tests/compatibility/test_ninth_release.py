@@ -2,12 +2,16 @@
 
 import json
 import subprocess
+import sys
 from contextlib import suppress
 
 import pytest
+from attrs import evolve
 
 import gossipfl
 from gossipfl.errors import DataError, StateError
+from gossipfl.fleet import vitals
+from gossipfl.learning.verdicts import Gain
 from gossipfl.operator.directory import Operator
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import take_admission
@@ -23,6 +27,13 @@ from tests.equipment.archives import extract
 
 RELEASED = json.loads((HERE / "frozen" / "ninth.json").read_text())
 NINTH = "cc5c606b"
+# Reads a message, and sends what it has understood.
+REPEAT_VITALS = """
+import sys
+from gossipfl.fleet.vitals import *
+read = from_codes(decode(bytes.fromhex(sys.argv[1]), {}))
+print(encode(to_codes(read), NOTHING_KNOWN).hex())
+"""
 
 
 @pytest.fixture
@@ -144,6 +155,17 @@ def test_a_viewer_of_the_release_shows_a_local_class_as_unknown(tmp_path_factory
     ((prediction,),) = [device["predictions"] for device in shown]
     assert prediction["label"] is None
     assert "flooded" not in str(shown)
+
+
+def test_a_gain_with_learnt_ranges_is_read_by_the_release_and_its_own_by_today(tmp_path):
+    extract_release(tmp_path)
+    former = Gain(verdict="gain", together=18.0, alone=45.0, least=0.1, most=0.8, rows=1000)
+    sent = vitals.Vitals(gain=evolve(former, ranges_from_others_count=2), faulty_rows=3)
+    body = vitals.encode(vitals.to_codes(sent), vitals.NOTHING_KNOWN)
+    command = sys.executable, "-c", REPEAT_VITALS, body.hex()
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    received = vitals.from_codes(vitals.decode(bytes.fromhex(done.stdout), {}))
+    assert received == evolve(sent, gain=former)
 
 
 def shown_versions(folder, *options):

@@ -17,6 +17,7 @@ from gossipfl.fleet.vitals import (
     from_codes,
     to_codes,
 )
+from gossipfl.learning.verdicts import Gain
 
 FULL = Vitals(
     version="0.1.0",
@@ -91,6 +92,14 @@ def test_private_clusters_send_nothing_that_depends_on_rows() -> None:
     ):
         assert getattr(found, name) is None
     assert found.troubles == Trouble.DISK
+
+
+def test_only_the_number_of_learnt_ranges_is_sent_and_none_under_a_protection() -> None:
+    counted = Gain(verdict="too few rows", ranges_from_others_count=1)
+    named = evolve(FULL, gain=evolve(counted, ranges_from_others=("wind above 5",)))
+    assert sent(named) == sent(evolve(FULL, gain=counted))
+    assert sent(named)[1].gain == counted
+    assert sent(named.without_rows()) == sent(FULL.without_rows())
 
 
 def test_values_of_newer_nodes_are_skipped() -> None:

@@ -17,6 +17,7 @@ from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.fleet.gain import describe_gain, describe_growth
 from gossipfl.jobs.answering import matching
+from gossipfl.jobs.answering.lone import LoneModel
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.answering.snapshot import FixedModel
 from gossipfl.jobs.context import JobContext
@@ -58,6 +59,7 @@ class RowExaminer:
         assert manifest is not None
         self._answering = answering
         self._context = context
+        self._manifest = manifest
         self._schema = manifest.schema
         self._inputs = inputs
         self._own = own
@@ -257,6 +259,13 @@ class RowExaminer:
         self._is_saved = False
 
     @property
+    def lone(self) -> LoneModel | None:
+        """The twin of the latest fit."""
+        twin = self._own.twin
+        scale = self._fitted_scale or self._inputs.scale
+        return None if twin is None else LoneModel(self._manifest, twin, scale)
+
+    @property
     def has_rival(self) -> bool:
         """Whether `report` has a gain to show."""
         definitions = self._context.definitions
@@ -277,11 +286,13 @@ class RowExaminer:
         self._had_company = self._had_company or has_company
         gain = Gain(verdict="too few rows") if figures is None else figures.gain
         classes = tuple(claim.subject for claim in known if claim.is_class)
+        ranges = tuple(claim.subject for claim in known if not claim.is_class)
         gain = attrs.evolve(
             gain,
             classes_from_others=classes,
             classes_from_others_count=len(classes),
-            ranges_from_others=tuple(claim.subject for claim in known if not claim.is_class),
+            ranges_from_others=ranges,
+            ranges_from_others_count=len(ranges),
         )
         progress.gain = gain if self.has_rival else None
         if progress.gain is not None and gain.rows and gain.verdict != self._verdict:

@@ -60,6 +60,7 @@ class OwnLearner:
     async def conclude(self, now: Moment) -> None:
         """Report the gain, and measure the experience of the model that answers now."""
         if self._examiner is not None:
+            self._answering.lone = self._examiner.lone
             known = await self._test_claims() if self._examiner.has_rival else []
             self._examiner.report(known, has_company=now.has_company)
         if self._keeper is not None:
@@ -69,9 +70,10 @@ class OwnLearner:
         """Another learner takes over."""
         if self._examiner is not None:
             self._inputs.before_learning = None
+            self._answering.lone = None
 
     async def _test_claims(self) -> list[Claim]:
-        """Those that hold for the model that answers."""
+        """Those that hold for the model that answers, and would not alone."""
         claims: Sequence[Claim] = self._others.claims()
         if not claims:
             return []
@@ -87,11 +89,11 @@ class OwnLearner:
         if model.manifest.schema.names != self._manifest.schema.names:  # a release is on trial
             return self._known
         spec = self._manifest.model()
+        lone = self._answering.lone
+        alone = None if lone is None else lone.outputs
 
         def test() -> list[Claim]:
-            return [
-                claim for claim in claims if claim.holds(spec, model.outputs(claim.rows.features))
-            ]
+            return [claim for claim in claims if claim.is_learnt(spec, model.outputs, alone)]
 
         self._known = await self._run_blocking(test)
         self._tested = base, claims

@@ -32,6 +32,7 @@ from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering import stored, stored_local
 from gossipfl.jobs.answering.encoding import read_experience
 from gossipfl.jobs.answering.handover import Handover, compare, sample_rows
+from gossipfl.jobs.answering.lone import LoneModel
 from gossipfl.jobs.answering.quick.keeper import QuickKeeper
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
 from gossipfl.jobs.answering.store_changes import StoreChanges
@@ -70,6 +71,7 @@ class AnsweringModel:
     own: fits an own model on the cluster's rows. None unless the node learns from labelled rows.
     is_separate: whether only local rows may teach the own model.
     local: the rows that teach it now, unless these are the cluster's.
+    lone: what the device would answer alone. None without a twin.
     teachers: the former shared models, see cluster/local/teachers.py.
     experience: goes with each of these models; see experience.py.
     quick: corrects the one that answers.
@@ -86,6 +88,7 @@ class AnsweringModel:
         may_be_local = self._adapts and can_learn_locally(context)
         self.is_separate = may_be_local and is_separate(context.agreement)
         self.local: LocalRows | None = None
+        self.lone: LoneModel | None = None
         self.switching = trio.Lock()
         self.on_switch: Callable[[], None] = lambda: None
         packed = kept.get(stored.EXPERIENCE)
@@ -158,7 +161,7 @@ class AnsweringModel:
             model = self._snapshot_with(fixed).chosen(self._context.agreement)
         except StateError:  # training has diverged
             return None
-        return model if _reads_alike(model.manifest, manifest) else None
+        return model if reads_alike(model.manifest, manifest) else None
 
     @property
     def has_local_rows(self) -> bool:
@@ -202,7 +205,7 @@ class AnsweringModel:
 
     def _translate(self, old: Manifest, new: Manifest) -> None:
         """The former model has to read the new rows."""
-        if _reads_alike(old, new):
+        if reads_alike(old, new):
             return
         self._former = self._former and self._former.translated(new)
         self.quick.forget_model()
@@ -219,7 +222,7 @@ class AnsweringModel:
             return self._context.job
         if self.local is not None:
             return self.local.job
-        suits = self._manifest is not None and _reads_alike(fixed.base.manifest, self._manifest)
+        suits = self._manifest is not None and reads_alike(fixed.base.manifest, self._manifest)
         return self._context.job if suits else None
 
     @property
@@ -274,7 +277,7 @@ class AnsweringModel:
         manifest = self._manifest
         own = self._former or self._fitted
         measured = self.local.job.manifest if self.local else own and own.base.manifest
-        if fixed is None and manifest and measured and not _reads_alike(manifest, measured):
+        if fixed is None and manifest and measured and not reads_alike(manifest, measured):
             return None
         return self.experience
 
@@ -416,7 +419,7 @@ def _version_of(fixed: FixedModel | None) -> object:
     return fixed and (fixed.base, fixed.own and fixed.own.temperature)
 
 
-def _reads_alike(first: Manifest, second: Manifest) -> bool:
+def reads_alike(first: Manifest, second: Manifest) -> bool:
     one = first.schema
     other = second.schema
     return (one.names, one.offsets, one.classes) == (other.names, other.offsets, other.classes)

@@ -72,7 +72,8 @@ class LocalOthers(Others):
     def _widen_claim(self, claim: Claim) -> Claim:
         features = self._training.widen(claim.rows.features)
         names = self._training.encoding.manifest.schema.names
-        return evolve(claim, rows=claim.rows.with_features(features, names))
+        rows = claim.rows.with_features(features, names)
+        return evolve(claim, rows=rows, inside=self._training.widen(claim.inside))
 
     def met(self) -> list[Met]:
         knowledge = self._training.knowledge

@@ -1,12 +1,12 @@
 """Tests what a model knows from other devices, on rows that are drawn from their summaries."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Flags, Floats
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.targets import deviations_of
@@ -23,6 +23,13 @@ RANGES_MAX: Final = 8
 RIGHT_SHARE: Final = 0.5
 # A value is right within this many deviations of the cluster's values.
 ERROR_MAX: Final = 0.5
+# A range begins this share of all devices' span beyond the own rows. Nearer readings are no news.
+MARGIN_SHARE: Final = 0.05
+# In a range, the cluster has to save this share of wrong classes, or of the values' deviation.
+SAVED_MIN: Final = 0.1
+
+Outputs = Callable[[Floats], Floats]
+"""From raw readings f32[n, inputs] to logits or values f32[n, outputs]."""
 
 
 @frozen(eq=False)
@@ -30,23 +37,49 @@ class Claim:
     """subject: a class that the device has no row of, or a range such as "outside below -2.1".
 
     tolerances: f64[values], the largest errors of a right answer.
+    inside: f32[n, inputs], the same rows with the range's input limited to the device's readings.
     """
 
     subject: str
     is_class: bool
     rows: Dataset
     tolerances: Exact
+    inside: Floats
 
     def holds(self, spec: Sequential, outputs: Floats) -> bool:
         """Whether logits or values f32[n, outputs] for the rows show that a model knows it."""
-        targets = self.rows.targets
+        return bool(self._are_right(spec, outputs).mean() > RIGHT_SHARE)
+
+    def is_learnt(self, spec: Sequential, together: Outputs, alone: Outputs | None) -> bool:
+        """Whether the claim holds, and is not trivial.
+
+        A range is trivial if its input has no effect there, or if the device knows it alone.
+        """
+        outputs = together(self.rows.features)
+        holds = self.holds(spec, outputs)
+        if self.is_class or not holds:
+            return holds
+        if not self._beats(spec, outputs, together(self.inside)):
+            return False
+        return alone is None or self._beats(spec, outputs, alone(self.rows.features))
+
+    def _beats(self, spec: Sequential, outputs: Floats, rival: Floats) -> bool:
+        if self.rows.classification:
+            saved = self._are_right(spec, outputs).mean() - self._are_right(spec, rival).mean()
+            return bool(saved > SAVED_MIN)
+        savings = (self._errors(spec, rival) - self._errors(spec, outputs)).mean(0)
+        return bool((savings > SAVED_MIN * self.tolerances / ERROR_MAX).any())
+
+    def _are_right(self, spec: Sequential, outputs: Floats) -> Flags:
         if self.rows.classification:
             answers = outputs.argmax(1) if spec.outputs > 1 else outputs[:, 0] > 0
-            return bool(np.mean(answers == targets) > RIGHT_SHARE)
-        if spec.loss == "binary":
-            outputs = (outputs > 0).astype(np.float32)
-        is_right = (np.abs(outputs.astype(np.float64) - targets) <= self.tolerances).all(1)
-        return bool(is_right.mean() > RIGHT_SHARE)
+            return np.asarray(answers == self.rows.targets)
+        return np.asarray((self._errors(spec, outputs) <= self.tolerances).all(1))
+
+    def _errors(self, spec: Sequential, outputs: Floats) -> Exact:
+        """f64[n, values], without their signs."""
+        answers = outputs > 0 if spec.loss == "binary" else outputs
+        return np.asarray(np.abs(answers.astype(np.float64) - self.rows.targets))
 
 
 def draw_claims(
@@ -55,11 +88,14 @@ def draw_claims(
     """One for each class and range that only these summaries have."""
     classes = defaultdict(list)
     ranges = defaultdict(list)
+    places: dict[str, int] = {}
+    margins = _margins(summaries, coverage)
     for summary in sorted(summaries, key=lambda summary: summary.label):
         if summary.label != NO_CLASS and not coverage.class_counts[summary.label]:
             classes[coverage.schema.classes[summary.label]].append(summary)
         elif coverage.schema.has_readings_as_inputs:
-            for subject in _ranges_beyond(summary, coverage):
+            for subject, place in _ranges_beyond(summary, coverage, margins):
+                places[subject] = place
                 ranges[subject].append(summary)
     subjects = [*classes.items(), *sorted(ranges.items())[:RANGES_MAX]]
     if not subjects:
@@ -73,21 +109,42 @@ def draw_claims(
     for subject, sources in subjects[: CELLS_MAX // (ROWS * coverage.schema.inputs)]:
         counts = np.array([summary.count for summary in sources], np.float64)
         rows = draw_rows(sources, counts, coverage, ROWS, rng)
-        claims.append(Claim(subject, subject in classes, rows, tolerances))
+        is_class = subject in classes
+        inside = rows.features if is_class else _limit(rows.features, places[subject], coverage)
+        claims.append(Claim(subject, is_class, rows, tolerances, inside))
     return claims
 
 
-def _ranges_beyond(summary: Summary, coverage: Coverage) -> Iterator[str]:
+def _limit(features: Floats, place: int, coverage: Coverage) -> Floats:
+    """A copy in which one input has only the device's readings, in each row of a window."""
+    inputs = slice(place, None, coverage.schema.width)
+    limited = features.copy()
+    limited[:, inputs] = features[:, inputs].clip(coverage.lowest[inputs], coverage.highest[inputs])
+    return limited
+
+
+def _margins(summaries: Sequence[Summary], coverage: Coverage) -> Exact:
+    """f64[inputs]. The own span would not do, since a new device can have nearly one reading."""
+    means = [summary.mean for summary in summaries]
+    readings = np.array([coverage.lowest, coverage.highest, *means], np.float64)
+    spans: Exact = np.fmax.reduce(readings) - np.fmin.reduce(readings)
+    return MARGIN_SHARE * spans
+
+
+def _ranges_beyond(
+    summary: Summary, coverage: Coverage, margins: Exact
+) -> Iterator[tuple[str, int]]:
+    """The name of each range, and the place of its input."""
     schema = coverage.schema
     # A device without a sensor has a constant in its place.
     varies = (summary.variance > 0) & (coverage.lowest < coverage.highest)
     for (name, rule), (place, *_) in zip(schema.named_rules.items(), schema.places, strict=True):
         if rule.kind != "number" or not varies[place]:
             continue
-        if summary.mean[place] < coverage.lowest[place]:
-            yield f"{name} below {_written(float(coverage.lowest[place]) + rule.offset)}"
-        if summary.mean[place] > coverage.highest[place]:
-            yield f"{name} above {_written(float(coverage.highest[place]) + rule.offset)}"
+        if summary.mean[place] < coverage.lowest[place] - margins[place]:
+            yield f"{name} below {_written(float(coverage.lowest[place]) + rule.offset)}", place
+        if summary.mean[place] > coverage.highest[place] + margins[place]:
+            yield f"{name} above {_written(float(coverage.highest[place]) + rule.offset)}", place
 
 
 def _written(value: float) -> str:

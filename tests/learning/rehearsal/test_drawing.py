@@ -155,6 +155,39 @@ def test_a_range_is_claimed_only_by_a_model_that_knows_its_values(rng):
     assert not above.holds(OF_VALUES, power(np.minimum(wind, 7)))
 
 
+def knows_all(rows):
+    return power(rows[:, :1])
+
+
+def knows_calm(rows):
+    return power(np.minimum(rows[:, :1], 7))
+
+
+def test_a_range_that_the_device_knows_alone_needs_no_others(rng):
+    above, _ = claims_of(TURBINES, turbine(rng, 5, 7), turbine(rng, 0, 14), rng)
+    assert above.is_learnt(OF_VALUES, knows_all, knows_calm)
+    assert not above.is_learnt(OF_VALUES, knows_all, lambda rows: 1.01 * knows_all(rows))
+
+
+def test_a_range_of_an_input_without_an_effect_is_not_learnt(rng):
+    other = turbine(rng, 8, 14)
+    other.features[:, 1] += 100
+    claims = claims_of(TURBINES, turbine(rng, 5, 7), other, rng)
+    learnt = [
+        claim.subject for claim in claims if claim.is_learnt(OF_VALUES, knows_all, knows_calm)
+    ]
+    assert len(claims) == 2
+    assert [subject.split()[0] for subject in learnt] == ["wind"]
+
+
+def test_readings_just_beyond_the_own_ones_are_no_claim(rng):
+    own = turbine(rng, 2, 14)
+    own.features[:, 1] = np.resize([-0.99, 45], len(own))
+    other = turbine(rng, 2, 14)
+    other.features[:, 1] = rng.uniform(-1.01, -1, len(other))
+    assert not claims_of(TURBINES, own, other, rng)
+
+
 def test_equal_readings_and_a_lacking_sensor_are_no_claim(rng):
     without_air = turbine(rng, 2, 14)
     without_air.features[:, 1] = -5

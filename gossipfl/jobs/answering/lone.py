@@ -1,0 +1,29 @@
+"""The lone twin as a function of readings, for comparisons with the model that answers."""
+
+import numpy as np
+
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.arrays import Floats
+from gossipfl.common.records import frozen
+from gossipfl.data.transforms.pipeline import transform
+from gossipfl.data.transforms.statistics import Scale
+from gossipfl.data.transforms.targets import from_scale
+from gossipfl.learning.own.twin import Twin
+from gossipfl.learning.trainer.model_rows import ModelRows
+
+
+@frozen(eq=False)
+class LoneModel:
+    """Later fits do not change it, so any thread can use it.  scale: of the inputs at its fit."""
+
+    manifest: Manifest
+    twin: Twin
+    scale: Scale | None
+
+    def outputs(self, readings: Floats) -> Floats:
+        """f32[n, outputs] logits, or values in their unit, for raw readings f32[n, columns]."""
+        spec = self.manifest.model()
+        features = transform(self.manifest.input_basis(), readings, self.scale)
+        no_targets = np.zeros((len(readings), spec.target_columns), np.float32)
+        outputs = self.twin.outputs(ModelRows(spec, features, no_targets))
+        return from_scale(spec.target_scale, outputs)
