@@ -6,6 +6,7 @@ from typing import Final
 
 import trio
 
+from gossipfl.cluster.assessing.profile import Profile
 from gossipfl.config import NodeConfig
 from gossipfl.data.streaming.curves import Curves, with_targets
 from gossipfl.jobs.answering.examiner import scorer_of
@@ -14,12 +15,14 @@ from gossipfl.monitoring.disclosing import Disclosing
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.sensors import SensorAnswers
 from gossipfl.monitoring.own_fleet import OwnFleet, ShownNode
+from gossipfl.monitoring.own_profile import read_profile
 from gossipfl.monitoring.page.answer_routes import DeviceAnswers, answer_routes
 from gossipfl.monitoring.page.call_routes import call_routes
 from gossipfl.monitoring.page.curve_routes import MachinePast, curve_routes
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.monitoring.page.messages import Routes
 from gossipfl.monitoring.page.outflow_routes import outflow_routes
+from gossipfl.monitoring.page.profile_routes import profile_routes
 from gossipfl.monitoring.page.sensor_routes import sensor_routes
 from gossipfl.monitoring.page.server import NoteGuess, PageServer
 from gossipfl.monitoring.teaching.service import Teaching
@@ -80,6 +83,7 @@ class OwnPage:
                 obey=lambda order: agent.machines.find(order.machine).obey(order),
                 curves=curve_routes(partial(_read_past, agent), clock),
                 answers=answer_routes(partial(_read_answers, agent)),
+                profile=profile_routes(partial(_read_profile, agent)),
                 outflow=outflow_routes(disclosing.describe, disclosing.change),
                 pictures=_offer_pictures(agent, nursery),
                 calls=calls if _can_be_tried(agent) else None,
@@ -146,6 +150,11 @@ def _read_answers(agent: ShownNode) -> DeviceAnswers | None:
         basis=job.context.progress.basis,
         is_one_series=len(agent.machines) == 1,
     )
+
+
+async def _read_profile(agent: ShownNode) -> Profile | None:
+    job = _supervised(agent)
+    return None if job is None else await read_profile(job.answering)
 
 
 async def _with_targets(agent: ShownNode, machine: Machine, curves: Curves) -> Curves:

@@ -82,7 +82,7 @@ async def until(tab: Tab, condition: str) -> None:
 
 async def see_the_curve_fall(tab: Tab, swarm: Swarm, viewer) -> None:
     await until(tab, f"{ATTIC_ERROR} > 4")
-    assert "The cluster helps" not in await tab.run(f"{element('#verdict')}.textContent")
+    assert "The cluster has helped" not in await tab.run(f"{element('#verdict')}.textContent")
     viewer.timeline.settled_s = 0
     for member in swarm.members[1:]:
         await swarm.start(member, *FLAGS)

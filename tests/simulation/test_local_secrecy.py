@@ -1,12 +1,15 @@
 """In a protected cluster, nothing of a local definition reaches a message or its time."""
 
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 import trio
 from nacl.public import SealedBox
 
 from gossipfl.common import files
+from gossipfl.jobs.answering.examiner import RowExaminer
+from gossipfl.monitoring.own_profile import read_profile
 from gossipfl.runtime.environment import run_inline
 from gossipfl.transports.secure import SecureLink
 from tests.chance import seeded
@@ -39,6 +42,12 @@ async def with_slow_local_work(function, *arguments):
     return await run_inline(function, *arguments)
 
 
+def report_ranges(examiner, _, *, has_company, report=RowExaminer.report):
+    report(
+        examiner, [SimpleNamespace(subject="flow above 9", is_class=False)], has_company=has_company
+    )
+
+
 def remove_chance(monkeypatch):
     """That which the seed of a test does not reach, or which local work would shift."""
     write = files._write_whole
@@ -57,7 +66,10 @@ def remove_chance(monkeypatch):
 
 
 async def live(folder, monkeypatch, protection, interval_s, change, word):
-    """Returns the inputs and classes with which the device answers at the end."""
+    """Returns the inputs and classes with which the device answers at the end.
+
+    With the word "jammed", it also believes that it has learnt ranges, and its profile is read.
+    """
     folder.mkdir()
     monkeypatch.setenv("HOME", str(folder))
     cluster = Drafted(folder, monkeypatch)
@@ -72,7 +84,12 @@ async def live(folder, monkeypatch, protection, interval_s, change, word):
         await trio.sleep(LIFE_S / 2 if interval_s else SETTLING_S)
         assert device.status()["pace"]["interval_s"] == (interval_s or 320)
         await call(device, "learn", lessons(word, 20))
+        if word == "jammed":
+            monkeypatch.setattr(RowExaminer, "report", report_ranges)
+            assert await read_profile(device.agent.jobs[0].answering)
         await trio.sleep(LIFE_S / 2 if interval_s else RESTING_S)
+        if word == "jammed":
+            assert device.status()["gain"]["ranges_from_others_count"] == 1
         schema = device.agent.jobs[0].answering.model().manifest.schema
         return {*schema.row_columns, *schema.classes}
 

@@ -100,8 +100,8 @@ FLOWS: Final = (
     Flow("Alarm rules, alarms with machine and time, and their acknowledgement", _WATCHERS,
          "Report", "alarms", Need.PREDICTIONS),
     Flow("Which machine has silent sensors, and since when", _WATCHERS, "Vitals Report", "alarms"),
-    Flow("Quality, gain, drift, problems with data, the newest row's time, and free disk space",
-         _WATCHERS, "Vitals Report", "scores"),
+    Flow("Quality, gain, numbers of classes and ranges from others, drift, problems with data, the "
+         "newest row's time, and free disk space", _WATCHERS, "Vitals Report", "scores"),
     Flow("Whether a released model is worse on this device", "all members", "ReleaseUpdate",
          "verdicts"),
     Flow("Version, activity, rounds, traffic, battery, neighbours, names of machines, and the "
@@ -134,8 +134,8 @@ FLOWS: Final = (
          "today's energy of each step",
          "the MQTT broker and its clients", "monitoring/home_assistant/ runtime/mqtt/",
          need=Need.MQTT),
-    Flow("Readings, curves, predictions, replies to calls, alarms, labels, journal and metrics",
-         "visitors of its page", "monitoring/page/", need=Need.PAGE),
+    Flow("Readings, curves, predictions, the answer over one input, replies to calls, alarms, "
+         "labels, journal and metrics", "visitors of its page", "monitoring/page/", need=Need.PAGE),
     Flow("The newest picture of each camera, and those of events and labels",
          "visitors who may make changes on its page", "monitoring/page/picture_routes.py",
          need=Need.PICTURES),

@@ -10,6 +10,7 @@ from gossipfl.common.local_time import local_time
 from gossipfl.fleet.colours import choose_colours
 from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import (
+    count_others,
     describe_estimate,
     describe_gain,
     describe_others,
@@ -92,11 +93,13 @@ def _describe(device: DeviceView) -> dict[str, Any]:
 def _gain_texts(gain: Gain) -> dict[str, Any]:
     errors = (error for error in (gain.together, gain.alone) if error is not None)
     return {
+        "outcome": gain.outcome,
         "sentence": describe_gain(gain),
         "summary": summarise_gain(gain),
         "estimate": describe_estimate(gain),
         "tested": name_rows(gain.rows, gain.basis),
         "others": describe_others(gain),
+        "counted": count_others(gain),
         "texts": [write_error(error, gain) for error in errors],
     }
 

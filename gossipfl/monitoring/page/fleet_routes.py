@@ -56,6 +56,7 @@ class FleetRoutes:
         obey: Obey | None = None,
         curves: Routes | None = None,
         answers: Routes | None = None,
+        profile: Routes | None = None,
         outflow: Routes | None = None,
         pictures: Routes | None = None,
         calls: Routes | None = None,
@@ -68,6 +69,7 @@ class FleetRoutes:
         labelling: takes what people say about the machines.
         obey: acknowledges and snoozes alarms.
         curves: the route `/curves`, which only the page of a device has.  answers: its `/answers`.
+        profile: its `/profile`.
         outflow: those about what leaves that device.  pictures: those of its cameras.
         calls: those with which its model can be tried.
         timeline: the errors of a whole fleet over time.
@@ -81,6 +83,7 @@ class FleetRoutes:
             "alarms": alarm_routes(obey) if obey else None,
             "curves": curves,
             "answers": answers,
+            "profile": profile,
             "outflow": outflow,
             "pictures": pictures,
             "calls": calls,

@@ -282,7 +282,14 @@ def _describe_state(state: _State, devices: Sequence[DeviceView], now_s: float) 
 
 
 def _describe_values(devices: Sequence[DeviceView], now_s: float) -> str:
-    """Of the first target. Such as "5 devices predict 18.2 to 23.1 °C for temperature"."""
+    """Of the first target. Such as "5 devices predict 18.2 to 23.1 °C for temperature".
+
+    Of several devices, only those with present rows count. A span over other days says nothing.
+    """
+    if len(devices) > 1:
+        devices = [each for each in devices if not past_day(each, now_s)]
+    if not devices:
+        return ""
     first = devices[0].predictions[0]
     values = [each.predictions[0].value for each in devices]
     known = sorted(each for each in values if each is not None and math.isfinite(each))
@@ -302,10 +309,8 @@ def _describe_values(devices: Sequence[DeviceView], now_s: float) -> str:
     what = f"{span} for {_shorten(first.target)}"
     if first.unit:
         what = f"{span} {first.unit} for {_shorten(split_unit(first.target)[0])}"
-    days = {past_day(each, now_s) for each in devices}
-    if days == {""}:
-        return f"{start} {what}"
-    return f"{start} {what}, from rows of {days.pop() if len(days) == 1 else 'different days'}"
+    day = past_day(devices[0], now_s)
+    return f"{start} {what}, from rows of {day}" if day else f"{start} {what}"
 
 
 def _kind(devices: Sequence[DeviceView]) -> str:

@@ -135,9 +135,9 @@ async def test_the_gain_of_a_device_is_listed_and_drawn() -> None:
         together, alone = await tab.run(widths)
         assert together / alone == pytest.approx(0.75, abs=0.02)
         fleet.change("bath", gain=Gain(verdict="too few rows"))
-        await tab.wait("document.querySelector('#gain').textContent.includes('not known yet')")
-        fleet.change("bath", gain=Gain(verdict="too few rows", together=1.9, alone=2.0, rows=412))
-        await tab.wait("document.querySelector('#gain p').textContent.startsWith('The difference')")
+        await tab.wait("document.querySelector('#gain').textContent.includes('Too few rows')")
+        fleet.change("bath", gain=Gain(verdict="too few rows", together=1.95, alone=2.0, rows=412))
+        await tab.wait("document.querySelector('#gain p').textContent.startsWith('About the same')")
         fleet.change("bath", gain=counted_gain(90, Helped(early=60)))
         await tab.wait("document.querySelector('#gain').textContent.startsWith('Watched earlier')")
         assert tab.complaints == []

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+from gossipfl.cluster.assessing.profile import Profile
 from gossipfl.data.schema import Schema
 from gossipfl.learning.answers.scoring import Scorer
 from gossipfl.learning.answers.table import Answers
@@ -14,6 +15,7 @@ from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.verdicts import Gain
 from gossipfl.monitoring.page.answer_routes import ROWS_SHOWN, DeviceAnswers, answer_routes
+from gossipfl.monitoring.page.profile_routes import profile_routes
 from tests.monitoring.page.browser import PROGRAM, Tab, open_browser
 from tests.monitoring.page.client import serving
 from tests.monitoring.page.rooms import NOW_S, Rooms
@@ -66,11 +68,17 @@ def states() -> DeviceAnswers:
 
 
 @asynccontextmanager
-async def showing(rooms: Rooms, found: list[DeviceAnswers], width: int) -> AsyncIterator[Tab]:
+async def showing(
+    rooms: Rooms, found: list[DeviceAnswers], width: int, profile: Profile | None = None
+) -> AsyncIterator[Tab]:
     """found: its last entry is served."""
-    answers = answer_routes(lambda: found[-1])
+
+    async def read_profile() -> Profile | None:
+        return profile
+
+    offers = {"answers": answer_routes(lambda: found[-1]), "profile": profile_routes(read_profile)}
     async with (
-        serving(lambda server: rooms.routes(server, answers=answers)) as (_, port),
+        serving(lambda server: rooms.routes(server, **offers)) as (_, port),
         open_browser() as tab,
     ):
         await tab.resize(width, 900)
@@ -87,7 +95,7 @@ def count(selector: str) -> str:
 async def test_the_page_begins_with_the_gain_both_curves_and_how_to_invite():
     async with showing(Rooms(gain=GAIN), [heat()], 1280) as tab:
         text = await tab.run(f"{REWARD}.textContent")
-        assert text.startswith("18 % less error than aloneProbably 5 to 30 %, on the last 140 rows")
+        assert text.startswith("18 % less error than alone on the last 140 rows")
         assert "only from others: outside below -2" in text
         assert "gossipfl cluster invite" in text
         for line in ("measured", "predicted", "together", "alone"):
@@ -116,10 +124,44 @@ async def test_a_lone_device_shows_its_classes_on_a_phone_once_it_has_answers():
         assert await tab.run("document.documentElement.scrollWidth") == 390
 
 
+@pytest.mark.parametrize(
+    ("rows", "heading", "tone"),
+    [
+        (140, "50 % more error than alone on the last 140 rows", "worse"),
+        (28, "Too few rows to tell whether the cluster helps", "unknown"),
+    ],
+)
+async def test_a_loss_leads_too_unless_its_rows_are_too_few(rows, heading, tone):
+    gain = evolve(GAIN, verdict="worse", together=3.0, rows=rows, ranges_from_others=())
+    async with showing(Rooms(gain=gain), [heat()], 1280) as tab:
+        assert await tab.run(f"{REWARD}.querySelector('h2').textContent") == heading
+        assert await tab.run(f"{REWARD}.dataset.outcome") == tone
+
+
+async def test_the_profile_of_classes_has_their_names_as_text(tmp_path):
+    readings = np.linspace(0, 12, 80)
+    profile = Profile(
+        schema=states().schema,
+        column="ampere",
+        readings=readings,
+        together=readings // 4.1,
+        alone=np.minimum(readings // 4.1, 1),
+        own_readings=readings[:50],
+        own_targets=readings[:50] // 4.1,
+    )
+    async with showing(Rooms(gain=GAIN), [states()], 390, profile) as tab:
+        await tab.wait(count(".profile path.alone"))
+        await tab.draw(tmp_path / "classes.png")
+        text = await tab.run(f"{REWARD}.querySelector('.profile').textContent")
+        assert f"“{HOSTILE}” with the cluster, and “running” alone" in text
+        assert await tab.run(count("img")) == 0
+        assert await tab.run("document.documentElement.scrollWidth") == 390
+
+
 async def test_cases_from_others_lead_and_a_chart_hides_no_outlier():
     found = heat()
     found.answers.targets[-20] = 8500
-    rooms = Rooms(gain=evolve(GAIN, verdict="no gain"), faulty_rows=1)
+    rooms = Rooms(gain=evolve(GAIN, verdict="no gain", alone=1.66), faulty_rows=1)
     async with showing(rooms, [found], 1280) as tab:
         text = await tab.run(f"{REWARD}.textContent")
         assert text.startswith("This device has learnt these cases only from others: outside")

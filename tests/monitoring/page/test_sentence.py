@@ -203,6 +203,17 @@ def test_machines_that_need_attention_come_first(devices: list[DeviceView], sent
     assert without_well(view) == sentence
 
 
+def test_values_of_past_days_are_summed_up_only_for_a_single_device() -> None:
+    old = [evolve(valued(f"pi{x}", x), reading_s=NOW_S - x * 86_400) for x in (3, 4)]
+
+    def describe(*devices: DeviceView) -> str:
+        return without_well(FleetView(cluster="home", now_s=NOW_S, devices=devices))
+
+    assert describe(*old) == ""
+    assert describe(*old, valued("attic", 21.0)) == "attic predicts 21.0 °C for temperature."
+    assert ", from rows of " in describe(old[0])
+
+
 def test_classes_that_describe_no_machine_follow_their_target() -> None:
     view = FleetView(cluster="home", now_s=NOW_S, devices=tuple(pumps("walk", "walk", "lie")))
     assert without_well(view) == "pump1 and pump2 have state walk, pump3 has state lie."

@@ -10,8 +10,9 @@ from gossipfl.fleet.timeline import POINTS_MAX, Timeline
 from gossipfl.fleet.view import Alarm, Condition
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.learning.verdicts import Gain
+from gossipfl.monitoring.page.fleet_gain import judge_cluster
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
-from gossipfl.monitoring.page.timeline_routes import describe_timeline, judge_cluster
+from gossipfl.monitoring.page.timeline_routes import describe_timeline
 from tests.monitoring.page.browser import PROGRAM, open_browser
 from tests.monitoring.page.client import serving
 from tests.monitoring.page.standin import NOW_S, StandIn, make_device
@@ -30,41 +31,54 @@ MISFITS = """[...document.querySelectorAll('#together text, td.number, td.state'
 GAIN = Gain(verdict="gain", together=0.1, alone=0.3, is_share=True, classes_from_others_count=2)
 
 
+def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
+    errors = {"together": together, "alone": 100.0, "rows": rows}
+    return Gain(verdict="too few rows", basis="last", ranges_from_others_count=ranges, **errors)
+
+
 @pytest.mark.parametrize(
-    ("verdicts", "sentence"),
+    ("gains", "headline", "rest"),
     [
-        ([], "It is not known yet whether the cluster helps."),
-        (["too few rows", None], "It is not known yet whether the cluster helps."),
-        (["gain"] * 3, "The cluster helps all 3 devices."),
-        (["gain", None], "The cluster helps 1 of 2 devices; for 1 it is not known yet."),
-        (["gain", "worse"], "The cluster helps 1 of 2 devices, but 1 would do better alone."),
-        (["worse", "no gain"], "Learning alone would be better for 1 of 2 devices."),
+        ([], "It is not known yet whether the cluster helps.", ""),
+        ([judged(300, rows=28), None], "It is not known yet whether the cluster helps.", ""),
+        ([judged(103), judged(98)], "Both devices have about the same error as alone.", ""),
         (
-            ["gain", "worse", "worse"],
-            "Learning alone would be better for 2 of 3 devices, but the cluster helps 1.",
+            [judged(40), judged(88, rows=140), judged(50)],
+            "The cluster has helped all 3 devices: "
+            "12 to 60 % less error than alone on 140 to 1,000 rows each, the most for a.",
+            "",
         ),
-        (["no gain"] * 2, "The cluster makes no clear difference to both devices."),
+        (
+            [judged(40), judged(114), judged(100), None],
+            "The cluster has helped a: 60 % less error than alone on the last 1,000 rows. "
+            "b has 14 % more error than alone on the last 1,000 rows.",
+            "c has about the same error as alone. For d, the effect on the error is not known yet.",
+        ),
+        (
+            [judged(40), judged(120), judged(120), judged(1e6)],
+            "3 of 4 devices have more error than alone on 1,000 rows each. "
+            "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
+            "",
+        ),
+        (
+            [judged(300, rows=28, ranges=2), judged(114)],
+            "a has learnt 2 ranges of readings only from others. "
+            "b has 14 % more error than alone on the last 1,000 rows.",
+            "For a, the effect on the error is not known yet.",
+        ),
+        (
+            [judged(40, ranges=1), evolve(judged(100), classes_from_others_count=2)],
+            "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
+            "Both devices have learnt classes or ranges of readings only from others. "
+            "b has about the same error as alone.",
+        ),
     ],
 )
-def test_the_verdict_counts_those_of_the_devices(verdicts, sentence):
-    devices = [make_device("pi", gain=each and Gain(verdict=each)) for each in verdicts]
-    assert judge_cluster(devices, Timeline()) == sentence
-
-
-def test_new_classes_are_named_as_a_gain_but_hide_no_loss():
-    def judged(verdict):
-        return judge_cluster([make_device("pi", gain=evolve(GAIN, verdict=verdict))], Timeline())
-
-    assert judged("no gain").startswith("The cluster has taught new classes")
-    assert judged("worse").startswith("Learning alone would be better")
-
-
-def test_a_device_without_a_verdict_does_not_count_as_untaught():
-    devices = [make_device("a", gain=evolve(GAIN, verdict="no gain")), make_device("b")]
-    assert judge_cluster(devices, Timeline()) == (
-        "The cluster has taught new classes to at least 1 of 2 devices. "
-        "Whether it lowers the error is not known yet for 1."
-    )
+def test_the_headline_has_gains_and_losses_and_begins_with_most_devices(gains, headline, rest):
+    devices = [make_device(name, gain=gain) for name, gain in zip("abcd", gains, strict=False)]
+    shown = describe_timeline(StandIn(devices).view(), Timeline())
+    assert (" ".join(shown["headline"]), shown["rest"]) == (headline, rest)
+    assert shown["verdict"] == f"{headline} {rest}".strip()
 
 
 def test_the_history_moves_with_a_clock_that_is_set_back():
@@ -79,7 +93,7 @@ def test_the_history_moves_with_a_clock_that_is_set_back():
 
 def test_the_last_gain_of_a_silent_device_does_not_count():
     silent = make_device("pi", Condition.SILENT, gain=GAIN)
-    assert judge_cluster([silent], Timeline()).startswith("It is not known")
+    assert judge_cluster([silent], Timeline()).text.startswith("It is not known")
 
 
 def test_a_long_curve_keeps_its_ends_and_the_gap_of_a_restart():

@@ -2,15 +2,19 @@
 
 import { find, html } from "./elements.js";
 
-export const HEADINGS = {
-  "no gain": "No gain from the cluster",
-  worse: "Worse with the cluster than alone",
-  "too few rows": "The cluster's gain is not known yet",
-};
+export function capitalise(text) {
+  return text[0].toUpperCase() + text.slice(1);
+}
 
-/** A text of the server without the words that its heading has. */
-export function belowHeading(text) {
-  return text.replace(/^not known yet, as /, "");
+/** What has happened on the judged rows, such as "60 % less error than alone". */
+export function headingOf({ outcome, estimate, summary }) {
+  if (outcome === "unknown") return "Too few rows to tell whether the cluster helps";
+  return capitalise(estimate || `${summary} with the cluster`);
+}
+
+/** For the style sheet. Only a loss that chance does not explain is "worse", and so red. */
+export function toneOf({ outcome, verdict }) {
+  return outcome === "more" && verdict === "worse" ? "worse" : outcome;
 }
 
 /** Shows the gain of a device, or with null hides it. */
@@ -20,11 +24,8 @@ export function showGain(gain) {
   section.hidden = gain === null;
   if (gain === null || section.dataset.content === content) return;
   section.dataset.content = content;
-  section.dataset.verdict = gain.verdict;
-  const heading = HEADINGS[gain.verdict] ?? `${gain.summary} with the cluster`;
-  const text = belowHeading(gain.sentence);
-  const sentence = text[0].toUpperCase() + text.slice(1);
-  section.replaceChildren(html("h3", {}, heading), ...bars(gain), html("p", { class: "quiet" }, `${sentence}.`));
+  section.dataset.outcome = toneOf(gain);
+  section.replaceChildren(html("h3", {}, headingOf(gain)), ...bars(gain), html("p", { class: "quiet" }, `${capitalise(gain.sentence)}.`));
 }
 
 function bars({ together, alone, texts }) {

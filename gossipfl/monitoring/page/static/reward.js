@@ -1,20 +1,26 @@
-// The top of a device's own page: its gain, its answers beside the measurements, and its errors over time.
+// The top of a device's own page: its gain, its profile, its answers beside the measurements, and its errors over time.
 
 import { redrawWith } from "./chart.js";
 import { find, html, prose } from "./elements.js";
-import { HEADINGS, belowHeading } from "./gain.js";
+import { capitalise, headingOf, toneOf } from "./gain.js";
 import { plotClasses, plotLines } from "./plot.js";
-import { get } from "./server.js";
+import { drawProfile } from "./profile.js";
+import { get, offers } from "./server.js";
 import { INVITE } from "./words.js";
 
 // Pixels of a plot.
 const HEIGHT = 190;
+// Least milliseconds between two requests for the profile.
+const PROFILE_MS = 8000;
 const words = html("div", { class: "words" });
+const figure = html("figure", { class: "profile", hidden: true });
 const targets = html("div", { class: "targets" });
 const errors = html("figure", { class: "errors" });
 let shown = "";
 let asked = "";
 let found = null;
+let profile = null;
+let profileDue = 0;
 let faultyRows = 0;
 let isReading = false;
 
@@ -22,7 +28,7 @@ let isReading = false;
 export function showReward(device) {
   if (!device) return;
   if (!words.isConnected) {
-    find("reward").append(words, targets, errors);
+    find("reward").append(words, figure, targets, errors);
     redrawWith(find("reward"), draw, new AbortController().signal);
   }
   const content = JSON.stringify([device.gain, device.neighbours.length > 0]);
@@ -30,6 +36,7 @@ export function showReward(device) {
   shown = content;
   faultyRows = device.faulty_rows;
   read(JSON.stringify([device.gain, device.accuracy, device.error, device.validation_rows, device.rounds > 0, faultyRows]));
+  readProfile();
 }
 
 async function read(figures) {
@@ -44,26 +51,42 @@ async function read(figures) {
   draw();
 }
 
+/** The profile changes with each fit, which no figure has to show. So it is read again after a pause. */
+async function readProfile() {
+  if (!offers("profile") || performance.now() < profileDue) return;
+  profileDue = Infinity;
+  const answer = await get("profile");
+  profileDue = performance.now() + PROFILE_MS;
+  if (answer.sentence || JSON.stringify(answer.found) === JSON.stringify(profile)) return;
+  profile = answer.found;
+  draw();
+}
+
 function write({ gain, neighbours }) {
-  find("reward").dataset.verdict = gain?.verdict ?? "";
-  const [heading, ...sentences] = gain?.rows ? describe(gain)
+  const hasNews = Boolean(gain?.rows || gain?.others);
+  find("reward").dataset.outcome = gain ? toneOf(gain) : "";
+  // Without a gain to show, the owner begins by trying and teaching the model.
+  find("trial")[hasNews ? "before" : "after"](find("reward"));
+  const [heading, ...sentences] = hasNews ? describe(gain)
     : neighbours.length ? ["The gain is not measured yet", "It needs rows with a label that the device has not learnt from."]
     : ["This device learns alone", "With others like it, it also learns from what they have seen. No row leaves a device."];
   words.replaceChildren(
     html("h2", {}, heading),
-    ...sentences.filter(Boolean).map((text) => html("p", {}, `${text[0].toUpperCase()}${text.slice(1)}`)),
+    ...sentences.filter(Boolean).map((text) => html("p", {}, capitalise(text))),
     html("p", { class: "more" }, prose(INVITE)),
   );
 }
 
-function describe({ verdict, summary, estimate, tested, texts: [together, alone], others }) {
-  // The heading of a gain is the estimate, so the sentence needs only its range.
-  const opening = HEADINGS[verdict] ? belowHeading(estimate) : estimate.split(", ")[1];
-  const comparison = `${opening ? `${opening}, ` : ""}on ${tested}: error ${together} with the cluster, ${alone} alone.`;
+function describe(gain) {
+  const { outcome, estimate, tested, texts: [together, alone], others } = gain;
+  const errors = `${together} with the cluster, ${alone} alone`;
   // The device's own rows lack these cases, so its errors cannot show that gain.
-  const isUndecided = verdict === "no gain" || verdict === "too few rows";
-  if (others && isUndecided) return [`This device ${others}`, `For its own cases: ${comparison}`];
-  return [HEADINGS[verdict] ?? `${summary} than alone`, comparison, others && `it ${others}.`];
+  if (others && (outcome === "same" || outcome === "unknown")) {
+    return [`This device ${others}`, alone && `For its own cases: ${estimate}, on ${tested} (error ${errors}).`];
+  }
+  const learnt = others && `it ${others}.`;
+  if (outcome === "unknown") return [headingOf(gain), alone && `Error on ${tested}: ${errors}.`];
+  return [`${headingOf(gain)} on ${tested}`, alone && `Error: ${errors}.`, learnt];
 }
 
 /** Which rows a chart has, and why it can differ from the log. */
@@ -76,8 +99,10 @@ function describeRows({ classes }) {
 
 function draw() {
   if (!found) return;
+  figure.hidden = !profile;
   targets.hidden = !found.targets.length;
   errors.hidden = !found.errors;
+  figure.replaceChildren(...(profile ? drawProfile(profile, figure.clientWidth) : []));
   const frame = (element, moments, label) => ({ width: element.clientWidth, height: HEIGHT, moments, isDated: found.is_dated, label });
   targets.replaceChildren(...found.targets.map((target) => {
     const { name, unit, classes, measured, predicted } = target;

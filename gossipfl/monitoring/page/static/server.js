@@ -7,7 +7,7 @@ const NO_ANSWER = "gossipfl does not answer. Is it still running?";
 // Milliseconds after which a request counts as lost.
 const READ_MS = 60_000;
 
-/** Whether the server has a group of routes: steering, normal, labels, alarms, curves, answers, timeline, outflow, pictures or calls. */
+/** Whether the server has a group of routes: steering, normal, labels, alarms, curves, answers, profile, timeline, outflow, pictures or calls. */
 export function offers(name) {
   return OFFERS.includes(name);
 }

@@ -3,6 +3,7 @@
 import { addressOf } from "./address.js";
 import { redrawWith } from "./chart.js";
 import { arrange, find, html, prose, setText } from "./elements.js";
+import { toneOf } from "./gain.js";
 import { get } from "./server.js";
 import { drawTimeline, writeError } from "./timeline.js";
 import { NONE, byName, isCurrent, percent } from "./words.js";
@@ -12,13 +13,15 @@ const PAUSE_MS = 50;
 // More devices than colours share one.
 const COLOURS = 8;
 const DIGIT_REM = 0.66;
+// As in learning/verdicts.py.
+const NEGLIGIBLE = 0.05;
 const MEASURES = { share: "Wrong answers", error: "Typical error", loss: "Loss" };
 const HIDDEN = "Errors, gains, learnt classes, progress in training and problems with rows stay on each device, because they describe its rows. Its own page and `gossipfl status` show them there.";
 const EMPTY = "No device has measured its error yet. That needs a model, and rows with a label that it has not learnt from.";
-const UNNAMED = "A device's own page names the classes and ranges that it has learnt only from others. It shares only the number of these classes.";
+const UNNAMED = "A device's own page names the classes and ranges that it has learnt only from others. It shares only their number.";
 const TESTED = "The demo tests with rows that no device has. A real device measures its gain on its own rows, where it can be smaller.";
-const UNKNOWN = { verdict: "too few rows", summary: "not known yet" };
-const SILENT = { verdict: "silent", summary: "does not answer" };
+const UNKNOWN = { outcome: "unknown", summary: "not known yet" };
+const SILENT = { outcome: "silent", summary: "does not answer" };
 const rows = new Map();
 let learners = [];
 let listed = [];
@@ -52,10 +55,11 @@ export async function readTimeline() {
 }
 
 function draw() {
-  const { verdict, curves, measure, tested_on, is_hidden, has_ended } = timeline;
+  const { headline, rest, curves, measure, tested_on, is_hidden, has_ended } = timeline;
   place();
   document.body.classList.toggle("ended", has_ended);
-  setText(find("verdict"), verdict);
+  if (find("verdict").textContent !== `${headline.join(" ")} `) find("verdict").replaceChildren(...headline.map((text) => html("span", {}, `${text} `)));
+  setText(find("verdict-rest"), rest);
   find("errors").hidden = !curves.length;
   find("no-errors").hidden = curves.length > 0;
   find("no-errors").replaceChildren(...prose(is_hidden ? HIDDEN : EMPTY));
@@ -108,13 +112,15 @@ function drawTable() {
     if (!rows.has(name)) rows.set(name, makeRow(name));
     const row = rows.get(name);
     const [, together = null, alone = null] = newest.get(name) ?? [];
-    const { verdict, summary } = !isCurrent(device) ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
-    const staysUnknown = timeline.has_ended && !timeline.tested_on && verdict === UNKNOWN.verdict;
+    const result = !isCurrent(device) ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
+    const staysUnknown = timeline.has_ended && !timeline.tested_on && result.outcome === UNKNOWN.outcome;
     const reason = gain ? "too few rows to tell" : "not measured";
-    const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), staysUnknown ? reason : summary, describeLearnt(gain)];
-    texts.forEach((text, column) => setText(row.cells[column + 1], text));
+    const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), describeLearnt(gain)];
+    row.querySelectorAll(".number, .cases").forEach((cell, place) => setText(cell, texts[place]));
+    const tested = !result.rows ? "" : result.outcome === UNKNOWN.outcome ? ` (${result.rows})` : ` on ${result.rows.toLocaleString("en")} rows`;
+    row.querySelector(".verdict").replaceChildren(staysUnknown ? reason : result.summary, html("span", {}, tested));
     row.lastChild.classList.toggle("none", texts.at(-1) === NONE);
-    Object.assign(row.dataset, { colour: colourOf(name), verdict });
+    Object.assign(row.dataset, { colour: colourOf(name), outcome: toneOf(result) });
     return row;
   }));
   const lengths = [...find("learnt-rows").querySelectorAll(".number")].map((cell) => cell.textContent.length);
@@ -127,7 +133,9 @@ function drawTable() {
 function compare(together, alone) {
   if (!alone) return UNKNOWN;
   const saving = 1 - together / alone;
-  return { verdict: saving > 0 ? "gain" : "worse", summary: `${percent(Math.abs(saving))} ${saving > 0 ? "less" : "more"} error` };
+  if (Math.abs(saving) <= NEGLIGIBLE) return { outcome: "same", summary: "about the same" };
+  const outcome = saving > 0 ? "less" : "more";
+  return { outcome, summary: `${percent(Math.abs(saving))} ${outcome} error` };
 }
 
 function makeRow(name) {
@@ -144,6 +152,5 @@ function namesIn(gain) {
 }
 
 function describeLearnt(gain) {
-  const count = gain?.classes_from_others_count;
-  return namesIn(gain).join(", ") || (count ? `${count} ${count === 1 ? "class" : "classes"}` : NONE);
+  return namesIn(gain).join(", ") || gain?.counted || NONE;
 }

@@ -1,0 +1,65 @@
+"""Finds the profile of a running job's answer. Only the device's own page asks for it."""
+
+from functools import partial
+
+import numpy as np
+
+from gossipfl.cluster.assessing.measuring import sample_of
+from gossipfl.cluster.assessing.profile import Profile, find_profile
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.trained import TrainedModel
+from gossipfl.data.dataset import Dataset, mixed_rows
+from gossipfl.errors import StateError
+from gossipfl.jobs.answering.lone import LoneModel
+from gossipfl.jobs.answering.model import AnsweringModel, reads_alike
+from gossipfl.jobs.training.training_data import TrainingData
+
+
+async def read_profile(answering: AnsweringModel) -> Profile | None:
+    """None if there is nothing to draw. The work is done in a thread."""
+    manifest = answering.rows_manifest
+    inputs = answering.rows
+    if manifest is None or inputs is None or not (answering.rounds and _can_be_drawn(manifest)):
+        return None
+    try:
+        model = answering.model()
+    except StateError:  # there is none yet, or training has diverged
+        return None
+    if not reads_alike(model.manifest, manifest):  # a release is on trial
+        return None
+    lone = answering.lone
+    if lone is not None and not reads_alike(lone.manifest, manifest):
+        lone = None
+    return await inputs.hold(partial(_find, inputs, model, lone))
+
+
+def _can_be_drawn(manifest: Manifest) -> bool:
+    schema = manifest.schema
+    has_several_labels = manifest.claims_probabilities and not schema.classes
+    return schema.has_readings_as_inputs and not has_several_labels
+
+
+def _find(inputs: TrainingData, model: TrainedModel, lone: LoneModel | None) -> Profile | None:
+    rows = _sample_rows(inputs)
+    if rows is None:
+        return None
+    extent = None if model.experience is None else model.experience.extent
+    alone = None if lone is None else lone.outputs
+    return find_profile(model.manifest.schema, rows, extent, model.outputs, alone)
+
+
+def _sample_rows(inputs: TrainingData) -> Dataset | None:
+    """Without faulty rows. Those at the ends of each input are kept, since they show its range."""
+    parts = []
+    for machine, source in inputs.machines.items():
+        for kept in source.readings.kept():
+            present = inputs.screening.present(machine, kept)
+            if present and (sound := inputs.screening.answerable(machine, present)):
+                parts.append(sound)
+    total = sum(map(len, parts))
+    chosen = []
+    for rows in parts:
+        features = rows.features
+        drawn = sample_of(np.arange(len(rows)), total, features.shape[1])
+        chosen.append(np.unique(np.concatenate([drawn, features.argmin(0), features.argmax(0)])))
+    return mixed_rows(parts, chosen)

@@ -1,0 +1,136 @@
+"""The sentences at the top of the fleet's page: what the cluster has done for its devices."""
+
+from collections.abc import Sequence
+
+from gossipfl.common.listing import join
+from gossipfl.common.records import frozen
+from gossipfl.fleet.gain import count_others, summarise_gain
+from gossipfl.fleet.timeline import Timeline
+from gossipfl.fleet.view import DeviceView
+from gossipfl.learning.quality import name_rows
+from gossipfl.learning.verdicts import Gain, Outcome
+
+# By the names of their devices.
+Gains = dict[str, Gain]
+
+
+@frozen
+class FleetGain:
+    """headline: sentences about the gains and the losses.  rest: about all else, or ""."""
+
+    headline: tuple[str, ...]
+    rest: str = ""
+
+    @property
+    def text(self) -> str:
+        return " ".join([*self.headline, self.rest]).rstrip()
+
+
+def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> FleetGain:
+    """Good and bad news both stand in the headline. That of more devices comes first."""
+    if hidden_by := timeline.hidden_by:
+        return _say(f"With {hidden_by}, only each device knows whether the cluster helps it.")
+    if timeline.tested_on:
+        waiting = "Whether the cluster helps is tested when this run ends."
+        return _say(timeline.conclusion or waiting)
+    gains = {each.name: each.gain for each in learners if each.gain and each.is_current}
+    total = len(learners)
+    less = _with_outcome(gains, "less")
+    more = _with_outcome(gains, "more")
+    same = _with_outcome(gains, "same")
+    # A device's own rows cannot show the worth of a class or a range that they lack.
+    taught = {name: gain for name, gain in gains.items() if count_others(gain)}
+    if not (less or more or same or taught):
+        if timeline.has_ended:
+            return _say("This run has not shown whether the cluster helps.")
+        return _say("It is not known yet whether the cluster helps.")
+
+    good = [*filter(None, (_describe_less(less, total), _describe_taught(taught, total)))]
+    bad = [_describe_more(more, total)] if more else []
+    leading = [*good[:1], *bad]
+    if len(more) > len(less | taught):
+        leading.reverse()
+    others = good[1:]
+    if same:
+        others.append(f"{_have([*same], total)} about the same error as alone.")
+    judged = less | more | same
+    if unknown := [each.name for each in learners if each.name not in judged]:
+        not_known = "not known" if timeline.has_ended else "not known yet"
+        others.append(f"For {_name(unknown, total)}, the effect on the error is {not_known}.")
+    if not leading:
+        leading.append(others.pop(0))
+    return FleetGain(tuple(leading), " ".join(others))
+
+
+def _say(sentence: str) -> FleetGain:
+    return FleetGain((sentence,))
+
+
+def _with_outcome(gains: Gains, outcome: Outcome) -> Gains:
+    return {name: gain for name, gain in gains.items() if gain.outcome == outcome}
+
+
+def _describe_less(gains: Gains, total: int) -> str:
+    if not gains:
+        return ""
+    helped = f"The cluster has helped {_name([*gains], total)}"
+    if any(gain.together is None for gain in gains.values()):  # anomaly detection has no errors
+        return f"{helped}."
+    return f"{helped}: {_compare(gains)}."
+
+
+def _describe_more(gains: Gains, total: int) -> str:
+    return f"{_have([*gains], total)} {_compare(gains)}."
+
+
+def _describe_taught(gains: Gains, total: int) -> str:
+    if not gains:
+        return ""
+    names = _name([*gains], total)
+    if len(gains) == 1:
+        (gain,) = gains.values()
+        return f"{names} has learnt {count_others(gain)} only from others."
+    kinds = []
+    if any(gain.classes_from_others_count for gain in gains.values()):
+        kinds.append("classes")
+    if any(gain.ranges_from_others_count for gain in gains.values()):
+        kinds.append("ranges of readings")
+    return f"{_have([*gains], total)} learnt {' or '.join(kinds)} only from others."
+
+
+def _compare(gains: Gains) -> str:
+    """Such as "12 to 60 % less error than alone on 140 to 1,000 rows each, the most for attic"."""
+    first, *others = gains.values()
+    if not others:
+        return f"{summarise_gain(first)} than alone on {name_rows(first.rows, first.basis)}"
+    rows = _span([gain.rows for gain in gains.values()])
+    comparison = f"{first.outcome} error than alone on {rows} rows each"
+    # A summary has no number if the error alone is nearly zero.
+    if not all("%" in summarise_gain(gain) for gain in gains.values()):
+        return comparison
+    shares = {name: round(100 * abs(gain.saving or 0)) for name, gain in gains.items()}
+    comparison = f"{_span([*shares.values()])} % {comparison}"
+    largest = max(shares.values())
+    leaders = [name for name, share in shares.items() if share == largest]
+    return f"{comparison}, the most for {leaders[0]}" if len(leaders) == 1 else comparison
+
+
+def _span(numbers: Sequence[float]) -> str:
+    low = f"{min(numbers):,.0f}"
+    high = f"{max(numbers):,.0f}"
+    return low if low == high else f"{low} to {high}"
+
+
+def _have(names: Sequence[str], total: int) -> str:
+    """The beginning of a sentence. Names of devices keep their case."""
+    subject = _name(names, total)
+    if len(names) == 1:
+        return f"{subject} has"
+    return f"{subject.capitalize() if len(names) == total else subject} have"
+
+
+def _name(names: Sequence[str], total: int) -> str:
+    """One or two devices by their names, and otherwise their number."""
+    if len(names) == total > 1:
+        return "both devices" if total == 2 else f"all {total} devices"
+    return join(sorted(names)) if len(names) <= 2 else f"{len(names)} of {total} devices"
