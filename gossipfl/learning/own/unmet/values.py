@@ -45,7 +45,8 @@ def keep_values(
     a probe, so it also has the tolerance by which that model misses the own answers.
     can_bend: whether the result may have hidden units.
     between: f32[n, inputs] among the own rows, which the shared model cannot know by heart. Both
-        models are then compared there, and drawn rows have the tolerance too.
+        models are then compared there, and drawn rows have the tolerance too. The answers stay
+        there as well, because a few rows leave a regression room for waves between them.
     """
     features = np.concatenate([drawn.features, probes])
     if not len(features):
@@ -74,7 +75,8 @@ def keep_values(
     if not gap > noise.mean() > 0:
         return own
     further = Term.sum([shared, _hinges(sample, features)]) if can_bend else shared
-    return _close(gaps, gap / noise.mean(), own, further, sample, features)
+    kept = [sample.features] if between is None else [sample.features, between]
+    return _close(gaps, gap / noise.mean(), own, further, kept, features)
 
 
 def _find_size(changes: Exact, at_own: Exact, answers: Exact, noise: Exact) -> Exact:
@@ -93,16 +95,16 @@ def _find_size(changes: Exact, at_own: Exact, answers: Exact, noise: Exact) -> E
 
 
 def _close(
-    gaps: Exact, weight: float, own: Term, further: Term, sample: ModelRows, drawn: Floats
+    gaps: Exact, weight: float, own: Term, further: Term, kept: list[Floats], drawn: Floats
 ) -> Term:
-    """Add the gaps f64[n, outputs] at the drawn rows f32[n, inputs].
+    """Add the gaps f64[n, outputs] at the drawn rows f32[n, inputs], and nothing at the kept ones.
 
-    weight: of all own rows, where all drawn ones have 1.  further: has more units to use.
+    weight: of all kept rows, where all drawn ones have 1.  further: has more units to use.
     """
     units = Term.sum([own, further])
-    values = _functions(units, [sample.features, drawn])
-    wanted = np.concatenate([np.zeros((len(sample), gaps.shape[1])), gaps])
-    counts = [len(sample), len(drawn)]
+    values = _functions(units, [*kept, drawn])
+    counts = [len(values) - len(drawn), len(drawn)]
+    wanted = np.concatenate([np.zeros((counts[0], gaps.shape[1])), gaps])
     weights = np.repeat(np.divide([weight, 1], counts), counts)
     regression = regress(values, wanted, weights, np.zeros(len(values), np.bool_), [PENALTY])
     slopes, heads = np.hsplit(regression.coefficients[0].T, [drawn.shape[1]])
