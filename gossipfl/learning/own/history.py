@@ -26,6 +26,8 @@ OLD_ROWS: Final = 100
 SAMPLE_ROWS_MIN: Final = 256
 SAMPLE_ROWS_MAX: Final = 1024
 SAMPLE_BYTES: Final = 2**19
+# A class has at least an equal share of such a sample, divided by this.
+CLASS_PARTS: Final = 2
 
 Encode = Callable[[ModelRows, Flags], ModelRows]
 
@@ -120,10 +122,26 @@ class History:
         """The places of evenly spread rows for one regression, and their weights."""
         most = SAMPLE_BYTES // (4 * self.spec.inputs)
         most = min(max(most, SAMPLE_ROWS_MIN), SAMPLE_ROWS_MAX)
-        new = _spread(np.flatnonzero(~self.is_old), most)
+        new, new_weights = self._spread_by_class(np.flatnonzero(~self.is_old), most)
         old = _spread(np.flatnonzero(self.is_old), max(OLD_ROWS, most - len(new)))
         old_weight = min(1.0, self.old_rows / max(1, len(old)))
-        return np.concatenate([old, new]), np.repeat([old_weight, 1.0], [len(old), len(new)])
+        return np.concatenate([old, new]), np.r_[np.full(len(old), old_weight), new_weights]
+
+    def _spread_by_class(self, places: Indices, most: int) -> tuple[Indices, Exact]:
+        """A stratified sample. A small class has more than its share, with smaller weights."""
+        chosen = _spread(places, most)
+        if len(places) <= most or self.rows.spec.loss != "cross-entropy":
+            return chosen, np.ones(len(chosen))
+        classes = self.targets[:, 0].astype(np.int64)
+        counts = np.bincount(classes[places])
+        shares = counts * most / len(places)
+        least = most // (CLASS_PARTS * np.count_nonzero(counts))
+        is_small = (shares < least) & (counts > 0)
+        parts = [chosen[~is_small[classes[chosen]]]]
+        parts += [_spread(places[classes[places] == x], least) for x in np.flatnonzero(is_small)]
+        chosen = np.sort(np.concatenate(parts))
+        weights = np.where(is_small, shares / np.clip(counts, 1, max(least, 1)), 1.0)
+        return chosen, weights[classes[chosen]]
 
     def encoded(self, encode: Callable[[ModelRows], ModelRows]) -> Self:
         """The same rows after one more function, which may change its argument."""
