@@ -18,6 +18,7 @@ class Observer:
     """Receives structured events.
 
     They contain only counts and summaries, never data or gradients.
+    outages: the connections that the node needs and lacks now, each with a problem and an advice.
     """
 
     def __init__(self, *sinks: Sink, wall_clock: Callable[[], float] = time.time) -> None:
@@ -26,6 +27,7 @@ class Observer:
         self._added: Event = {}
         self.counts: Counter[str] = Counter()
         self.recent: deque[Event] = deque(maxlen=RECENT_MAX)
+        self.outages: dict[str, tuple[str, str]] = {}
 
     def adding(self, **fields: Value) -> "Observer":
         """An observer with the same sinks and counts, which adds these fields to each event."""

@@ -255,3 +255,31 @@ async def test_orders_from_the_broker_outlast_a_crash(autojump_clock, tmp_path, 
     for found in (before, after):
         assert [x["is_acknowledged"] for x in found["alarms"] if x["subject"] != "silent"] == [True]
         assert (len(found["snoozes"]), found["is_maintained"]) == (1, True)
+
+
+async def test_the_status_names_a_broker_for_as_long_as_it_is_gone(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    cluster = Cluster(tmp_path, skewed(rng, 2), **USUAL)
+    device = cluster.devices[0]
+    broker = Broker()
+
+    def problems():
+        found = device.running.report_status().watched.problems
+        return [each.value.problem for each in found if "MQTT" in each.value.problem]
+
+    async def refuse(*_):
+        raise ConnectionRefusedError
+
+    async with cluster.open():
+        await cluster.start(device)
+        async with connected(device.running, broker, monkeypatch):
+            await trio.sleep(5)
+            assert problems() == []
+            with monkeypatch.context() as gone:
+                gone.setattr(trio, "open_tcp_stream", refuse)
+                await broker.stream.send_eof()
+                await trio.sleep(5)
+                (problem,) = problems()
+                assert problem.startswith("The MQTT broker brings no calls")
+            await until(lambda: not problems(), within_s=60)

@@ -7,6 +7,7 @@ from rich.table import Column
 from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.fleet_list import describe_errors
 from gossipfl.cli.output.terminal import UncutTable, make_console
+from gossipfl.data.cells.words import clean_text
 from gossipfl.microcontrollers.gateway.status import UNKNOWN_ADVICE, DeviceScore, GatewayStatus
 from gossipfl.runtime.state.volatile import describe_volatile
 
@@ -61,6 +62,8 @@ def print_devices(gateway: GatewayStatus) -> None:
     if gateway.seat_failure:
         console.print(f"the gateway's own node: {gateway.seat_failure}", markup=False)
     console.print(f"connections: {', '.join(gateway.wires)}")
+    for name, reason in gateway.lost.items():
+        console.print(clean_text(f"{name} does not work: {reason}"), markup=False)
 
 
 def _describe_score(score: DeviceScore) -> list[str]:

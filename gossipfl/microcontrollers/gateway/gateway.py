@@ -99,6 +99,7 @@ class Gateway:
         self._hosted: set[str] = set()
         self._failed_s: dict[str, float] = {}
         self._failures: dict[str, str] = {}
+        self._lost: dict[str, str] = {}
         self._addresses: dict[str, str] = {}  # of the nodes that are about to be opened again
         self._unknown: dict[bytes, tuple[str, float]] = {}  # by id: link, and time of the last call
         self._has_advised = False
@@ -135,6 +136,7 @@ class Gateway:
                 async with trio.open_nursery() as nursery:
                     name = await nursery.start(wire.serve, self._dispatch)
                     self._observer.emit("wire.up", link=name)
+                    self._lost.pop(wire.name, None)
                     first = False
                     connections = connections + 1
                     pause_s = POLL_S
@@ -142,6 +144,7 @@ class Gateway:
                 error = first_error(group)
                 if isinstance(error, ConfigError) and first:
                     raise
+                self._lost[wire.name] = str(error)
                 # Each loss of a working wire is reported, but failed attempts after it are only
                 # counted.
                 kind = f"{wire.name} {connections}"
@@ -296,6 +299,7 @@ class Gateway:
                 evolve(service.status(), enrolled_as=None if name == service.name else name)
                 for name, service in services
             ],
+            lost=dict(self._lost),
             starting=len(unserved),
             failures={name: why for name, why in self._failures.items() if name in unserved},
             seat=self._seat.agent.report_status() if self._seat else None,

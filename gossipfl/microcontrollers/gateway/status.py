@@ -66,6 +66,7 @@ class GatewayStatus:
     seat: the status of the gateway's own node, if it runs one.  seat_failure: why it does not.
     note: a remark on all devices, or "".
     unknown: the links on which chips without a key of this gateway are calling.
+    lost: the reason for each of the wires that does not work now, by name.
     """
 
     version: str
@@ -77,5 +78,6 @@ class GatewayStatus:
     seat_failure: str | None = None
     note: str = ""
     unknown: list[str] = Factory(list)
+    lost: dict[str, str] = Factory(dict)
     memory_bytes: int
     events: dict[str, int]

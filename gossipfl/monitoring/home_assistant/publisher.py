@@ -38,6 +38,7 @@ PAUSE_MAX_S: Final = 10.0
 GREETED_S: Final = 1.0
 # Seconds until the broker has sent the messages that it stores.
 STORED_S: Final = 1.0
+OUTAGE: Final = "mqtt"
 # The longest message is a call with its topic.
 _PACKET_BYTES_MAX: Final = CALL_BYTES_MAX + 1024
 
@@ -114,6 +115,7 @@ class HomeAssistant:
                 reason = str(error)
             else:
                 self._observer.emit("mqtt.connected", broker=self._client.name)
+                self._observer.outages.pop(OUTAGE, None)
                 reported = None
                 pause_s = PAUSE_S
                 began_s = trio.current_time()
@@ -122,6 +124,8 @@ class HomeAssistant:
                     continue
                 reason = f"{self._client.name}: {lost}"
                 self._reach.note_end(trio.current_time() - began_s)
+            problem = f"The MQTT broker brings no calls, and gets no predictions: {reason}."
+            self._observer.outages[OUTAGE] = problem, self._advice
             if reason != reported:  # once for each reason, not for each attempt
                 self._observer.emit("mqtt.lost", reason=reason, advice=self._advice)
                 reported = reason

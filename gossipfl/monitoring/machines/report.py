@@ -39,6 +39,7 @@ def report_machines(context: JobContext, machines: Machines, rounds: int) -> Mac
     common = _problems(context, rounds)
     if context.definitions is not None:
         common += context.definitions.problems
+    common += [State(Condition.TROUBLED, *each) for each in context.observer.outages.values()]
     named = [(None if is_only else name, machine) for name, machine in machines.items()]
     problems = [(None, each) for each in common] + [
         (name, each)

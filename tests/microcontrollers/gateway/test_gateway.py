@@ -127,9 +127,13 @@ async def test_a_gateway_waits_for_a_broker_that_starts_later(
     wire, events = Late([], ConfigError("")), list[Event]()
     config, _ = load_settings(None, {})
     gateway = Gateway(register, config, [wire], events.append, run_blocking=run_inline)
+    with trio.move_on_after(0.01):
+        await gateway._serve(wire)
+    assert gateway.status().lost == {wire.name: "no broker yet"}
     with trio.move_on_after(9.5):
         await gateway._serve(wire)
     assert [event["event"] for event in events] == ["wire.down", "wire.up"]
+    assert gateway.status().lost == {}
 
 
 async def test_a_serial_adapter_is_opened_each_time_it_is_plugged_in(

@@ -51,6 +51,20 @@ async def test_a_message_is_repeated_until_the_server_accepts_it(nursery):
     assert observer.counts == {"alarm.unsent": 1, "alarm.sent": 2}
 
 
+async def test_an_address_is_an_outage_while_a_message_waits_for_it(nursery):
+    port = await nursery.start(WebHook([BUSY, ACCEPTED]).serve)
+    outages = []
+    observer = Observer(lambda _: outages.append(dict(observer.outages)))
+    hook = Hook(f"http://127.0.0.1:{port}/secret", None)
+    hook.put([message(0)])
+    done = trio.Event()
+    nursery.start_soon(hook.run, observer, lambda: 0.0, done.set)
+    await done.wait()
+    ((problem, _),) = outages[0].values()
+    assert problem.startswith(f"127.0.0.1:{port} does not get the messages about alarms: it")
+    assert outages[1] == {}
+
+
 async def test_a_message_is_given_up_after_a_day(nursery):
     server = WebHook([WRONG, ACCEPTED])
     observer = await sent(server, nursery, 2, 2, now_s=KEPT_S)
