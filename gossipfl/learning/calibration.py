@@ -1,68 +1,82 @@
-"""Corrects the probabilities of a classifier, so that it is right in 90 % of the rows for which it
-claims 90 %.
+"""Temperature scaling (Guo et al. 2017): a classifier is then right in 90 % of the rows for which
+it claims 90 %.
 
 Models claim too much for machines and people that they hardly know. Dividing the outputs by one
 number, the temperature, moves all probabilities without changing the predicted classes. It follows
-from validation rows, which are counted by the probability that the model claimed for its answer.
+from answers to rows that the model had not learnt, which are counted by the odds that it claimed.
+
+Few rows justify no certainty. So of n independent answers, each right one counts as wrong with the
+share 1 / (n + 2), as in Platt scaling (Platt 1999). Successive rows that are alike count less.
 
 Training and exchanges use the plain outputs. Files have the temperature in the last layer, so
 earlier releases and other programs read them as before. Files of private clusters leave it out,
-because it follows from the rows of one device. Few rows change little, because temperatures far
-from 1 are taken as unlikely.
+because it follows from the rows of one device.
 """
 
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Final
 
 import numpy as np
-from numpy.typing import NDArray
 
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.records import frozen
+from gossipfl.learning.independence import independence_of
 
-# Most models claim above 90 % for most rows, so the ranges are narrow there.
-EDGES: Final = np.array([
-    *(0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9),
-    *(0.925, 0.95, 0.97, 0.98, 0.99, 0.995, 0.999),
-])  # fmt: skip
-RANGES: Final = len(EDGES) + 1
-# What the last range stands for. Its middle would count a single wrong answer for too much.
-NEARLY_SURE: Final = 0.9997
+# A lead is the logarithm of an answer's probability, divided by the mean one of the other classes.
+LEAD_STEP: Final = 0.25
+LEADS: Final = LEAD_STEP * (np.arange(160) + 0.5)
 # Natural logarithms of the temperatures that are compared. Before any row is counted, they are
 # normally distributed around 0 (scripts/bench/tables calibration).
-LOGARITHMS: Final = np.linspace(-1.2, 2.3, 71)
+LOGARITHMS: Final = np.linspace(-1.2, 3.5, 95)
+# A cross-validation counts at most as this number of rows, so that later rows soon outweigh it.
+VALIDATED_ROWS_MAX: Final = 100
 
 
-@frozen(eq=False)
+@frozen(eq=False, slots=False)
 class Claims:
-    """claimed: f64[n], the probability of each answer.  right: bool[n].
+    """claimed: f64[n], the probability of each answer, in the order of time.  right: bool[n].
 
-    Both are [n, k] if rows have several labels.
+    Both are [n, k] if rows have several labels.  classes: the number of possible answers.
     """
 
-    claimed: NDArray[np.float64]
-    right: NDArray[np.bool_]
+    claimed: Exact
+    right: Flags
+    classes: int = 2
+
+    @cached_property
+    def counts(self) -> Exact:
+        """f64[LEADS, 2]: the independent wrong and right answers with each lead."""
+        doubts = np.maximum(1 - self.claimed, np.finfo(float).eps)
+        leads = np.log(self.claimed / doubts * max(self.classes - 1, 1))
+        steps = np.clip(leads / LEAD_STEP, 0, len(LEADS) - 1).astype(np.int64)
+        counts = np.bincount((2 * steps + self.right).ravel(), minlength=2 * len(LEADS))
+        return independence_of(LEADS[steps].reshape(len(steps), -1)) * counts.reshape(-1, 2)
 
 
-def find_temperature(claims: Claims, classes: int) -> float:
-    """The mean of the temperatures that explain these answers.
+def find_temperature(later: Claims | None, validated: Claims | None = None) -> float:
+    """The mean of the temperatures that explain these answers, or 1 without any.
 
-    classes: their number. Those that were not the answer count as equally likely.
+    later: for new or held-out rows.  validated: of a cross-validation on the training rows.
     """
-    places = 2 * np.searchsorted(EDGES, claims.claimed) + claims.right
-    wrong, right = np.bincount(places.ravel(), minlength=2 * RANGES).reshape(RANGES, 2).T
-    of_right, of_wrong = _costs_of_answers(classes)
-    costs = of_right @ right + of_wrong @ wrong
+    known = [claims for claims in (later, validated) if claims is not None]
+    if not known:
+        return 1.0
+    counts = np.zeros((len(LEADS), 2))
+    if later is not None:
+        counts += later.counts
+    if validated is not None:
+        counts += validated.counts * min(1.0, VALIDATED_ROWS_MAX / validated.counts.sum())
+    doubt = 1 / (sum(claims.counts.sum() for claims in known) + 2)
+    wrong, right = counts.T
+    of_right, of_wrong = _costs_of_answers(known[0].classes)
+    costs = of_right @ ((1 - doubt) * right) + of_wrong @ (wrong + doubt * right)
     costs += LOGARITHMS**2 / 2
     likely = np.exp(costs.min() - costs)
-    return float(likely @ np.exp(LOGARITHMS) / likely.sum())
+    return float(np.exp(likely @ LOGARITHMS / likely.sum()))
 
 
 @lru_cache(maxsize=4)
-def _costs_of_answers(classes: int) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
-    """The losses f64[temperatures, RANGES] of a right answer, and those of a wrong one."""
-    edges = np.concatenate([[0], EDGES, [1]])
-    claimed = np.maximum((edges[:-1] + edges[1:]) / 2, 1 / classes + 0.01)
-    claimed[-1] = NEARLY_SURE
-    odds = np.log(claimed) - np.log((1 - claimed) / (classes - 1))
-    corrected = odds / np.exp(LOGARITHMS)[:, None] - np.log(classes - 1)
-    return np.logaddexp(0, -corrected), np.logaddexp(0, corrected)
+def _costs_of_answers(classes: int) -> tuple[Exact, Exact]:
+    """The losses f64[temperatures, LEADS] of a right answer, and those of a wrong one."""
+    odds = LEADS / np.exp(LOGARITHMS)[:, None] - np.log(max(classes - 1, 1))
+    return np.logaddexp(0, -odds), np.logaddexp(0, odds)

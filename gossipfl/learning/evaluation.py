@@ -91,7 +91,8 @@ def _classes(logits: Floats, classes: NDArray[np.int64], weights: Floats | None)
         error=None,
         samples=rows,
         hits=hits,
-        claims=Claims(1 / sums, found == classes),  # the largest term of each sum is 1
+        # The largest term of each sum is 1.
+        claims=Claims(1 / sums, found == classes, logits.shape[1]),
     )
 
 

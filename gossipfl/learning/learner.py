@@ -69,7 +69,7 @@ class Evaluation:
     @property
     def temperature(self) -> float:
         """What corrects the probabilities of the model; see calibration.py."""
-        return 1.0 if self.claims is None else find_temperature(self.claims, len(self.hits) or 2)
+        return find_temperature(self.claims)
 
 
 # The evaluation without rows.

@@ -12,8 +12,8 @@ Outcome = Literal["less", "same", "more", "unknown"]
 
 # Smaller shares of the error do not matter, however sure they are.
 NEGLIGIBLE: Final = 0.05
-# Of two equal classifiers, one often has this many more wrong answers.
-CHANCE_ANSWERS: Final = 2
+# With fewer new rows, nothing is said. Held-out rows are only a test, and need ROWS_MIN.
+NEW_ROWS_MIN: Final = 10
 _OUTCOMES: Final[dict[Verdict, Outcome]] = {
     "gain": "less",
     "no gain": "same",
@@ -78,11 +78,11 @@ class Gain:
         """It follows from the errors, so a viewer also has it for nodes of earlier releases."""
         if self.together is None or self.alone is None or self.verdict == "gain":
             return _OUTCOMES[self.verdict]
-        if self.rows < ROWS_MIN:
+        if self.rows < (NEW_ROWS_MIN if self.basis in ("last", "recent") else ROWS_MIN):
             return "unknown"
         difference = abs(self.together - self.alone)
         is_small = difference <= NEGLIGIBLE * self.alone
-        if self.is_share and round(difference * self.rows) <= CHANCE_ANSWERS:
+        if self.is_share and round(difference * self.rows) <= 1:  # a single answer
             is_small = True
         if is_small and self.verdict != "worse":
             return "same"

@@ -10,8 +10,9 @@ import numpy as np
 from gossipfl.cluster.own_models import recipe_of
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Indices
+from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
-from gossipfl.learning.own.choice import FOR_VALUES, independence_of
+from gossipfl.learning.own.choice import FOR_VALUES
 from gossipfl.learning.own.history import PARTS, ROWS_MIN, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks

@@ -7,8 +7,8 @@ from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.evaluation import evaluate_outputs
 
 
-def answers(claimed: float, right: int, rows: int) -> Claims:
-    return Claims(np.full(rows, claimed), np.arange(rows) < right)
+def answers(claimed: float, right: int, rows: int, classes: int = 3) -> Claims:
+    return Claims(np.full(rows, claimed), np.arange(rows) < right, classes)
 
 
 def corrected(claimed: float, temperature: float, classes: int) -> float:
@@ -21,14 +21,36 @@ def corrected(claimed: float, temperature: float, classes: int) -> float:
 @pytest.mark.parametrize("classes", [2, 7, 1000])
 @pytest.mark.parametrize(("claimed", "share"), [(0.96, 0.8), (0.9375, 0.7), (0.75, 0.9)])
 def test_a_model_claims_as_much_as_it_is_right(claimed, share, classes):
-    claims = answers(claimed, round(2000 * share), 2000)
-    temperature = find_temperature(claims, classes)
+    claims = answers(claimed, round(2000 * share), 2000, classes)
+    temperature = find_temperature(claims)
     assert corrected(claimed, temperature, classes) == pytest.approx(share, abs=0.03)
 
 
 def test_few_rows_change_little():
-    assert 0.5 < find_temperature(answers(0.96, 3, 3), 3) < 2
-    assert find_temperature(answers(0.96, 0, 20), 3) > 3
+    assert 0.5 < find_temperature(answers(0.96, 3, 3)) < 2
+    assert find_temperature(answers(0.96, 0, 20)) > 3
+
+
+@pytest.mark.parametrize(("rows", "least", "most"), [(12, 0.85, 0.97), (1000, 0.995, 0.99999)])
+def test_only_many_right_answers_justify_certainty(rows, least, most):
+    sure = 1 - 1e-9
+    claims = answers(sure, rows, rows)
+    for temperature in find_temperature(claims), find_temperature(None, claims):
+        assert least < corrected(sure, temperature, 3) < most
+
+
+def test_successive_rows_that_are_alike_count_less():
+    claimed = 1 - np.geomspace(1e-4, 1e-8, 100)
+    shuffled = np.random.default_rng(0).permutation(claimed)
+    right = np.ones(100, bool)
+    assert find_temperature(Claims(claimed, right)) > 1.5 * find_temperature(
+        Claims(shuffled, right)
+    )
+
+
+def test_later_rows_outweigh_a_long_cross_validation():
+    temperature = find_temperature(answers(0.99, 700, 1000), answers(0.99, 5000, 5000))
+    assert corrected(0.99, temperature, 3) == pytest.approx(0.7, abs=0.05)
 
 
 @pytest.mark.parametrize("loss", ["cross-entropy", "binary"])
@@ -41,7 +63,7 @@ def test_an_evaluation_has_what_the_model_claims(loss):
     assert found.claims is not None
     np.testing.assert_allclose(found.claims.claimed.ravel(), [0.9, 0.9, 0.9, 0.6], rtol=1e-5)
     assert found.claims.right.ravel().tolist() == [True, False, True, True]
-    assert found.temperature == find_temperature(found.claims, 2) != 1
+    assert found.temperature == find_temperature(found.claims) != 1
 
 
 def test_an_evaluation_of_values_claims_nothing():

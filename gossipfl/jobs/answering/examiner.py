@@ -199,8 +199,7 @@ class RowExaminer:
         evaluation = None if self._figures is None else self._figures.evaluation
         if evaluation is None:
             return own.evaluation or of_shared
-        if own.model is not None and own.model.temperature != evaluation.temperature:
-            own.model = attrs.evolve(own.model, temperature=evaluation.temperature)
+        own.calibrate(evaluation.claims)
         # The loss decides whether a model is useless. It is not if it has learnt since it answered.
         loss = min(evaluation.loss, of_shared.loss) if of_shared.samples else evaluation.loss
         return attrs.evolve(evaluation, loss=loss)

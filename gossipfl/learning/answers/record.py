@@ -15,8 +15,8 @@ from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.answers.growth import LOST, REGAINED, excesses, find_lost_class, find_onset
 from gossipfl.learning.answers.scoring import Scorer, recency_weights
 from gossipfl.learning.answers.table import ROWS_MAX, Answers
+from gossipfl.learning.independence import INDEPENDENCE_MIN
 from gossipfl.learning.learner import Evaluation
-from gossipfl.learning.own.choice import INDEPENDENCE_MIN
 from gossipfl.learning.own.ensemble import Change
 from gossipfl.learning.own.weights import EXPERTS, Weights
 from gossipfl.learning.quality import CLASS_ROWS_MIN, ROWS_MIN, Basis

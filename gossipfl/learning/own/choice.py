@@ -21,9 +21,6 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 # A candidate with less than this share of the likeliest one's probability is left out. This keeps
 # the lone networks out of most models of values.
 UNLIKELY: Final = 0.1
-# Even the rows of very smooth readings count this much. Otherwise, a device that differs from the
-# others could never outvote the priors.
-INDEPENDENCE_MIN: Final = 0.1
 
 
 @frozen
@@ -62,6 +59,13 @@ class Candidates:
             attrs.evolve(mix, prior=odds * mix.prior) if mix.shared else mix for mix in self.mixes
         ]
         return attrs.evolve(self, mixes=tuple(mix for mix in mixes if mix.prior))
+
+    def beside(self, of_shared: float, alone: float, rows: int) -> Self:
+        """With lower priors for a shared model that has a larger loss than the device alone.
+
+        A mix with a small share of that model hides this loss, and would keep its high prior.
+        """
+        return self.with_odds(min(1.0, alone / of_shared) ** self._weight_of(rows))
 
     @property
     def factors(self) -> Exact:
@@ -210,11 +214,3 @@ def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:
     if rows.spec.loss == "binary":
         return np.asarray(((outputs > 0) != (rows.targets > 0)).sum(-1))
     return np.asarray(outputs.argmax(-1) != rows.targets[:, 0], np.int64)
-
-
-def independence_of(values: Floats) -> float:
-    """What one row is worth, from 0 to 1, given how alike the successive rows f32[n, k] are."""
-    variance = float(values.var(0).sum())
-    change = float(np.square(np.diff(values, axis=0)).mean(0).sum())
-    correlation = max(0.0, 1 - change / (2 * variance)) if variance else 0.0
-    return max((1 - correlation) / (1 + correlation), INDEPENDENCE_MIN)

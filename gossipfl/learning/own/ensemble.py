@@ -24,8 +24,9 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats, Vector
 from gossipfl.common.records import frozen
+from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
-from gossipfl.learning.own.choice import independence_of, wrong_classes
+from gossipfl.learning.own.choice import wrong_classes
 from gossipfl.learning.own.disturbance import find_disturbances
 from gossipfl.learning.own.fitting import RELIANCE_MIN, WRONG_ANSWERS_MIN, fit_own
 from gossipfl.learning.own.history import OLD_ROWS, History

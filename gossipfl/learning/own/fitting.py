@@ -19,9 +19,11 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats, Indices, Vector
+from gossipfl.learning.calibration import Claims, find_temperature
+from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
-from gossipfl.learning.own.choice import candidates_for, independence_of, wrong_classes
+from gossipfl.learning.own.choice import candidates_for, wrong_classes
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
@@ -91,13 +93,14 @@ def fit_own(
     return OwnModel(
         spec,
         taught.parameters(spec),
-        temperature=fit.temperature,
+        temperature=find_temperature(None, fit.claims),
         operations=fit.operations,
         uses_shared=trusts_shared and is_helped,
         lone=fit.lone,
         term=taught,
         validated=fit.validated,
         trusts_shared=trusts_shared,
+        claims=fit.claims,
     )
 
 
@@ -145,7 +148,7 @@ def _change_of_level(history: History, shared: Term, recipe: Recipe) -> Floats:
 class _Fit:
     """The terms for a sample of the rows.
 
-    temperature: for the cross-validated outputs, after `solve`.
+    claims: of the cross-validated outputs, after `solve`.
     uses_shared, trusts_shared: see `OwnModel`.
     new_errors: the cross-validation's wrong classes in each row since a change. 0 for values.
     validated: see `OwnModel`.
@@ -163,7 +166,7 @@ class _Fit:
         spec = history.spec
         places, weights = history.sample()
         self.sample = history.take(places)
-        self.temperature = 1.0
+        self.claims: Claims | None = None
         self.uses_shared = True
         self.validated: Floats | None = None
         self._parts: Indices = history.parts[places]
@@ -211,7 +214,7 @@ class _Fit:
         if self._is_old.any():
             self.validated = mean[~self._is_old]
         if not self._has_values:
-            self.temperature = self.sample.judge_outputs(mean).temperature
+            self.claims = self.sample.judge_outputs(mean).claims
             self.new_errors = wrong_classes(self.sample, mean)[~self._is_old]
         lone = Term.sum(self.lone).times(1 / PARTS)
         line = Term.sum(self._lines).times(1 / PARTS)
@@ -272,10 +275,16 @@ class _Fit:
         else:
             is_kept = is_credible(self._shared, of_lone[0, 0], self.sample)
             self.trusts_shared = is_kept
+            of_shared = self._count_wrong(self._of_shared)
+            alone = self._count_wrong(of_lone.mean((0, 1)))
+            self._candidates = self._candidates.beside(of_shared, alone, len(self.sample))
         if is_kept:
             return outputs
         self._candidates = self._candidates.with_odds(0.0)
         return of_lone
+
+    def _count_wrong(self, outputs: Exact) -> float:
+        return float(wrong_classes(self.sample, outputs) @ self._weights) + WRONG_ANSWERS_MIN
 
     def _mixed(self, lone: Term, line: Term) -> Exact:
         """f64[mixes, n, outputs]: each mix without its correction."""

@@ -21,7 +21,7 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Indices
 from gossipfl.common.records import frozen
 from gossipfl.learning.quality import ROWS_MIN, Basis
-from gossipfl.learning.verdicts import CHANCE_ANSWERS, NEGLIGIBLE, Gain, Helped, Verdict
+from gossipfl.learning.verdicts import NEGLIGIBLE, Gain, Helped, Verdict
 
 # Successive rows have similar errors, so chance is estimated from blocks. As usual for batch means,
 # their number is a factor times the square root of the rows.
@@ -29,6 +29,8 @@ BLOCKS_FACTOR: Final = 2.0
 BLOCKS_MIN: Final = 12
 # The fewest rows for a gain. A loss needs ROWS_MIN, since a new device's first rows mislead.
 VERDICT_ROWS: Final = 5
+# Of two equal classifiers, one often has this many more wrong answers. Blocks cannot show that.
+CHANCE_ANSWERS: Final = 2
 # The probability that a range misses the truth, and the standard errors for one look.
 ALPHA: Final = 0.05
 STANDARD_ERRORS: Final = 1.96
@@ -144,7 +146,7 @@ def measure_gain(
         return gain
     (score,) = blocks.scores(np.ones(1))
     if is_share and abs(together.sum() - alone.sum()) <= CHANCE_ANSWERS:
-        score = 0.0  # blocks cannot show the chance of so few answers
+        score = 0.0
     unweighted = [float(losses.mean()) ** power for losses in (together, alone)]
     comparisons = (*unweighted, margin), (*errors, NEGLIGIBLE)
     is_less = all(own < (1 - share) * twin for own, twin, share in comparisons)

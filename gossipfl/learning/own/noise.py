@@ -4,8 +4,8 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.learning.independence import independence_of
 from gossipfl.learning.own.basis import Basis
-from gossipfl.learning.own.choice import independence_of
 from gossipfl.learning.own.history import ROWS_MIN
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import regress

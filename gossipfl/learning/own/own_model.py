@@ -12,6 +12,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats, Vector
 from gossipfl.common.records import frozen
+from gossipfl.learning.calibration import Claims
 from gossipfl.learning.models.layers import Dense, Layer, ReLU
 from gossipfl.learning.models.sequential import Sequential, perceptron
 from gossipfl.learning.trainer import execution
@@ -63,7 +64,7 @@ class OwnModel:
     """A whole model, which contains the shared one as it was at the fit.
 
     spec: that of the shared model. The vector can have a hidden layer, or a wider one.
-    temperature: see learning/calibration.py.
+    temperature: see learning/calibration.py.  claims: of its cross-validation, for classes.
     operations: the multiply-adds that the fit took.
     uses_shared: False if it mostly consists of terms that owe nothing to the shared model.
     trusts_shared: whether the shared model may teach other candidates on the same rows.
@@ -81,6 +82,7 @@ class OwnModel:
     term: "Term | None" = None
     validated: Floats | None = None
     trusts_shared: bool = True
+    claims: Claims | None = None
 
     def outputs(self, rows: ModelRows) -> Floats:
         """f32[n, outputs]: logits before the temperature, or values at their learnt scale."""

@@ -14,6 +14,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Floats, Indices, Vector
 from gossipfl.common.records import frozen
+from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.disturbance import find_disturbances
 from gossipfl.learning.own.ensemble import Change, Ensemble, Evidence, LoneNetworks, fit_ensemble
@@ -171,8 +172,12 @@ class OwnTraining:
 
     @property
     def is_lone(self) -> bool:
-        """Whether the device answers with an own model that does not use the shared one."""
-        return self.model is not None and not self.model.uses_shared
+        """Whether `model` could beat the twin without any cluster; see `without_shared`."""
+        return self.model is not None and self._is_lone(self.model)
+
+    def _is_lone(self, own: OwnModel) -> bool:
+        """For a table, an own model that owes nothing to the shared one is the twin itself."""
+        return not (own.uses_shared or is_base(own.spec, self._terms.recipe))
 
     def noise(self) -> float:
         """See `noise_of`. It is estimated again after each fit, and when the rows have doubled."""
@@ -202,6 +207,17 @@ class OwnTraining:
             self._refresh(shared, now)
         if self._lacks_news(shared, now):
             self._fit(shared, now)
+
+    def calibrate(self, later: Claims | None) -> None:
+        """Set the temperature of `model`.  later: its answers to new rows, if there are enough."""
+        if self.model is None or self.ensemble is None:
+            return
+        validated = self.ensemble.models[Kind.OWN].claims
+        if validated is None and later is None and self.evaluation is not None:
+            later = self.evaluation.claims  # a cross-validation would have these rows too
+        temperature = find_temperature(later, validated)
+        if temperature != self.model.temperature:
+            self.model = attrs.evolve(self.model, temperature=temperature)
 
     def expire(self) -> None:
         """Let the next `update` fit, whatever that costs. The present model answers until then."""
@@ -344,8 +360,7 @@ class OwnTraining:
         else:
             self.held_outputs = self.evaluation = None
         self.model = self._mix(history, shared, limit, now)
-        if self.model is not None and self.evaluation is not None:
-            self.model = attrs.evolve(self.model, temperature=self.evaluation.temperature)
+        self.calibrate(None)
         if is_twin and self.ensemble is not None and self.model is not None:
             self.twin = Twin.of(self.ensemble, self.model)
             self.held_outputs = self.held_outputs and (self.held_outputs[0],) * 2
@@ -373,7 +388,7 @@ class OwnTraining:
             together = own.outputs(held)
             self.evaluation = held.judge_outputs(together)
         self.held_outputs = together, alone
-        self.is_held_lone = own is not None and not own.uses_shared
+        self.is_held_lone = own is not None and self._is_lone(own)
 
     def _mix(self, history: History, shared: Vector, limit: float, now: Moment) -> OwnModel | None:
         evidence = _evidence(self.weights, now)

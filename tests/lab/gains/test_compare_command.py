@@ -47,13 +47,13 @@ def test_a_device_gains_a_class_that_appears_only_in_its_later_rows(tmp_path):
     rows = {line.split()[0]: line for line in shown.stdout.splitlines()[3:6]}
     assert rows["new"].split()[1:3] == ["180", "60"]
     assert rows["new"].endswith("%  100 % less error")
-    assert rows["old"].endswith("no gain")
+    assert rows["old"].endswith("about the same")
     assert "new has learnt these cases only from others: jam." in shown.stdout
     assert shown.stdout.splitlines()[-1].startswith("A cluster has less error on 1 of 3 dev")
     assert shown.stdout.endswith("1 of them would also know classes from others.\n")
     assert "training alone: old (2 of 3)" in shown.stderr
     texts = {each.text for each in ElementTree.parse(chart).iter()}
-    assert {"new", "gain", "no gain", "together"} <= texts
+    assert {"new", "100 % less error", "about the same", "together"} <= texts
 
 
 @pytest.mark.long

@@ -3,7 +3,6 @@
 import attrs
 import numpy as np
 import pytest
-from attrs import evolve
 
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.vitals import Vitals, decode, encode, from_codes, to_codes
@@ -112,8 +111,8 @@ def test_the_sentence_says_what_has_happened_whatever_the_verdict(verdict, toget
     assert from_codes(decode(encode(to_codes(Vitals(gain=gain)), {}), {})).gain == gain
 
 
-@pytest.mark.parametrize(("wrong", "outcome"), [(1, "less"), (2, "same"), (6, "same"), (7, "more")])
-def test_two_wrong_answers_make_no_difference(wrong, outcome):
+@pytest.mark.parametrize(("wrong", "outcome"), [(2, "less"), (3, "same"), (5, "same"), (6, "more")])
+def test_one_wrong_answer_makes_no_difference(wrong, outcome):
     gain = Gain(verdict="too few rows", together=wrong / 40, alone=0.1, rows=40, is_share=True)
     assert gain.outcome == outcome
 
@@ -125,7 +124,9 @@ def test_rows_that_are_too_few_to_say_show_no_loss():
     gain = measure_gain(together[:28], alone[:28], is_share=False)
     assert gain.verdict == "too few rows"
     assert describe_gain(gain).startswith("too few rows to tell: error ")
-    assert evolve(gain, verdict="worse").outcome == "unknown"  # as release 0.9 reports it
+    assert attrs.evolve(gain, verdict="worse").outcome == "unknown"  # as release 0.9 reports it
+    assert attrs.evolve(gain, basis="last").outcome == "more"
+    assert attrs.evolve(gain, basis="last", rows=9).outcome == "unknown"
 
 
 def test_the_range_mostly_has_the_truth_from_the_first_rows_on():
@@ -141,7 +142,7 @@ def test_the_sentence_names_or_counts_the_classes_of_others():
     gain = measure_gain(np.zeros(500), np.zeros(500), is_share=True)
     counted = attrs.evolve(gain, classes_from_others_count=2)
     named = attrs.evolve(counted, classes_from_others=("iced", "leak"))
-    assert "from learning alone: error 0.0 % with the cluster" in describe_gain(counted)
+    assert "as alone on 500 validation rows (0.0 % with the cluster" in describe_gain(counted)
     assert describe_gain(counted).endswith("; knows 2 classes only from others")
     assert "; has learnt these cases only from others: iced" in describe_gain(named)
 

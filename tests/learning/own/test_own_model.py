@@ -4,10 +4,10 @@ import attrs
 import numpy as np
 import pytest
 
+from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.layers import GRU, Dense
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.own.basis import Basis
-from gossipfl.learning.own.choice import independence_of
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, layers_for

@@ -4,11 +4,12 @@ import attrs
 import numpy as np
 import pytest
 
+from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.own import fitting
 from gossipfl.learning.own.basis import COLUMN_FACTOR, Basis
-from gossipfl.learning.own.choice import Candidates, Mix, candidates_for, independence_of
+from gossipfl.learning.own.choice import Candidates, Mix, candidates_for
 from gossipfl.learning.own.fitting import fit_own
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import Frame, train_lone_networks
@@ -54,6 +55,14 @@ def test_a_sample_is_spread_over_all_rows_without_a_fixed_distance():
     places, _ = History(values(4096, 0)).sample()
     assert (places // 4).tolist() == [*range(1024)]
     assert {*(places % 4)} == {0, 1, 2, 3}
+
+
+def test_a_sample_keeps_a_small_class_at_the_weight_of_its_share():
+    targets = np.float32(np.arange(8192) % 64 == 0)[:, None]
+    places, weights = History(attrs.evolve(classes(8192, 0), targets=targets)).sample()
+    is_small = targets[places, 0] == 1
+    assert is_small.sum() == 128
+    assert weights[is_small].sum() / weights.sum() == pytest.approx(1 / 64, rel=0.05)
 
 
 def test_a_part_is_one_stretch_of_each_class_and_of_each_side_of_a_change():

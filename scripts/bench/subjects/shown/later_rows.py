@@ -9,7 +9,7 @@ from attrs import evolve, frozen
 
 from gossipfl.cluster.own_models import recipe_of
 from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.sampling.block import Block
 from gossipfl.data.sampling.stamps import FIRST_NUMBER
@@ -46,6 +46,20 @@ class Claim:
 
 
 @frozen(eq=False, kw_only=True)
+class Beliefs:
+    """The logits f32[n, classes] for the later rows, and their true classes i64[n].
+
+    plain: without a temperature.  calibrated: with the one from the labels before each stretch.
+    first: those of the first model, which gets no later label.
+    """
+
+    classes: Indices
+    plain: Floats
+    calibrated: Floats
+    first: Floats
+
+
+@frozen(eq=False, kw_only=True)
 class Shown:
     """What one node has shown.
 
@@ -54,12 +68,14 @@ class Shown:
         other stretches. With too few of these rows, a node still shows the gain from its file.
     from_first_half: on the first half of the later rows. The truth is the second half.
     looks: the gain at the start, and after each stretch.
+    beliefs: for classes, the probabilities of the later rows.
     """
 
     from_file: Claim
     from_later: list[Claim]
     from_first_half: Claim
     looks: list[Gain]
+    beliefs: Beliefs | None
 
 
 def follow_cluster(
@@ -105,6 +121,7 @@ class Device:
         self._weights = Weights(), Weights()
         self._answers: list[Answers] = []
         self._looks: list[Gain] = []
+        self._calibrated: list[Floats] = []
 
     @property
     def is_outdated(self) -> bool:
@@ -137,7 +154,9 @@ class Device:
         )
         self._fitted_rows = len(self._holdout.earlier) + self._arrived
         if is_first:
-            self._from_file = self._claim(self._gain_on(rows[1]), [self._answer(self._later)])
+            answers = self._answer(self._later)
+            self._from_file = self._claim(self._gain_on(rows[1]), [answers])
+            self._first_logits = answers.together / self._temperature()
 
     def take_stretch(self) -> None:
         """Test, then train."""
@@ -147,6 +166,7 @@ class Device:
             self._answers.append(self._record.answers.take(slice(0)))
             if places.size:
                 new = self._answers[-1] = self._answer(self._later.take(places))
+                self._calibrated.append(new.together / self._temperature())
                 columns = new.moments, new.targets, new.together, new.alone
                 for record in (self._record, self._of_every_second[look % 2]):
                     record.add(*columns, len(new), is_lone=self._own.is_lone)
@@ -165,7 +185,25 @@ class Device:
             ],
             from_first_half=self._claim(self._looks[half - 1], self._answers[half:]),
             looks=[self._from_file.gain, *self._looks],
+            beliefs=self._beliefs() if self._scorer.is_share else None,
         )
+
+    def _beliefs(self) -> Beliefs:
+        answers = reduce(Answers.joined, self._answers)
+        return Beliefs(
+            classes=answers.targets[:, 0].astype(np.int64),
+            plain=answers.together,
+            calibrated=np.concatenate(self._calibrated),
+            first=self._first_logits,
+        )
+
+    def _temperature(self) -> np.float32:
+        assert self._own is not None
+        assert self._own.model is not None
+        figures = self._record.figures()
+        if figures is not None and figures.evaluation is not None:
+            self._own.calibrate(figures.evaluation.claims)
+        return np.float32(self._own.model.temperature)
 
     def _with_arrived(self, rows: Dataset) -> Dataset:
         if not self._arrived:

@@ -9,6 +9,7 @@ later rows  the odd stretches with the even ones, and the reverse. Both have the
 first half  the first half of the later rows, with the second. Conditions and gains can change.
 shuffled    a device has two neighbours with shuffled targets, so "gain" is false at any of 20 looks
 
+The owner reads the outcome, such as "less error". The verdict in JSON also allows for chance.
 A gain is large if it is more than a tenth. Errors of classes count as at least 5 %.
 """
 
@@ -31,7 +32,8 @@ from scripts.bench.subjects.fleets.cases import LEAST, Holdouts, shortened
 from scripts.bench.subjects.fleets.gains import read_source
 from scripts.bench.subjects.fleets.marked import Marked
 from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS, MADE_UP, Source
-from scripts.bench.subjects.shown.later_rows import Claim, Shown, follow_cluster
+from scripts.bench.subjects.shown.later_rows import Beliefs, Claim, Shown, follow_cluster
+from scripts.bench.subjects.shown.probabilities import add_calibration
 
 ROUNDS: Final = 300
 QUICK_ROUNDS: Final = small(150, 40)
@@ -44,6 +46,9 @@ LARGE: Final = 0.9
 NEAR: Final = (0.7, 1.4)
 CLOSE: Final = (0.85, 1.2)
 TARGETS: Final[dict[str, tuple[Literal["<=", ">="], float]]] = {
+    "large_gains_read": (">=", 60),
+    "large_gains_read_as_losses": ("<=", 10),
+    "gains_read_beside_shuffled": ("<=", 15),
     "gains_that_hold": (">=", 85),
     "gains_beside_shuffled": ("<=", 10),
     "errors_near_next": (">=", 50),
@@ -106,16 +111,21 @@ def main() -> None:
     rounds = QUICK_ROUNDS if asked.quick else ROUNDS
     results = defaultdict[str, list[Shown]](list)
     by_group = defaultdict[str, defaultdict[str, list[Shown]]](lambda: defaultdict(list))
+    beliefs = defaultdict[str, list[Beliefs]](list)
     for name, source in chosen.items():
         group = next((group for group, names in GROUPS.items() if name in names), "further")
         for case, shown in run_cases(*read(name, source), rounds):
             results[case] += shown
             by_group[group][case] += shown
+            for node in shown:
+                if node.beliefs is not None and case != "shuffled":
+                    beliefs[name].append(node.beliefs)
             progress(f"{name}, {case}: {', '.join(each.looks[-1].outcome for each in shown)}")
     figures = Figures()
     for group, own in by_group.items() if len(by_group) > 1 else ():
         add_figures(figures, own, f"{group}_")
     add_figures(figures, results)
+    add_calibration(figures, beliefs)
     figures.finish()
 
 
@@ -155,25 +165,21 @@ def add_figures(figures: Figures, results: Results, prefix: str = "") -> None:
     nodes = [*results["all"], *results["newcomer"]]
     from_file = _outcomes(node.from_file for node in nodes)
     later = _outcomes(claim for node in nodes for claim in node.from_later)
-    renewed = _outcomes(
-        claim
-        for node in nodes
-        for claim in node.from_later
-        if claim.gain is not node.from_file.gain
-    )
-    odd = _outcomes(node.from_later[0] for node in nodes)
     halves = _outcomes(node.from_first_half for node in nodes)
     losses = [each for each in (*later, *from_file) if each.gain.verdict == "worse"]
     shuffled = results["shuffled"]
     ratios = _shown_ratios(halves)
+    large = [each.gain for each in later if each.is_large]
     shares = {
+        "large_gains_read": [gain.outcome == "less" for gain in large],
+        "large_gains_read_as_losses": [x.outcome == "more" or x.verdict == "worse" for x in large],
+        "large_gains_read_from_100_rows": [x.outcome == "less" for x in large if x.rows >= 100],
+        "large_gains_read_from_file": [x.gain.outcome == "less" for x in from_file if x.is_large],
+        "gains_read_that_hold": [each.holds for each in later if each.gain.outcome == "less"],
+        "gains_read_that_last": [each.holds for each in halves if each.gain.outcome == "less"],
+        "gains_read_beside_shuffled": [node.looks[-1].outcome == "less" for node in shuffled],
         "large_gains_told_from_later_rows": [each.is_told for each in later if each.is_large],
-        "large_gains_told_from_enough_rows": [each.is_told for each in renewed if each.is_large],
-        "large_gains_told_from_odd_stretches": [each.is_told for each in odd if each.is_large],
-        "large_gains_told_from_file": [each.is_told for each in from_file if each.is_large],
-        "large_gains_told_from_first_half": [each.is_told for each in halves if each.is_large],
         "gains_that_hold": [each.holds for each in (*later, *from_file) if each.is_told],
-        "gains_that_hold_in_second_half": [each.holds for each in halves if each.is_told],
         "losses_that_hold": [each.together > each.alone for each in losses],
         "gains_beside_shuffled": [any(x.verdict == "gain" for x in y.looks) for y in shuffled],
         "errors_near_next": _are_within(ratios, NEAR),
