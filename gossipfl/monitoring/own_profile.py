@@ -36,11 +36,12 @@ async def read_profile(answering: AnsweringModel) -> Profile | None:
 def _can_be_drawn(manifest: Manifest) -> bool:
     schema = manifest.schema
     has_several_labels = manifest.claims_probabilities and not schema.classes
-    return schema.has_readings_as_inputs and not has_several_labels
+    is_table = schema.has_readings_as_inputs and not schema.pictures
+    return is_table and not (has_several_labels or schema.windowing.horizon)
 
 
 def _find(inputs: TrainingData, model: TrainedModel, lone: LoneModel | None) -> Profile | None:
-    rows = _sample_rows(inputs)
+    rows = _sample_rows(inputs, model.manifest.schema.width)
     if rows is None:
         return None
     extent = None if model.experience is None else model.experience.extent
@@ -48,7 +49,7 @@ def _find(inputs: TrainingData, model: TrainedModel, lone: LoneModel | None) -> 
     return find_profile(model.manifest.schema, rows, extent, model.outputs, alone)
 
 
-def _sample_rows(inputs: TrainingData) -> Dataset | None:
+def _sample_rows(inputs: TrainingData, width: int) -> Dataset | None:
     """Without faulty rows. Those at the ends of each input are kept, since they show its range."""
     parts = []
     for machine, source in inputs.machines.items():
@@ -59,7 +60,7 @@ def _sample_rows(inputs: TrainingData) -> Dataset | None:
     total = sum(map(len, parts))
     chosen = []
     for rows in parts:
-        features = rows.features
-        drawn = sample_of(np.arange(len(rows)), total, features.shape[1])
-        chosen.append(np.unique(np.concatenate([drawn, features.argmin(0), features.argmax(0)])))
+        drawn = sample_of(np.arange(len(rows)), total, rows.features.shape[1])
+        latest = rows.features[:, -width:]  # of a window, the last row
+        chosen.append(np.unique(np.concatenate([drawn, latest.argmin(0), latest.argmax(0)])))
     return mixed_rows(parts, chosen)

@@ -5,11 +5,15 @@ Clusters are steady where tests count rounds, and state their times in rounds.
 
 import json
 
+import numpy as np
+import pytest
 import trio
 
 from gossipfl.fleet.view import Condition
 from gossipfl.monitoring.own_fleet import OwnFleet
+from gossipfl.monitoring.own_profile import read_profile
 from tests.simulation.cluster import Cluster, SteadyCluster, until
+from tests.simulation.drafted import Drafted
 from tests.simulation.readings import clouds
 
 
@@ -49,3 +53,30 @@ async def test_a_node_that_lost_its_neighbours_says_so(autojump_clock, tmp_path,
         await until(lambda: fleet.view().devices[0].condition is Condition.ALONE, within_s=600)
         assert "gossipfl doctor" in fleet.view().devices[0].advice
         nursery.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize("has_classes", [False, True], ids=["values", "classes"])
+async def test_the_profile_can_be_over_a_column_that_only_this_device_has(
+    autojump_clock, tmp_path, rng, monkeypatch, has_classes
+):
+    def write(name: str, columns: int) -> str:
+        readings = rng.uniform(0, 10, (600, columns))
+        heat = readings @ (1, 5)[:columns]
+        targets = np.where(heat > heat.mean(), "hot", "cold") if has_classes else heat.round(2)
+        header = ",".join([*("flow", "valve")[:columns], "heat"])
+        path = tmp_path / name
+        np.savetxt(path, np.c_[readings.round(2), targets], "%s", ",", header=header, comments="")
+        return str(path)
+
+    monkeypatch.setenv("HOME", str(tmp_path))
+    cluster = Drafted(tmp_path, monkeypatch)
+    cluster.found_by("a", data=write("a.csv", 1), target="heat", privacy="epsilon=3")
+    device = cluster.admit("b", data=write("b.csv", 2))
+    async with cluster.open():
+        await trio.sleep(90)
+        answering = device.agent.jobs[0].answering
+        profile = await read_profile(answering)
+        assert answering.local is not None
+    assert profile.column == "valve"
+    for line in (profile.together, profile.alone):
+        assert line[-1] - line[0] == (1 if has_classes else pytest.approx(50, abs=8))

@@ -87,8 +87,8 @@ def find_profile(
         schema=schema,
         column=column.name,
         readings=readings + offset,
-        together=_answer(schema, together, path),
-        alone=None if alone is None else _answer(schema, alone, path),
+        together=_answers(schema, _run(schema, together, path)),
+        alone=None if alone is None else _answers(schema, _run(schema, alone, path)),
         own_readings=own[:, column.place].astype(np.float64) + offset,
         own_targets=rows.targets.reshape(len(rows), -1)[column.rows, 0].astype(np.float64),
     )
@@ -140,12 +140,15 @@ def _effect(schema: Schema, column: _Column, usual: Floats, outputs: Outputs) ->
     """How much the answer varies with this input alone."""
     path = np.tile(usual, (PROBES, 1))
     path[:, column.place] = np.linspace(column.low, column.high, PROBES)
-    answers = _answer(schema, outputs, path)
-    if not np.isfinite(answers).all():
+    results = _run(schema, outputs, path)
+    if not np.isfinite(results).all():
         return 0.0
-    if schema.classes:
-        return float(np.mean(answers != answers[:, None]))
-    return float(np.ptp(answers))
+    answers = _answers(schema, results)
+    if not schema.classes:
+        return float(np.ptp(answers))
+    # Near the border of two classes, even a weak input changes the answer. So logits count too.
+    disagreement = np.mean(answers != answers[:, None])
+    return float(disagreement * np.ptp(results, axis=0).max())
 
 
 def _follow_rows(
@@ -164,10 +167,14 @@ def _follow_rows(
     return path
 
 
-def _answer(schema: Schema, outputs: Outputs, rows: Floats) -> Exact:
-    """f64[n] for f32[n, width]. All rows of a window are the same."""
-    answers = outputs(np.tile(rows, schema.windowing.length))
+def _run(schema: Schema, outputs: Outputs, rows: Floats) -> Floats:
+    """f32[n, outputs] for f32[n, width]. All rows of a window are the same."""
+    return outputs(np.tile(rows, schema.windowing.length))
+
+
+def _answers(schema: Schema, results: Floats) -> Exact:
+    """f64[n]: the first value, or the code of the most probable class."""
     if not schema.classes:
-        return answers[:, 0].astype(np.float64)
-    codes = answers.argmax(1) if answers.shape[1] > 1 else answers[:, 0] > 0
+        return results[:, 0].astype(np.float64)
+    codes = results.argmax(1) if results.shape[1] > 1 else results[:, 0] > 0
     return np.asarray(codes, np.float64)

@@ -126,7 +126,7 @@ function drawTable() {
   const lengths = [...find("learnt-rows").querySelectorAll(".number")].map((cell) => cell.textContent.length);
   find("learnt").style.setProperty("--number", `${DIGIT_REM * Math.max(0, ...lengths)}rem`);
   setText(find("learnt-model"), timeline.tested_on ? "Shared" : "Together");
-  setText(find("learnt-note"), timeline.tested_on ? TESTED : learners.some(({ gain }) => namesIn(gain).length) ? "" : UNNAMED);
+  setText(find("learnt-note"), timeline.tested_on ? TESTED : learners.some(({ gain }) => gain?.counted && !namesIn(gain).length) ? UNNAMED : "");
 }
 
 /** The gain in the test of a demo. */
