@@ -23,8 +23,8 @@ READING_SHARE: Final = 0.05
 # Seconds in which neighbours get a new definition, before the links end.
 PASS_ON_S: Final = 1.0
 ADDED_LATER: Final = (
-    "Other classes or sensors need no setting: the node that has the cluster's key adds them while "
-    "it runs, or says in its log why not"
+    "Further classes or sensors need no setting: the node that has the cluster's key adds them "
+    "while it runs, or says in its log why not. The same sensors under other names need --columns"
 )
 
 OpenJob = Callable[[Agreement, Observer], Job]

@@ -103,6 +103,7 @@ async def test_a_question_about_labels_stops_neither_arrays_nor_exports(autojump
     data = device.config.data
     for label, other in {",ok": ",gut", ",worn": ",alt", ",dry": ",leer"}.items():
         data.write_text(data.read_text().replace(label, other))
+    pd.read_csv(data)[["time", "pressure", "flow", "power"]].to_csv(data, index=False)
     async with cluster.open():
         await trio.sleep(40)
         assert device.status()["learns_alone"]

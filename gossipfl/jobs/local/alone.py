@@ -6,6 +6,7 @@ from attrs import evolve
 
 from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.data.cells.machines import match_columns
 from gossipfl.jobs.context import OwnTable
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.local.proposing import choices_of, propose_alone
@@ -37,7 +38,10 @@ def define_alone(
             return None
     else:
         return None
-    schema = propose_alone(read(), spec.target, choices)
+    tables = read()
+    if of_cluster is not None:
+        tables = [_in_order(own, of_cluster.schema.row_columns) for own in tables]
+    schema = propose_alone(tables, spec.target, choices)
     has_pieces = (
         default_pieces(schema, spec, DEFAULT_CLUSTER) if spec.pieces is None else spec.pieces
     )
@@ -47,3 +51,11 @@ def define_alone(
         target_scale=() if schema.classes else [(0.0, 1.0)] * schema.values,
     )
     return manifest_for(definitions.joined.cluster, schema, spec, DEFAULT_CLUSTER)
+
+
+def _in_order(own: OwnTable, names: Sequence[str]) -> OwnTable:
+    """With these columns first, because programs pass arrays in the cluster's order."""
+    own_names = match_columns(names, own.table.names).found
+    places = {own_names[name]: place for place, name in enumerate(names) if name in own_names}
+    columns = sorted(own.table.columns, key=lambda column: places.get(column.name, len(names)))
+    return own._replace(table=evolve(own.table, columns=tuple(columns)))
