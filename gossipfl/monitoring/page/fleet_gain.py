@@ -45,12 +45,15 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> FleetGa
             return _say("This run has not shown whether the cluster helps.")
         return _say("It is not known yet whether the cluster helps.")
 
-    good = [*filter(None, (_describe_less(less, total), _describe_taught(taught, total)))]
-    bad = [_describe_more(more, total)] if more else []
-    leading = [*good[:1], *bad]
-    if len(more) > len(less | taught):
-        leading.reverse()
-    others = good[1:]
+    leading = [_describe_less(less, total)] if less else []
+    others = []
+    if taught.keys() - less.keys():  # a new device often gains most, and no error shows it yet
+        leading.insert(0, _describe_taught(taught, total))
+    elif taught:
+        others.append(_describe_taught(taught, total))
+    if more:
+        place = 0 if len(more) > len(less | taught) else len(leading)
+        leading.insert(place, _describe_more(more, total))
     if same:
         others.append(f"{_have([*same], total)} about the same error as alone.")
     judged = less | more | same
@@ -71,8 +74,6 @@ def _with_outcome(gains: Gains, outcome: Outcome) -> Gains:
 
 
 def _describe_less(gains: Gains, total: int) -> str:
-    if not gains:
-        return ""
     helped = f"The cluster has helped {_name([*gains], total)}"
     if any(gain.together is None for gain in gains.values()):  # anomaly detection has no errors
         return f"{helped}."
@@ -84,12 +85,9 @@ def _describe_more(gains: Gains, total: int) -> str:
 
 
 def _describe_taught(gains: Gains, total: int) -> str:
-    if not gains:
-        return ""
-    names = _name([*gains], total)
     if len(gains) == 1:
-        (gain,) = gains.values()
-        return f"{names} has learnt {count_others(gain)} only from others."
+        ((name, gain),) = gains.items()
+        return f"{name} has learnt {count_others(gain)} only from others."
     kinds = []
     if any(gain.classes_from_others_count for gain in gains.values()):
         kinds.append("classes")

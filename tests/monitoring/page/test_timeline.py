@@ -68,9 +68,14 @@ def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
         ),
         (
             [judged(40, ranges=1), evolve(judged(100), classes_from_others_count=2)],
-            "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
             "Both devices have learnt classes or ranges of readings only from others. "
+            "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
             "b has about the same error as alone.",
+        ),
+        (
+            [judged(40, ranges=1)],
+            "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
+            "a has learnt 1 range of readings only from others.",
         ),
     ],
 )
