@@ -128,7 +128,7 @@ async def test_a_lone_device_shows_its_classes_on_a_phone_once_it_has_answers():
     ("rows", "heading", "tone"),
     [
         (140, "50 % more error than alone on the last 140 rows", "worse"),
-        (28, "Too few rows to tell whether the cluster helps", "unknown"),
+        (8, "Too few rows to tell whether the cluster helps", "unknown"),
     ],
 )
 async def test_a_loss_leads_too_unless_its_rows_are_too_few(rows, heading, tone):

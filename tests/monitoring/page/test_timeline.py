@@ -40,7 +40,7 @@ def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
     ("gains", "headline", "rest"),
     [
         ([], "It is not known yet whether the cluster helps.", ""),
-        ([judged(300, rows=28), None], "It is not known yet whether the cluster helps.", ""),
+        ([judged(300, rows=8), None], "It is not known yet whether the cluster helps.", ""),
         ([judged(103), judged(98)], "Both devices have about the same error as alone.", ""),
         (
             [judged(40), judged(88, rows=140), judged(50)],
@@ -61,7 +61,7 @@ def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
             "",
         ),
         (
-            [judged(300, rows=28, ranges=2), judged(114)],
+            [judged(300, rows=8, ranges=2), judged(114)],
             "a has learnt 2 ranges of readings only from others. "
             "b has 14 % more error than alone on the last 1,000 rows.",
             "For a, the effect on the error is not known yet.",
