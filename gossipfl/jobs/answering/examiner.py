@@ -87,6 +87,7 @@ class RowExaminer:
         self._now: Moment | None = None
         self._verdict = ""
         self._fits = own.fits
+        self._held_outputs = own.held_outputs
         self._early_fit_round = 0
         self._fitted_scale: Scale | None = None
         inputs.before_learning = self._look
@@ -191,8 +192,9 @@ class RowExaminer:
             own.finish(shared, self._completed(now))
         else:
             own.update(shared, self._completed(now))
-        if own.fits != self._fits:
+        if own.fits != self._fits or own.held_outputs is not self._held_outputs:
             self._fits = own.fits
+            self._held_outputs = own.held_outputs
             self._note_fit()
         if not record.decides and own.held_outputs is None:
             self._figures = None

@@ -315,6 +315,7 @@ class OwnTraining:
         """Put the own model on the newer shared one. That is cheap with the same lone networks.
 
         Not with other rows, which the own model would then know before its twin.
+        The held-out rows are judged again, or the shown error would be that of a younger model.
         """
         former = self.model
         rows, held = self.rows()
@@ -323,7 +324,11 @@ class OwnTraining:
             return
         self._built_at = now.rounds
         history = History(rows, held, now.order(), self._terms.recipe.newest)
-        if _is_finite(rows, shared) and (own := self._mix(history, shared, 0, now)):
+        if not _is_finite(rows, shared):
+            return
+        if held and self.held_outputs is not None:
+            self._judge(history.without_held(), held, shared, self.held_outputs[1], 0)
+        if own := self._mix(history, shared, 0, now):
             self.model = attrs.evolve(own, temperature=former.temperature)
 
     def _fit(self, shared: Vector, now: Moment) -> None:

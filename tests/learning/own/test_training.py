@@ -154,10 +154,12 @@ def test_the_own_model_follows_the_shared_one_before_the_next_fit_is_paid(monkey
     own = fitted(values(40, 1), values(10, 2), now=Moment(rounds=FIRST_ROUND))
     test = values(500, 3)
     young = judged(own.model, test).error
+    shown = own.evaluation.error
     twin = own.twin
     shared = learnt(values(3000, 0))
     own.update(shared, Moment(rounds=2 * FIRST_ROUND, edition=b"other rows"))
     assert judged(own.model, test).error == young
     own.update(shared, Moment(rounds=2 * FIRST_ROUND))
     assert judged(own.model, test).error < young / 2
+    assert own.evaluation.error < shown
     assert (own.fits, own.twin) == (1, twin)

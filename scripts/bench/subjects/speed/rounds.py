@@ -70,6 +70,7 @@ def _write_rows(path: Path, rows: int, shift: float = 0.0) -> None:
     inputs = rng.normal(size=(rows, COLUMNS))
     inputs[:, 0] += shift
     values = np.sin(inputs @ rng.normal(0, 0.5, COLUMNS)) + rng.normal(0, 0.1, rows)
+    values += np.maximum(inputs[:, 0] - 3, 0)  # a bend that only the teacher has met
     header = ",".join([*(f"x{column}" for column in range(COLUMNS)), "y"])
     np.savetxt(path, np.column_stack([inputs, values]), "%.4f", ",", header=header, comments="")
 
