@@ -37,20 +37,24 @@ class Claims:
     """claimed: f64[n], the probability of each answer, in the order of time.  right: bool[n].
 
     Both are [n, k] if rows have several labels.  classes: the number of possible answers.
+    weights: f64[n], what each row of a stratified sample counts.
     """
 
     claimed: Exact
     right: Flags
     classes: int = 2
+    weights: Exact | None = None
 
     @cached_property
     def counts(self) -> Exact:
         """f64[LEADS, 2]: the independent wrong and right answers with each lead."""
-        doubts = np.maximum(1 - self.claimed, np.finfo(float).eps)
-        leads = np.log(self.claimed / doubts * max(self.classes - 1, 1))
+        claimed = self.claimed.reshape(len(self.claimed), -1)
+        doubts = np.maximum(1 - claimed, np.finfo(float).eps)
+        leads = np.nan_to_num(np.log(claimed / doubts * max(self.classes - 1, 1)))  # if diverged
         steps = np.clip(leads / LEAD_STEP, 0, len(LEADS) - 1).astype(np.int64)
-        counts = np.bincount((2 * steps + self.right).ravel(), minlength=2 * len(LEADS))
-        return independence_of(LEADS[steps].reshape(len(steps), -1)) * counts.reshape(-1, 2)
+        weights = None if self.weights is None else self.weights.repeat(claimed.shape[1])
+        counts = np.bincount(2 * steps.ravel() + self.right.ravel(), weights, 2 * len(LEADS))
+        return independence_of(LEADS[steps]) * counts.reshape(-1, 2)
 
 
 def find_temperature(later: Claims | None, validated: Claims | None = None) -> float:

@@ -12,6 +12,9 @@ Outcome = Literal["less", "same", "more", "unknown"]
 
 # Smaller shares of the error do not matter, however sure they are.
 NEGLIGIBLE: Final = 0.05
+# Shares of wrong classes have to differ by this much, and by this number of answers.
+SHARE_MIN: Final = 0.01
+ANSWERS_MIN: Final = 1.5
 # With fewer new rows, nothing is said. Held-out rows are only a test, and need ROWS_MIN.
 NEW_ROWS_MIN: Final = 10
 _OUTCOMES: Final[dict[Verdict, Outcome]] = {
@@ -82,7 +85,7 @@ class Gain:
             return "unknown"
         difference = abs(self.together - self.alone)
         is_small = difference <= NEGLIGIBLE * self.alone
-        if self.is_share and round(difference * self.rows) <= 1:  # a single answer
+        if self.is_share and difference < max(SHARE_MIN, ANSWERS_MIN / self.rows):
             is_small = True
         if is_small and self.verdict != "worse":
             return "same"

@@ -22,7 +22,7 @@ async def read_profile(answering: AnsweringModel) -> Profile | None:
     if manifest is None or inputs is None or not (answering.rounds and _can_be_drawn(manifest)):
         return None
     try:
-        model = answering.model()
+        model = answering.model(is_corrected=False)  # the twin has no quick layer either
     except StateError:  # there is none yet, or training has diverged
         return None
     if not reads_alike(model.manifest, manifest):  # a release is on trial

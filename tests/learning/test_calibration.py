@@ -1,5 +1,6 @@
 """Claimed probabilities agree with the share of right answers."""
 
+import attrs
 import numpy as np
 import pytest
 
@@ -69,3 +70,13 @@ def test_an_evaluation_has_what_the_model_claims(loss):
 def test_an_evaluation_of_values_claims_nothing():
     found = evaluate_outputs("squared-error", np.ones((4, 1), "f4"), np.zeros((4, 1), "f4"))
     assert (found.claims, found.temperature) == (None, 1)
+
+
+def test_rows_of_a_stratified_sample_count_by_their_weights():
+    claims = answers(0.98, 500, 1000)
+    weighted = attrs.evolve(claims, weights=np.where(claims.right, 1, 0.02))
+    assert corrected(0.98, find_temperature(weighted), 3) == pytest.approx(0.98, abs=0.01)
+
+
+def test_the_answers_of_a_diverged_model_have_a_temperature():
+    assert 0 < find_temperature(answers(np.nan, 5, 10)) < np.inf

@@ -261,8 +261,8 @@ class RowExaminer:
 
     @property
     def lone(self) -> LoneModel | None:
-        """The twin of the latest fit."""
-        twin = self._own.twin
+        """The twin of the latest fit. None for a device that has never had a neighbour."""
+        twin = self._own.twin if self._now and self._now.has_company else None
         scale = self._fitted_scale or self._inputs.scale
         return None if twin is None else LoneModel(self._manifest, twin, scale)
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import evolve, frozen
 
+from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact
 from gossipfl.common.listing import join
@@ -196,7 +197,8 @@ def compare(fleet: Fleet, rounds: int, progress: Progress = lambda _: None) -> F
     for place, (name, holdout) in enumerate(fleet.holdouts.items()):
         together = holdout.on_node(nodes[place], rounds)
         finding = score(fleet, name, alone[place], together, pooled[place], rounds)
-        if not nodes.uses_shared(place):
+        # For a table, an own model that owes nothing to the shared one is the twin itself.
+        if not (is_table(fleet.manifest) or nodes.uses_shared(place)):
             gain = without_shared(finding.gain)
             finding = evolve(finding, gain=gain, alone=min(finding.alone, finding.together))
         devices.append(finding)

@@ -172,6 +172,7 @@ class _Fit:
         self._parts: Indices = history.parts[places]
         self._is_old = history.is_old[places]
         self.new_errors: Indices = np.zeros((~self._is_old).sum(), np.int64)
+        self._sampled_weights = weights
         self._is_held = history.is_held[places]
         self._weights = weights * self.sample.targets[:, 1] if self.sample.weighted else weights
         self._has_values = spec.loss in VALUE_LOSSES
@@ -214,7 +215,8 @@ class _Fit:
         if self._is_old.any():
             self.validated = mean[~self._is_old]
         if not self._has_values:
-            self.claims = self.sample.judge_outputs(mean).claims
+            claims = self.sample.judge_outputs(mean).claims
+            self.claims = claims and attrs.evolve(claims, weights=self._sampled_weights)
             self.new_errors = wrong_classes(self.sample, mean)[~self._is_old]
         lone = Term.sum(self.lone).times(1 / PARTS)
         line = Term.sum(self._lines).times(1 / PARTS)

@@ -28,7 +28,7 @@ PAUSE_S: Final = 5.0
 PAUSE_MAX_S: Final = 600.0
 # Seconds after which a message is given up. Until then, the owner can correct the server.
 KEPT_S: Final = 86_400.0
-OUTAGE_ADVICE: Final = "The node keeps trying. `gossipfl alarm test` checks the address."
+OUTAGE_ADVICE: Final = "The node tries for a day. `gossipfl alarm test` checks the address."
 # Unix time and JSON text.
 Message = tuple[float, bytes]
 _OF_APPRISE: Final = re.compile(r"(?!https?:)[a-z0-9]{1,32}://", re.IGNORECASE)
@@ -140,15 +140,14 @@ class Hook:
                 reason = await send()
             else:
                 reason = await work.complete(f"alarm address {self.key}", send, document)
-            is_repeated = reason and clock() - time_s < KEPT_S
             observer.outages.pop(self.key, None)
-            if is_repeated:
-                problem = f"{self.name} does not get the messages about alarms: {reason}."
+            if reason:
+                problem = f"{self.name} did not get the last message about an alarm: {reason}."
                 observer.outages[self.key] = problem, OUTAGE_ADVICE
             if reason and reason != reported:  # once for each reason, not for each attempt
                 observer.emit("alarm.unsent", host=self.name, reason=reason)
             reported = reason
-            if is_repeated:
+            if reason and clock() - time_s < KEPT_S:
                 await trio.sleep(pause_s)
                 pause_s = min(2 * pause_s, PAUSE_MAX_S)
                 continue

@@ -117,6 +117,11 @@ def test_one_wrong_answer_makes_no_difference(wrong, outcome):
     assert gain.outcome == outcome
 
 
+def test_one_point_of_wrong_answers_makes_no_difference():
+    gain = Gain(verdict="no gain", together=0, alone=0.002, rows=1000, is_share=True, basis="last")
+    assert gain.outcome == "same"
+
+
 def test_rows_that_are_too_few_to_say_show_no_loss():
     together = squared_errors(30, 5, 1)
     alone = squared_errors(30, 1, 2)

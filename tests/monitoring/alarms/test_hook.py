@@ -51,7 +51,7 @@ async def test_a_message_is_repeated_until_the_server_accepts_it(nursery):
     assert observer.counts == {"alarm.unsent": 1, "alarm.sent": 2}
 
 
-async def test_an_address_is_an_outage_while_a_message_waits_for_it(nursery):
+async def test_an_address_is_an_outage_until_it_takes_a_message(nursery):
     port = await nursery.start(WebHook([BUSY, ACCEPTED]).serve)
     outages = []
     observer = Observer(lambda _: outages.append(dict(observer.outages)))
@@ -61,7 +61,7 @@ async def test_an_address_is_an_outage_while_a_message_waits_for_it(nursery):
     nursery.start_soon(hook.run, observer, lambda: 0.0, done.set)
     await done.wait()
     ((problem, _),) = outages[0].values()
-    assert problem.startswith(f"127.0.0.1:{port} does not get the messages about alarms: it")
+    assert problem.startswith(f"127.0.0.1:{port} did not get the last message about an alarm")
     assert outages[1] == {}
 
 
