@@ -54,7 +54,7 @@ class Claims:
         steps = np.clip(leads / LEAD_STEP, 0, len(LEADS) - 1).astype(np.int64)
         weights = None if self.weights is None else self.weights.repeat(claimed.shape[1])
         counts = np.bincount(2 * steps.ravel() + self.right.ravel(), weights, 2 * len(LEADS))
-        return independence_of(LEADS[steps]) * counts.reshape(-1, 2)
+        return np.asarray(independence_of(LEADS[steps]) * counts.reshape(-1, 2), np.float64)
 
 
 def find_temperature(later: Claims | None, validated: Claims | None = None) -> float:

@@ -135,7 +135,7 @@ class History:
         classes = self.targets[:, 0].astype(np.int64)
         counts = np.bincount(classes[places])
         shares = counts * most / len(places)
-        least = most // (CLASS_PARTS * np.count_nonzero(counts))
+        least = most // (CLASS_PARTS * int(np.count_nonzero(counts)))
         is_small = (shares < least) & (counts > 0)
         parts = [chosen[~is_small[classes[chosen]]]]
         parts += [_spread(places[classes[places] == x], least) for x in np.flatnonzero(is_small)]

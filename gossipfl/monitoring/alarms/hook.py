@@ -130,6 +130,7 @@ class Hook:
     ) -> None:
         pause_s = PAUSE_S
         reported = ""
+        outage = f"alarm address {self.key}"
         while True:
             while not self.waiting:
                 self._has_messages = trio.Event()
@@ -140,10 +141,10 @@ class Hook:
                 reason = await send()
             else:
                 reason = await work.complete(f"alarm address {self.key}", send, document)
-            observer.outages.pop(self.key, None)
+            observer.outages.pop(outage, None)
             if reason:
                 problem = f"{self.name} did not get the last message about an alarm: {reason}."
-                observer.outages[self.key] = problem, OUTAGE_ADVICE
+                observer.outages[outage] = problem, OUTAGE_ADVICE
             if reason and reason != reported:  # once for each reason, not for each attempt
                 observer.emit("alarm.unsent", host=self.name, reason=reason)
             reported = reason

@@ -91,7 +91,7 @@ def test_a_lone_device_builds_on_a_released_model():
     shared = learnt(values(3000, 0, straight))
     for release in (0, 1):
         own.finish(shared, Moment(rounds=100, has_company=False, release=release))
-        assert own.is_lone == (not release)
+        assert own.model.uses_shared == bool(release)
 
 
 @pytest.mark.parametrize("law", [lambda x: -straight(x), lambda x: 0], ids=["opposite", "random"])
@@ -170,7 +170,7 @@ def test_without_a_shared_model_the_twin_answers(has_company):
         own.update(nothing, Moment(rounds=rounds, has_shared=False, has_company=has_company))
         assert own.fits == 1
     assert judged(own.model, values(500, 2)).error < 0.3
-    assert own.is_lone
+    assert not own.model.uses_shared
     assert own.twin.model is own.model
     np.testing.assert_array_equal(*own.held_outputs)
 
