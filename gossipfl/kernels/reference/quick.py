@@ -48,9 +48,14 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
         for search in range(1 + np.count_nonzero(ledger[SUMS, 1:])):
             others = answer + tents.ravel() @ (effects.sum(0) - effects[search])
             ratios = _ratios(others, target, noise, shifts, spread).astype(np.float32)
+            # A class that is right already can only refute a change. Otherwise a long run of it
+            # would pass for one, and displace all other classes.
+            is_right = len(answer) > 1 and others @ target >= others.max()
+            if is_right:
+                ratios = np.minimum(ratios, 1)
             own = odds[search]
             own *= np.float32(ledger[FACTORS, search])
-            own += prior.reshape(-1, 1) * np.float32(TRICKLE if search else 1)
+            own += prior.reshape(-1, 1) * np.float32(TRICKLE if search or is_right else 1)
             own *= (1 - inside) + inside * ratios
             total = float(own.sum(dtype=np.float64))
             factor = ledger[FACTORS, search] = min(1, ODDS_MAX / total)

@@ -269,3 +269,19 @@ def test_one_slip_flips_no_class_of_a_model_that_is_right_but_unsure(count: int)
     layer.learn(lessons.take(slice(-1)))
     layer.learn(lessons.take(slice(-1, None)))
     assert ((model(readings) + added(layer, readings)).argmax(1) == classes).all()
+
+
+@pytest.mark.parametrize("reading", [-0.4, -1.0])
+def test_a_long_run_of_one_class_displaces_no_other(reading: float) -> None:
+    def model(readings: np.ndarray) -> np.ndarray:
+        return readings[:, :1].astype(np.float64) * [-1.5, 1.5]
+
+    rng = np.random.default_rng(0)
+    mixed = rng.normal(size=(50, 2))
+    readings = np.r_[mixed, rng.normal((reading, 0), 0.01, (200, 2))].astype(np.float32)
+    lessons = Lessons.of(np.arange(250.0), readings, np.eye(2)[model(readings).argmax(1)])
+    layer = QuickLayer(model, has_classes=True)
+    for first in range(0, 250, 10):
+        layer.learn(lessons.take(slice(first, first + 10)))
+    others = np.float32([[1, 0], [1, -1], [1, 1], [2, 0]])
+    assert (model(others) + added(layer, others)).argmax(1).all()
