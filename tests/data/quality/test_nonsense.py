@@ -74,6 +74,13 @@ def test_a_new_class_that_lasts_is_sound(rng):
     assert find_nonsense(changed(states(rng), lambda *_: 3), 4).rows is None
 
 
+def test_a_heating_that_rests_in_summer_is_sound(rng):
+    rows = heat(rng)
+    rows.features[SOUND:, 0] = rng.uniform(28, 40, LATER)
+    rows.targets[SOUND:] = 0
+    assert find_nonsense(rows, 1).rows is None
+
+
 def test_a_machine_that_stood_still_at_first_is_sound(rng):
     rows = heat(rng)
     rows.features[:SOUND] = rng.normal(0, 0.01, (SOUND, 3))

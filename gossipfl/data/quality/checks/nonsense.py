@@ -272,7 +272,10 @@ class _Judge:
 
     def _is_stuck(self, law: Law, stretch: slice) -> bool:
         """Whether equal labels should have moved. A machine can also keep a state for long."""
-        should_move = self._expected[stretch].var(0).sum() > law.usual
+        # A value can rest at its limit, as a heating does in summer.
+        known = self._labels[: stretch.stop]
+        expected = self._expected[stretch].clip(known.min(0), known.max(0))
+        should_move = expected.var(0).sum() > law.usual
         before = self._labels[: stretch.start]
         if (
             law.has_classes
