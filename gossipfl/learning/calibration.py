@@ -6,7 +6,8 @@ number, the temperature, moves all probabilities without changing the predicted 
 from answers to rows that the model had not learnt, which are counted by the odds that it claimed.
 
 Few rows justify no certainty. So of n independent answers, each right one counts as wrong with the
-share 1 / (n + 2), as in Platt scaling (Platt 1999). Successive rows that are alike count less.
+share 1 / (n + 2), as in Platt scaling (Platt 1999). The mean claim leaves at least that doubt.
+Successive rows that are alike count less.
 
 Training and exchanges use the plain outputs. Files have the temperature in the last layer, so
 earlier releases and other programs read them as before. Files of private clusters leave it out,
@@ -76,7 +77,10 @@ def find_temperature(later: Claims | None, validated: Claims | None = None) -> f
     costs = of_right @ ((1 - doubt) * right) + of_wrong @ (wrong + doubt * right)
     costs += LOGARITHMS**2 / 2
     likely = np.exp(costs.min() - costs)
-    return float(np.exp(likely @ LOGARITHMS / likely.sum()))
+    estimate = likely @ LOGARITHMS / likely.sum()
+    # With a few rows, the prior would outweigh the doubt.
+    mean_doubts = np.exp(-of_wrong) @ (wrong + right) / counts.sum()
+    return float(np.exp(max(estimate, np.interp(doubt, mean_doubts, LOGARITHMS))))
 
 
 @lru_cache(maxsize=4)

@@ -12,9 +12,17 @@ from gossipfl.fleet.fleet import Labelling
 from gossipfl.fleet.notes.notes import Note, Summary
 from gossipfl.fleet.notes.sentences import ROUND
 from gossipfl.fleet.roster import Device, show_device
-from gossipfl.fleet.states import REVOKED, detailed, judge, judge_certificate
+from gossipfl.fleet.states import REVOKED, State, detailed, judge, judge_certificate
 from gossipfl.fleet.trend import Trend
-from gossipfl.fleet.view import PROBLEMS, Alarm, Delivery, DeviceView, FleetView, sort_devices
+from gossipfl.fleet.view import (
+    PROBLEMS,
+    Alarm,
+    Condition,
+    Delivery,
+    DeviceView,
+    FleetView,
+    sort_devices,
+)
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.jobs.context import JobContext
@@ -197,6 +205,8 @@ class OwnFleet:
             state = REVOKED
         elif state.condition not in PROBLEMS:
             state = judge_certificate(certificate.not_after_s, now_s) or state
+            for outage in context.observer.outages.values():
+                state = State(Condition.TROUBLED, *outage)
         details = context.unknown_classes, context.column_problems, progress.silences
         state = detailed(
             state,

@@ -53,7 +53,7 @@ def _sample_rows(inputs: TrainingData, width: int) -> Dataset | None:
     """Without faulty rows. Those at the ends of each input are kept, since they show its range."""
     parts = []
     for machine, source in inputs.machines.items():
-        for kept in source.readings.kept():
+        for kept in source.readings.kept_once():
             present = inputs.screening.present(machine, kept)
             if present and (sound := inputs.screening.answerable(machine, present)):
                 parts.append(sound)

@@ -46,10 +46,13 @@ class LastingWork:
             task = self._tasks[name] = _Task(subject)
             self._nursery.start_soon(_run_task, task, work)
 
-    async def wait(self, name: str) -> None:
-        """Returns when no task of this name runs."""
-        if name in self._tasks:
-            await self._tasks[name].ended.wait()
+    async def wait(self, name: str) -> str | None:
+        """Returns when no task of this name runs, with the result of the last one."""
+        task = self._tasks.get(name)
+        if task is None:
+            return None
+        await task.ended.wait()
+        return task.result
 
     async def complete(self, name: str, work: Work, subject: object) -> str:
         """The result of the work, or of the task that a former agent has begun for this subject."""

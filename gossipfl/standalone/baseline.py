@@ -32,7 +32,7 @@ from gossipfl.data.schema_inference.rows import ALIKE, likeness
 from gossipfl.data.table import Table
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.errors import DataError
-from gossipfl.learning.evaluation import with_errors
+from gossipfl.learning.evaluation import evaluate_outputs, with_errors
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.baseline import Baseline, Progress, steps_per_epoch
@@ -46,6 +46,7 @@ from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.sound_rows import describe, scaled_for, screen_file
 from gossipfl.tasks.task import Task
 
+FEW_ROWS: Final = 300  # see `_temperature_of`
 EPOCHS: Final = 50
 # Models that are combined by default. With more rows, they take long and hardly differ.
 MODELS: Final = 4
@@ -173,7 +174,7 @@ def train_baseline(
         if held.groups is not None and train.groups is not None:
             held_groups = {*map(str, np.setdiff1d(held.groups, train.groups))}
     return Outcome(
-        model=attrs.evolve(model, temperature=validation.temperature).folded(),
+        model=attrs.evolve(model, temperature=_temperature_of(fitted, train)).folded(),
         fits=fitted.fits,
         best=fitted.best,
         stopped_early=fitted.stopped_early,
@@ -203,7 +204,18 @@ def train_examples(
     train = examples.take(kept) if is_split else examples
     held = examples.take(later) if is_split else None
     fitted = _fit(manifest, train, held, course, NOTHING_KNOWN)
-    return attrs.evolve(fitted.model, temperature=fitted.validation.temperature).folded(), held
+    return attrs.evolve(fitted.model, temperature=_temperature_of(fitted, train)).folded(), held
+
+
+def _temperature_of(fitted: _Fitted, train: Dataset) -> float:
+    """A small file has hardly any validation rows, so its training rows limit the certainty too."""
+    manifest = fitted.model.manifest
+    temperature = fitted.validation.temperature
+    if not manifest.claims_probabilities or len(train) > FEW_ROWS:
+        return temperature
+    outputs = fitted.model.outputs(train.features)
+    targets = train.targets.reshape(len(train), -1).astype(np.float32)
+    return max(temperature, evaluate_outputs(manifest.model().loss, outputs, targets).temperature)
 
 
 def _fit(

@@ -32,7 +32,9 @@ def test_few_rows_change_little():
     assert find_temperature(answers(0.96, 0, 20)) > 3
 
 
-@pytest.mark.parametrize(("rows", "least", "most"), [(12, 0.85, 0.97), (1000, 0.995, 0.99999)])
+@pytest.mark.parametrize(
+    ("rows", "least", "most"), [(3, 0.7, 0.81), (12, 0.85, 0.94), (1000, 0.995, 0.9992)]
+)
 def test_only_many_right_answers_justify_certainty(rows, least, most):
     sure = 1 - 1e-9
     claims = answers(sure, rows, rows)

@@ -11,6 +11,7 @@ from attrs import evolve
 from gossipfl.common.addresses import parse_data
 from gossipfl.fleet.home_assistant import STATUS_TOPIC
 from gossipfl.monitoring.home_assistant.publisher import HomeAssistant
+from gossipfl.monitoring.own_fleet import OwnFleet
 from gossipfl.protocol.devices.mqtt import publish
 from tests.simulation.cluster import Cluster, until
 from tests.simulation.drafted import Drafted
@@ -282,4 +283,6 @@ async def test_the_status_names_a_broker_for_as_long_as_it_is_gone(
                 await trio.sleep(5)
                 (problem,) = problems()
                 assert problem.startswith("The MQTT broker brings no calls")
+                (shown,) = OwnFleet(device.running, tmp_path / "events.jsonl").view().devices
+                assert shown.problem == problem
             await until(lambda: not problems(), within_s=60)

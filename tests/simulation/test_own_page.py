@@ -80,3 +80,31 @@ async def test_the_profile_can_be_over_a_column_that_only_this_device_has(
     assert profile.column == "valve"
     for line in (profile.together, profile.alone):
         assert line[-1] - line[0] == (1 if has_classes else pytest.approx(50, abs=8))
+
+
+async def test_a_heating_that_rests_shows_neither_a_gain_nor_a_grown_error(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    """With the cluster and alone, the node answers 0 where its line goes on below."""
+
+    def lines(count: int, coldest: float, warmest: float) -> str:
+        outdoor = rng.uniform(coldest, warmest, count)
+        power = np.maximum(0.2 * (15 - outdoor) + rng.normal(0, 0.1, count), 0)
+        return "".join(f"{x:.1f},{y:.2f}\n" for x, y in zip(outdoor, power, strict=True))
+
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in "ab":
+        (tmp_path / f"{name}.csv").write_text("outdoor,power\n" + lines(300, -10, 14))
+    cluster = Drafted(tmp_path, monkeypatch)
+    cluster.found_by("a", data=str(tmp_path / "a.csv"), target="power")
+    device = cluster.admit("b", data=str(tmp_path / "b.csv"))
+    async with cluster.open():
+        await trio.sleep(60)
+        profile = await read_profile(device.agent.jobs[0].answering)
+        assert len(profile.own_readings) == 300
+        with (tmp_path / "b.csv").open("a") as file:
+            file.write(lines(100, 18, 30))
+        await until(lambda: device.status()["gain"]["basis"] == "last", within_s=600)
+        status = device.status()
+    assert max(status["gain"]["together"], status["gain"]["alone"]) < 0.05
+    assert status["problems"] == []

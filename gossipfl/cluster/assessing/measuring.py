@@ -193,6 +193,13 @@ def met_before(manifest: Manifest) -> list[Met]:
     return [Met.around(scale.mean, reach, manifest.schema.width)]
 
 
+def within_limits(manifest: Manifest, met: Sequence[Met], outputs: Floats) -> Floats:
+    """The outputs f32[n, k] as a model answers that knows only these rows."""
+    floor, ceiling = _find_limits(manifest, met)
+    limits = Experience(floor=floor, ceiling=ceiling).limits
+    return outputs if limits is None else outputs.clip(*limits)
+
+
 def _find_limits(manifest: Manifest, met: Sequence[Met]) -> tuple[Floats | None, Floats | None]:
     """The floor and the ceiling of `Experience`."""
     lowest = [part.lowest for part in met if part.lowest is not None]

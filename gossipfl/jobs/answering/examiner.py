@@ -7,8 +7,9 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
+from gossipfl.cluster.assessing.measuring import within_limits
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Vector
+from gossipfl.common.arrays import Floats, Vector
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.block import is_newest_block
 from gossipfl.data.sampling.stamps import is_time, moments_of_rows
@@ -151,12 +152,19 @@ class RowExaminer:
         rows = ModelRows(scorer.spec, self._inputs.features_of(raw, fitted_scale), targets)
         twin = fitted.twin
         alone = np.full_like(together, np.nan) if twin is None else twin.outputs(rows)
-        answers = together, scorer.in_unit(alone)
+        answers = self._limited(together, scorer.in_unit(alone))
         self._record.add(moments_of_rows(raw), targets, *answers, count, is_lone=fitted.is_lone)
         if fitted.ensemble is not None:
             self._record.weigh(own.weights, targets, fitted.ensemble.outputs(rows))
         if twin is not None:
             self._record.weigh(own.twin_weights, targets, twin.candidate_outputs(rows))
+
+    def _limited(self, together: Floats, alone: Floats) -> tuple[Floats, Floats]:
+        """Both outputs f32[n, outputs] as `ask` would give them, such as no power below 0."""
+        experience = self._answering.experience
+        if experience is not None and experience.limits is not None:
+            together = together.clip(*experience.limits)
+        return together, within_limits(self._manifest, self._answering.own_met, alone)
 
     def _recall(self, new: Dataset, shared: Vector) -> OwnTraining:
         """Candidates are not stored. So rows that arrived while the node was stopped need a fit.
@@ -252,6 +260,8 @@ class RowExaminer:
         outputs = self._own.held_outputs
         is_lone = self._own.is_held_lone
         answers = record.scorer.held_answers(held, moments, *outputs, is_lone=is_lone)
+        together, alone = self._limited(answers.together, answers.alone)
+        answers = attrs.evolve(answers, together=together, alone=alone)
         if (logged := inputs.logged_values) is not None:
             answers = attrs.evolve(answers, targets=logged)
             if self._own.evaluation is not None:
@@ -264,7 +274,7 @@ class RowExaminer:
         """The twin of the latest fit. None for a device that has never had a neighbour."""
         twin = self._own.twin if self._now and self._now.has_company else None
         scale = self._fitted_scale or self._inputs.scale
-        return None if twin is None else LoneModel(self._manifest, twin, scale)
+        return twin and LoneModel(self._manifest, twin, scale, self._answering.own_met)
 
     @property
     def has_rival(self) -> bool:

@@ -75,14 +75,15 @@ class ExperienceKeeper:
         schema = self._manifest.schema
         parts = [*self._parts()]
         total = sum(len(places) for _, places in parts)
-        met = list(others)
+        met: list[Met] = []
         samples = [np.zeros((0, schema.inputs), np.float32)]
         for rows, places in parts:
             samples.append(rows.features[sample_of(places, total, schema.inputs)])
             if rows.is_labelled:  # the model has learnt nothing from others
                 for piece in np.array_split(places, len(pieces(len(places), schema.inputs))):
                     met.append(Met.in_rows(rows.features[piece], rows.targets[piece], schema.width))
-        return measure_rows(model, np.concatenate(samples), met, former)
+        self._answering.own_met = met
+        return measure_rows(model, np.concatenate(samples), [*others, *met], former)
 
     def _parts(self) -> Iterator[tuple[Dataset, np.ndarray]]:
         """The rows of all machines, with the places of those that the screening accepts."""

@@ -1,7 +1,10 @@
 """The lone twin as a function of readings, for comparisons with the model that answers."""
 
+from collections.abc import Sequence
+
 import numpy as np
 
+from gossipfl.cluster.assessing.measuring import Met, within_limits
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Floats
 from gossipfl.common.records import frozen
@@ -14,11 +17,15 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 
 @frozen(eq=False)
 class LoneModel:
-    """Later fits do not change it, so any thread can use it.  scale: of the inputs at its fit."""
+    """Later fits do not change it, so any thread can use it.
+
+    scale: of the inputs at its fit.  met: by the device's own rows.
+    """
 
     manifest: Manifest
     twin: Twin
     scale: Scale | None
+    met: Sequence[Met]
 
     def outputs(self, readings: Floats) -> Floats:
         """f32[n, outputs] logits, or values in their unit, for raw readings f32[n, columns]."""
@@ -26,4 +33,4 @@ class LoneModel:
         features = transform(self.manifest.input_basis(), readings, self.scale)
         no_targets = np.zeros((len(readings), spec.target_columns), np.float32)
         outputs = self.twin.outputs(ModelRows(spec, features, no_targets))
-        return from_scale(spec.target_scale, outputs)
+        return within_limits(self.manifest, self.met, from_scale(spec.target_scale, outputs))

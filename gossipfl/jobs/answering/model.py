@@ -10,13 +10,14 @@ The first of these that exists answers:
 The quick layer corrects each of them but the release, see quick/.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 
 import numpy as np
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.assessing.measuring import Met
 from gossipfl.cluster.local.definition import is_separate
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.measured.experience import Experience
@@ -72,6 +73,7 @@ class AnsweringModel:
     is_separate: whether only local rows may teach the own model.
     local: the rows that teach it now, unless these are the cluster's.
     lone: what the device would answer alone. None without a twin.
+    own_met: what the device's own rows have held, which limits the values of the twin.
     teachers: the former shared models, see cluster/local/teachers.py.
     experience: goes with each of these models; see experience.py.
     quick: corrects the one that answers.
@@ -89,6 +91,7 @@ class AnsweringModel:
         self.is_separate = may_be_local and is_separate(context.agreement)
         self.local: LocalRows | None = None
         self.lone: LoneModel | None = None
+        self.own_met: Sequence[Met] = ()
         self.switching = trio.Lock()
         self.on_switch: Callable[[], None] = lambda: None
         packed = kept.get(stored.EXPERIENCE)

@@ -9,6 +9,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import evolve, frozen
 
+from gossipfl.cluster.assessing.measuring import Met, within_limits
 from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact
@@ -234,12 +235,15 @@ def score(
 ) -> Finding:
     """The errors of these models and of the lone twin, on the later rows of one device."""
     holdout = fleet.holdouts[name]
-    units = fleet.manifest.schema.units
+    schema = fleet.manifest.schema
+    units = schema.units
     is_share = _is_share(fleet)
     unit = units[0] if len(units) == 1 and not is_share else ""
     losses = losses_trained = holdout.losses(trained)
     twin = answer_alone(together.as_shared(), holdout.earlier, holdout.later.features, rounds)
     if twin is not None:
+        met = Met.in_rows(holdout.earlier.features, holdout.earlier.targets, schema.width)
+        twin = within_limits(fleet.manifest, [met], twin)
         losses = holdout.losses_of(twin, fleet.manifest.loss)
     losses_together = holdout.losses(together)
     losses_pooled = holdout.losses(pooled)

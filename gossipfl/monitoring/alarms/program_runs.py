@@ -67,8 +67,15 @@ class ProgramRuns:
             self._is_running = True
             with trio.CancelScope(shield=True):  # a run that has left the store must begin
                 await self._begin(self._program)
-            await self._work.wait(_TASK)
+            self._note_result(self._program, await self._work.wait(_TASK))
             self._is_running = False
+
+    def _note_result(self, program: Path, reason: str | None) -> None:
+        outages = self._context.observer.outages
+        outages.pop(_TASK, None)
+        if reason:
+            problem = f"The program {program.name} failed at the last alarm: {reason}."
+            outages[_TASK] = problem, "Check the program of --alarm-command."
 
     async def _report_lost(self) -> None:
         name = b""

@@ -7,6 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
+from gossipfl.cluster.assessing.measuring import Met, within_limits
 from gossipfl.cluster.own_models import recipe_of
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Floats, Indices
@@ -239,11 +240,18 @@ class Device:
         assert own is not None
         assert own.model is not None
         assert own.twin is not None
-        together = self._scorer.in_unit(own.model.outputs(rows))
-        alone = self._scorer.in_unit(own.twin.outputs(rows))
+        together = self._limited(self._scorer.in_unit(own.model.outputs(rows)))
+        alone = self._limited(self._scorer.in_unit(own.twin.outputs(rows)))
         numbers = self._arrived + np.arange(len(raw))
         targets = raw.targets.reshape(len(raw), -1).astype(np.float32)
         return Answers(numbers, FIRST_NUMBER + numbers, targets, together, alone)
+
+    def _limited(self, outputs: Floats) -> Floats:
+        """By the own rows. A node with the cluster would also know the limits of others."""
+        manifest = self._shared.manifest
+        rows = self._with_arrived(self._holdout.earlier)
+        met = Met.in_rows(rows.features, rows.targets, manifest.schema.width)
+        return within_limits(manifest, [met], outputs)
 
     def _weigh(self, raw: Dataset, new: Answers) -> None:
         rows, _ = self._inputs(raw, None)
