@@ -183,3 +183,13 @@ async def test_orders_from_the_page_and_the_broker_outlive_a_new_definition(
         await trio.sleep(15)
         assert pi.job_of(FIRST)
     assert (statuses, len(pi.found("alarm.snoozed"))) == ([200], 4)
+
+
+async def test_the_status_names_a_program_that_has_failed(autojump_clock, cluster, program):
+    program.reason = "it ended with status 3"
+    pi = admit(cluster, **PROGRAM)
+    async with cluster.open():
+        await raise_alarms(pi, program)
+        await trio.sleep(3 * SLOW_S)
+        problems = [each["problem"] for each in pi.status()["problems"]]
+    assert "The program true failed at the last alarm: it ended with status 3." in problems
