@@ -274,7 +274,8 @@ class RowExaminer:
         """The twin of the latest fit. None for a device that has never had a neighbour."""
         twin = self._own.twin if self._now and self._now.has_company else None
         scale = self._fitted_scale or self._inputs.scale
-        return twin and LoneModel(self._manifest, twin, scale, self._answering.own_met)
+        met = self._answering.own_met
+        return None if twin is None else LoneModel(self._manifest, twin, scale, met)
 
     @property
     def has_rival(self) -> bool:
