@@ -13,6 +13,7 @@ from gossipfl.kernels.calls import at, kernel
 from gossipfl.kernels.reference.quick import (
     FACTORS,
     LOOSENESS,
+    NEEDLESS,
     ODDS_MAX,
     PASSED,
     SLIPS,
@@ -48,16 +49,13 @@ def find_changes(lessons, hypotheses, searches, scratch, out):
             for output in range(outputs):
                 shift = _others_shift(places, row, counts, effects, search, output)
                 others[output] = answers[row, output] + shift
-            is_right = False
             if outputs == 1:
                 _value_ratios(targets[row, 0] - others[0], noises[row], shifts, spread, scratch)
             else:
-                target = at(targets, row * outputs)
-                is_right = _class_ratios(others, target, outputs, shifts, scratch)
-            inflow = f4(TRICKLE if search or is_right else 1)
+                _class_ratios(others, at(targets, row * outputs), outputs, shifts, scratch)
             clear(at(scratch, TOTAL * scratch.shape[1]), scratch.shape[1])
             for column in range(len(counts)):
-                _update(places[row, column], column, search, inflow, hypotheses, searches, scratch)
+                _update(places[row, column], column, search, hypotheses, searches, scratch)
                 _add_up(column * knots, knots, shifts, scratch, effects, search)
             _normalise(search, ledger, effects, scratch)
         _rearrange(odds, ledger, effects)
@@ -142,14 +140,13 @@ def softmax(logits, outputs):
 
 @register_jitable
 def _class_ratios(answer, target, outputs, shifts, scratch):
-    """Returns whether the answer is right. No ratio exceeds 1 then."""
     softmax(answer, outputs)
     right = 0.0
     largest = 0.0
     for output in range(outputs):
         right += answer[output] * target[output]
         largest = max(largest, answer[output])
-    is_right = right >= largest
+    limit = NEEDLESS if right >= largest else math.inf
     slip = SLIPS / outputs
     unshifted = (1 - SLIPS) * right + slip
     for place in range(len(shifts)):
@@ -157,18 +154,18 @@ def _class_ratios(answer, target, outputs, shifts, scratch):
         for output in range(outputs):
             moved = right * (1 + target[output] * gain) / (1 + answer[output] * gain)
             ratio = ((1 - SLIPS) * moved + slip) / unshifted
-            scratch[RATIOS, output * len(shifts) + place] = min(ratio, 1.0) if is_right else ratio
-    return is_right
+            scratch[RATIOS, output * len(shifts) + place] = min(ratio, limit)
 
 
 @register_jitable
-def _update(place, column, search, inflow, hypotheses, searches, scratch):
+def _update(place, column, search, hypotheses, searches, scratch):
     """Update the odds of one column's ranges, and leave their sums in the scratch memory."""
     counts, prior, _, _ = hypotheses
     odds, ledger, _ = searches
     knots = prior.shape[1]
     width = scratch.shape[1]
     factor = lanes.fill(f4(ledger[FACTORS, search]))
+    inflow = f4(TRICKLE if search else 1)
     below = int(place)
     above = below + 1
     share = place - below

@@ -8,6 +8,9 @@ import numpy as np
 SLIPS = 0.03
 # A true change differs from the nearest of the shifts by about this share.
 LOOSENESS = 0.15
+# The largest ratio for a class that is right already. Otherwise a long run of it would pass for a
+# change, and displace all other classes.
+NEEDLESS = 0.9
 # At the first odds a change is sure, and a further search begins. Below the second, it has passed.
 SURE, PASSED = 19.0, 0.05
 # The odds are capped, so that two usual lessons undo a change.
@@ -48,14 +51,9 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
         for search in range(1 + np.count_nonzero(ledger[SUMS, 1:])):
             others = answer + tents.ravel() @ (effects.sum(0) - effects[search])
             ratios = _ratios(others, target, noise, shifts, spread).astype(np.float32)
-            # A class that is right already can only refute a change. Otherwise a long run of it
-            # would pass for one, and displace all other classes.
-            is_right = len(answer) > 1 and others @ target >= others.max()
-            if is_right:
-                ratios = np.minimum(ratios, 1)
             own = odds[search]
             own *= np.float32(ledger[FACTORS, search])
-            own += prior.reshape(-1, 1) * np.float32(TRICKLE if search or is_right else 1)
+            own += prior.reshape(-1, 1) * np.float32(TRICKLE if search else 1)
             own *= (1 - inside) + inside * ratios
             total = float(own.sum(dtype=np.float64))
             factor = ledger[FACTORS, search] = min(1, ODDS_MAX / total)
@@ -83,7 +81,8 @@ def _ratios(answer: Any, target: Any, noise: float, shifts: Any, spread: float) 
     gains = np.expm1(shifts)
     moved = right * (1 + np.outer(target, gains)) / (1 + np.outer(probabilities, gains))
     slip = SLIPS / len(answer)
-    return ((1 - SLIPS) * moved.ravel() + slip) / ((1 - SLIPS) * right + slip)
+    ratios = ((1 - SLIPS) * moved.ravel() + slip) / ((1 - SLIPS) * right + slip)
+    return np.minimum(ratios, NEEDLESS) if right >= probabilities.max() else ratios
 
 
 def _student(errors: Any, scale: Any) -> Any:
