@@ -23,7 +23,16 @@ from tests.manual.test_figures import FIGURE, RECORDED, figures_in
 
 ROOT: Final = Path(__file__).parents[1]
 CODE_COLUMNS: Final = 82  # longer lines scroll sideways on the site
-RUNS_MIN: Final = 5  # behind each figure of the README
+RUNS_MIN: Final = 5  # behind each timing of the README, and the demo
+SEEDS_MIN: Final = 3  # behind each of its claims on fleets
+FLEET_PAGES: Final = "docs/measurements/fleets.md", "docs/measurements/privacy.md#real-fleets"
+FLEET_SUBJECT: Final = re.compile(r"\b(?:fleets|measured devices|newcomers|worse than alone)\b")
+_COUNT: Final = r"(?:\d+|one|two|three|four|five|six|seven|eight|nine|ten|eleven|twelve)"
+AMOUNT: Final = re.compile(
+    rf"\d %|\b(?:{_COUNT} (?:of|in) (?:the )?{_COUNT}|half|twice|(?:a|{_COUNT}) "
+    r"(?:third|quarter|fifth|sixth|tenth)s?)\b",
+    re.IGNORECASE,
+)
 README: Final = (ROOT / "README.md").read_text()
 CLAIM: Final = re.compile(r"\[([^\]]*\d[^\]]*)\]\((docs/measurements/[^)]+)\)")
 NUMBER: Final = re.compile(r"\d+(?:\.\d+)?")
@@ -90,6 +99,12 @@ def runs_of(line: str, text: str, page: Path) -> int:
     runs = [RECORDED[name]["runs"] for name in figures_in(line, page)]
     runs += map(int, re.findall(r"^\$ gossipfl .* --seeds (\d+)", blocks, re.MULTILINE))
     return min(runs, default=0)
+
+
+def fleet_claims(text: str) -> list[str]:
+    """The sentences that state an amount for real fleets, in digits or in words."""
+    sentences = re.split(r"(?<=\.)\s+|\n\n|\n(?=[-|])", FENCED.sub("", text))
+    return [line for line in sentences if FLEET_SUBJECT.search(line) and AMOUNT.search(line)]
 
 
 def examples(page: Path) -> list[str]:
@@ -238,7 +253,34 @@ def test_figures_of_the_readme_are_those_of_the_measurements(claim, link):
     lines = [x for x in text.splitlines() if repeats(claim, FIGURE.sub(r"\1", x))]
     assert lines, f"{link} has no line with: {claim}"
     runs = max(runs_of(line, text, ROOT / name) for line in lines)
-    assert runs >= RUNS_MIN, "measure it again, with --record"
+    runs_min = SEEDS_MIN if link.startswith(FLEET_PAGES) else RUNS_MIN
+    assert runs >= runs_min, "measure it again, with --record"
+
+
+@pytest.mark.parametrize("claim", fleet_claims(README), ids=lambda text: text[:40])
+def test_claims_of_the_readme_on_fleets_can_be_repeated(claim):
+    links = [link for link in LINK.findall(claim) if link.startswith(FLEET_PAGES) and "#" in link]
+    assert links, "link this claim to the section with its figures"
+    for link in links:
+        name, _, anchor = link.partition("#")
+        lines = section(ROOT / name, anchor).splitlines()
+        figures = [figure for line in lines for figure in figures_in(line, ROOT / name)]
+        assert figures, f"{link} has no recorded figure"
+        for figure in figures:
+            assert RECORDED[figure]["runs"] >= SEEDS_MIN, f"record {figure} with --seeds 3"
+            assert "FOLDER" not in RECORDED[figure]["command"], f"record {figure} with downloads"
+
+
+def test_claims_on_fleets_are_found_also_in_words():
+    claims = [
+        "Six of eight held-out fleets hardly gained.",
+        "A fifth of measured devices did worse.",
+        "It cost newcomers two fifths of their gain.",
+        "On real fleets, [20 %](fleets.md#all) did worse.",
+    ]
+    others = ["On real fleets, a cluster helps.", "It takes half a minute."]
+    assert fleet_claims(" ".join([*others, *claims])) == claims
+    assert fleet_claims(README)
 
 
 def test_the_picture_of_the_demo_has_the_recorded_figures():
