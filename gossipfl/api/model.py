@@ -32,7 +32,7 @@ from gossipfl.learning.report import probabilities
 from gossipfl.node.model_loading import find_model
 from gossipfl.node.saved_settings.device_files import saved_machines
 from gossipfl.runtime.kernels import prepare_model
-from gossipfl.standalone.export import Form, export_model
+from gossipfl.standalone.export import Form, export_model, note_untrained
 from gossipfl.standalone.model_files import FOREIGN, write_model_file
 from gossipfl.standalone.reading_progress import reading_progress
 from gossipfl.tasks.anomaly_detection.answers import Judgement
@@ -289,7 +289,7 @@ class Model:
             "the file has the shared model, which differential privacy covers: pass own=True for "
             "this one, or ask the node for its model with shared=True"
         )
-        warn_caller([note])
+        warn_caller([*note_untrained(trained), note])
         return trained
 
     def __repr__(self) -> str:

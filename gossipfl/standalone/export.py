@@ -56,6 +56,7 @@ PROTECTED: Final = (
     "it is the shared model, which differential privacy covers; --own writes the one with which "
     "this device answers"
 )
+UNTRAINED: Final = "the shared model has learnt nothing yet, so the file's answers mean nothing"
 UNPROTECTED: Final = "it is this device's own model: differential privacy does not cover it"
 
 
@@ -83,7 +84,7 @@ def export_model(
         model = model.unprotected()
         origin = [UNPROTECTED]
     else:
-        origin = [PROTECTED]
+        origin = [*note_untrained(model), PROTECTED]
     model = model.folded()
     notes: list[str] = []
     if form != "model":  # which takes arrays of either width
@@ -93,6 +94,11 @@ def export_model(
     lines = _export(model, path, form, name)
     warn(notes)
     return *lines, *notes, *origin
+
+
+def note_untrained(own: TrainedModel) -> list[str]:
+    """A private device answers long before the shared model, which its files get, has learnt."""
+    return [UNTRAINED] if own.folded().is_initial else []
 
 
 def _choose_form(path: Path, form: Form | None) -> Form:

@@ -120,6 +120,18 @@ async def test_with_privacy_only_the_own_file_agrees_with_calls(autojump_clock, 
     assert gossipfl.load(tmp_path / "own.model").predict(readings(VALUES)) == same
 
 
+async def test_a_file_says_if_the_private_model_is_untrained(autojump_clock, cluster, tmp_path):
+    device = join(cluster, VALUES, privacy="epsilon=3")
+    async with cluster.open():
+        await trio.sleep(20)
+        running = model_of(device)
+    assert "has learnt nothing yet" in export_model(running, tmp_path / "covered.model")[-2]
+    assert "learnt nothing" not in str(export_model(running, tmp_path / "own.model", own=True))
+    with pytest.warns(UserWarning, match="the shared model") as warned:
+        gossipfl.Model(running).save(tmp_path / "saved.model")
+    assert "has learnt nothing yet" in str(warned[0].message)
+
+
 @pytest.mark.parametrize("protection", PROTECTIONS)
 async def test_a_local_class_comes_last_and_goes_with_its_lessons(
     autojump_clock, cluster, protection
