@@ -85,7 +85,8 @@ class Gain:
             return "unknown"
         difference = abs(self.together - self.alone)
         is_small = difference <= NEGLIGIBLE * self.alone
-        if self.is_share and difference < max(SHARE_MIN, ANSWERS_MIN / self.rows):
+        # Without rounding, 3 % would be less than a point above 2 %.
+        if self.is_share and round(difference, 6) < max(SHARE_MIN, ANSWERS_MIN / self.rows):
             is_small = True
         if is_small and self.verdict != "worse":
             return "same"

@@ -82,8 +82,9 @@ async def test_the_profile_can_be_over_a_column_that_only_this_device_has(
         assert line[-1] - line[0] == (1 if has_classes else pytest.approx(50, abs=8))
 
 
+@pytest.mark.parametrize("restarts", [False, True])
 async def test_a_heating_that_rests_shows_neither_a_gain_nor_a_grown_error(
-    autojump_clock, tmp_path, rng, monkeypatch
+    autojump_clock, tmp_path, rng, monkeypatch, restarts
 ):
     """With the cluster and alone, the node answers 0 where its line goes on below."""
 
@@ -102,8 +103,14 @@ async def test_a_heating_that_rests_shows_neither_a_gain_nor_a_grown_error(
         await trio.sleep(60)
         profile = await read_profile(device.agent.jobs[0].answering)
         assert len(profile.own_readings) == 300
+        if restarts:
+            await cluster.stop(device)
         with (tmp_path / "b.csv").open("a") as file:
             file.write(lines(100, 18, 30))
+        if restarts:
+            await trio.sleep(5)
+            cluster.start(device)
+            await trio.sleep(20)
         await until(lambda: device.status()["gain"]["basis"] == "last", within_s=600)
         status = device.status()
     assert max(status["gain"]["together"], status["gain"]["alone"]) < 0.05

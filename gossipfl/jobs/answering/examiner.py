@@ -162,9 +162,12 @@ class RowExaminer:
     def _limited(self, together: Floats, alone: Floats) -> tuple[Floats, Floats]:
         """Both outputs f32[n, outputs] as `ask` would give them, such as no power below 0."""
         experience = self._answering.experience
+        met = self._answering.own_met
         if experience is not None and experience.limits is not None:
             together = together.clip(*experience.limits)
-        return together, within_limits(self._manifest, self._answering.own_met, alone)
+            if not met:  # at a start, only the stored limits are known
+                alone = alone.clip(*experience.limits)
+        return together, within_limits(self._manifest, met, alone)
 
     def _recall(self, new: Dataset, shared: Vector) -> OwnTraining:
         """Candidates are not stored. So rows that arrived while the node was stopped need a fit.

@@ -28,7 +28,10 @@ PAUSE_S: Final = 5.0
 PAUSE_MAX_S: Final = 600.0
 # Seconds after which a message is given up. Until then, the owner can correct the server.
 KEPT_S: Final = 86_400.0
-OUTAGE_ADVICE: Final = "The node tries for a day. `gossipfl alarm test` checks the address."
+OUTAGE_ADVICE: Final = (
+    "`gossipfl alarm test` checks the address. The node repeats a message for a day. "
+    "This problem lasts until one arrives, or the node restarts."
+)
 # Unix time and JSON text.
 Message = tuple[float, bytes]
 _OF_APPRISE: Final = re.compile(r"(?!https?:)[a-z0-9]{1,32}://", re.IGNORECASE)

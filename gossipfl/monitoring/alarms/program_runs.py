@@ -26,6 +26,10 @@ RUNS: Final = "alarm runs"
 RUNNING_FILE: Final = "alarm-program"
 STOPPED: Final = "the node was stopped while it ran, and does not repeat it"
 LOST: Final = "the node was killed or lost power while it ran, and does not repeat it"
+FAILURE_ADVICE: Final = (
+    "Check the program of --alarm-command. "
+    "This problem lasts until a run succeeds, or the node restarts."
+)
 _NAME_BYTES_MAX: Final = 4096
 _TASK: Final = "alarm program"
 
@@ -75,7 +79,7 @@ class ProgramRuns:
         outages.pop(_TASK, None)
         if reason:
             problem = f"The program {program.name} failed at the last alarm: {reason}."
-            outages[_TASK] = problem, "Check the program of --alarm-command."
+            outages[_TASK] = problem, FAILURE_ADVICE
 
     async def _report_lost(self) -> None:
         name = b""

@@ -81,6 +81,14 @@ def test_a_heating_that_rests_in_summer_is_sound(rng):
     assert find_nonsense(rows, 1).rows is None
 
 
+@pytest.mark.parametrize(("outside", "stuck"), [((28, 40), 200), ((-25, -11), 0)])
+def test_a_meter_that_sticks_in_unknown_weather_is_found(rng, outside, stuck):
+    rows = heat(rng)
+    rows.features[SOUND:, 0] = rng.uniform(*outside, LATER)
+    rows.targets[SOUND:] = stuck
+    assert find_nonsense(rows, 1).rows.sum() == LATER
+
+
 def test_a_machine_that_stood_still_at_first_is_sound(rng):
     rows = heat(rng)
     rows.features[:SOUND] = rng.normal(0, 0.01, (SOUND, 3))

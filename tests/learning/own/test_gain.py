@@ -117,9 +117,10 @@ def test_one_wrong_answer_makes_no_difference(wrong, outcome):
     assert gain.outcome == outcome
 
 
-def test_one_point_of_wrong_answers_makes_no_difference():
-    gain = Gain(verdict="no gain", together=0, alone=0.002, rows=1000, is_share=True, basis="last")
-    assert gain.outcome == "same"
+@pytest.mark.parametrize(("together", "outcome"), [(0.021, "same"), (0.02, "less")])
+def test_less_than_a_point_of_wrong_answers_makes_no_difference(together, outcome):
+    gain = Gain(verdict="no gain", together=together, alone=0.03, rows=1000, is_share=True)
+    assert gain.outcome == outcome
 
 
 def test_rows_that_are_too_few_to_say_show_no_loss():

@@ -274,7 +274,10 @@ class _Judge:
         """Whether equal labels should have moved. A machine can also keep a state for long."""
         # A value can rest at its limit, as a heating does in summer.
         known = self._labels[: stretch.stop]
-        expected = self._expected[stretch].clip(known.min(0), known.max(0))
+        rest = np.median(self._labels[stretch], axis=0)
+        floor = np.where(rest <= known.min(0), rest, -np.inf)
+        ceiling = np.where(rest >= known.max(0), rest, np.inf)
+        expected = self._expected[stretch].clip(floor, ceiling)
         should_move = expected.var(0).sum() > law.usual
         before = self._labels[: stretch.start]
         if (
