@@ -178,7 +178,7 @@ class RowExaminer:
         first = moments_of_rows(new).min()
         pairs = zip(self._own.rows(), (inputs.train, inputs.held_back), strict=True)
         parts = [(rows, moments_of_rows(raw)) for rows, raw in pairs if rows and raw]
-        earlier = [(rows.take(np.flatnonzero(at < first)), at[at < first]) for rows, at in parts]
+        earlier = [(rows.where(at < first), at[at < first]) for rows, at in parts]
         if not earlier or self._own.fits:
             return self._own
         (train, *held), moments = zip(*earlier, strict=True)

@@ -38,6 +38,11 @@ class ModelRows:
         features = self.features.take(places, axis=0)  # faster than indexing
         return ModelRows(self.spec, features, self.targets.take(places, axis=0), self.weighted)
 
+    def where(self, is_chosen: NDArray[np.bool_]) -> "ModelRows":
+        """The chosen rows. If they are the first ones, nothing is copied."""
+        count = int(is_chosen.sum())
+        return self.take(slice(count) if is_chosen[:count].all() else np.flatnonzero(is_chosen))
+
     def judge(self, parameters: Vector) -> Evaluation:
         """Evaluate `parameters` f32[d] on these rows."""
         if not len(self):
