@@ -61,7 +61,7 @@ def _explain(profile: Profile) -> str:
         return f"{own}."
     place = _find_difference(profile, profile.alone)
     if place is None:
-        return f"{own}, and along this line it answers about the same with the cluster as alone."
+        return f"{own}. By now, its answers along this line are about the same as alone."
     reading = _write(profile.readings[place], unit)
     together = _write_answer(profile, profile.together[place])
     alone = _write_answer(profile, profile.alone[place])
