@@ -117,7 +117,7 @@ async def see_the_first_screen(tab: Tab, pictures: Path) -> None:
 async def see_that_the_cellar_is_dead(tab: Tab) -> None:
     await until(tab, element("#mesh [data-name=cellar][data-condition=silent]"))
     await until(tab, f"{element('#errors')}.textContent.includes('cellar fell silent')")
-    await until(tab, element("#learnt [data-name=cellar][data-verdict=silent]"))
+    await until(tab, element("#learnt [data-name=cellar][data-outcome=silent]"))
 
 
 async def follow(swarm: Swarm, page: SwarmPage, pictures: Path, viewer, _) -> None:
