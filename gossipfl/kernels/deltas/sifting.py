@@ -2,7 +2,7 @@
 entries.
 
 Only entries that are large enough are written. Squares are summed in 32 lanes, in the order that
-LLVM uses for `updates.difference` on x86, so that both compute the same length.
+LLVM uses for `updates.difference` on most x86 processors. Elsewhere, the last bits can differ.
 """
 
 from typing import Any
