@@ -9,12 +9,15 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
+from llvmlite.binding import get_host_cpu_name
 
 from gossipfl.kernels.calls import COMPILED
 from gossipfl.kernels.deltas import selection
 from gossipfl.kernels.entry_points import updates
 from gossipfl.kernels.reference import selection as selection_ref
+from gossipfl.kernels.simd.vectors import WIDTH
 
+IS_NEW_ZEN = get_host_cpu_name() in {"znver4", "znver5"}
 DENORMAL = 1  # bit pattern of the smallest positive magnitude
 VECTORS = arrays(np.float32, st.integers(1, 200), elements=st.floats(-1e3, 1e3, width=32))
 # Few magnitudes, so many ties: zeros of both signs, denormals, a difference in the last bit only.
@@ -94,13 +97,25 @@ def test_selection_from_a_difference_equals_the_reference(seed, size):
     assert found[0] == found[1]
 
 
-def test_the_norm_equals_that_of_the_function_difference_but_for_rounding():
+def both_norms(size):
+    """Of the selection, and of the function `difference`."""
+    model, anchor = np.random.default_rng(size).normal(size=(2, size)).astype(np.float32)
+    length, room = np.zeros(1), (np.empty(size, np.int32), np.empty(size, np.float32))
+    selection.select_top(model, anchor, 1, DENORMAL, *room, length)
+    return length[0], updates.difference(model, anchor, np.empty_like(model))
+
+
+@pytest.mark.skipif(not COMPILED or WIDTH < 8 or IS_NEW_ZEN, reason="LLVM sums in other lanes")
+def test_the_norm_is_identical_to_that_of_the_function_difference():
     for size in (*range(1, 100), 50_000):
-        model, anchor = np.random.default_rng(size).normal(size=(2, size)).astype(np.float32)
-        length, room = np.zeros(1), (np.empty(size, np.int32), np.empty(size, np.float32))
-        selection.select_top(model, anchor, 1, DENORMAL, *room, length)
-        expected = updates.difference(model, anchor, np.empty_like(model))
-        assert length[0] == pytest.approx(expected, rel=1e-6 if size < 100 else 1e-5)
+        selected, expected = both_norms(size)
+        assert selected == expected
+
+
+def test_on_any_processor_the_norms_differ_only_by_rounding():
+    for size in (*range(1, 100), 50_000):
+        selected, expected = both_norms(size)
+        assert selected == pytest.approx(expected, rel=1e-6 if size < 100 else 1e-5)
 
 
 def test_ties_go_to_lower_indices():
