@@ -23,6 +23,7 @@ from tests.compatibility.python_api import documented
 from tests.compatibility.seventh_release import seventh_release
 from tests.compatibility.sixth_release import sixth_release
 from tests.compatibility.statuses import statuses
+from tests.compatibility.tenth_release import tenth_release
 from tests.compatibility.third_release import third_release
 
 
@@ -48,6 +49,7 @@ SUBJECTS = {
     "seventh": (seventh_release, 1),
     "sixth": (sixth_release, 1),
     "statuses": (statuses, 1),
+    "tenth": (tenth_release, 1),
     "third": (third_release, 1),
 }
 OF_EACH_RELEASE = ("answers", "commands", "defaults", "documented", "events", "statuses")
