@@ -10,7 +10,25 @@ permissions:
   contents: read
 
 jobs:
+  # README's test command, with nothing else installed.
+  newcomer:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    container:
+      image: python:3.11-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory '*'
+      - run: ./scripts/test
+        env:
+          CONSTRAINTS: /dev/null
+
   test:
+    needs: newcomer
     strategy:
       fail-fast: false
       matrix:

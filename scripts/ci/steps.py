@@ -15,7 +15,10 @@ from typing import Final
 from scripts.ci.passes import CHECKS
 from scripts.ci.times import SCRIPTS, Outcome, SlowFile
 
+NEWCOMER: Final = "scripts/ci/newcomer"
 PREPARE: Final = "scripts/ci/prepare"
+# With this, the properties of the quick tests get all their examples.
+ALL_EXAMPLES: Final = "--hypothesis-profile=same"
 # Exit statuses of pytest.
 TESTS_FAILED: Final = 1
 NO_TESTS: Final = 5  # a file's slow tests can all be gone, or be skipped with their file
@@ -87,9 +90,12 @@ class _Run:
         self._times = times
         self._folder = folder
         self._skipped = folder / "skipped"
+        self._skipped_for_newcomer = folder / "skipped-for-newcomer"
         self._result = Result()
 
     def run(self) -> Result:
+        if self._has_checks:
+            self._test_as_newcomer()
         with ThreadPoolExecutor() as pool:
             # Installing often waits for the network or the disk, so these run beside it.
             static_checks = pool.submit(self._check_statically)
@@ -102,6 +108,12 @@ class _Run:
             self._result.failed.add(CHECKS)
         return self._result
 
+    def _test_as_newcomer(self) -> None:
+        """Runs the quick tests, before `prepare` installs programs that a newcomer lacks."""
+        self._skipped_for_newcomer.touch()
+        noting = f"--note-skipped={self._skipped_for_newcomer}"
+        self._run_pytest("README's test command", NEWCOMER, noting, ALL_EXAMPLES)
+
     def _check_statically(self) -> None:
         if self._has_checks and run_step(self._root, "static checks", "scripts/check", "--static"):
             self._result.failed.add(CHECKS)
@@ -113,8 +125,9 @@ class _Run:
                 self._result.failed.add(file)
         slow = [f"--slow-of={file}" for file in self._files]
         if self._has_checks:
-            # README's command, but properties get all their examples.
-            self._test("quick tests", "--hypothesis-profile=same", is_measured=False)
+            if self._skipped_for_newcomer.read_text():
+                skipped = "--quick", ALL_EXAMPLES, f"@{self._skipped_for_newcomer}"
+                self._test("quick tests that were skipped", *skipped, is_measured=False)
             self._test("other tests", "-n", str(WORKERS), "--rest", "--fast", *slow)
         else:
             workers = min(WORKERS, len(self._files))

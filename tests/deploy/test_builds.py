@@ -9,6 +9,7 @@ from itertools import chain
 from pathlib import Path
 
 import pytest
+import yaml
 from packaging.requirements import Requirement
 
 from scripts.ci.shares import SHARDS
@@ -64,6 +65,13 @@ def test_bytecode_among_the_data_is_not_packaged_and_causes_no_warning(tmp_path)
     endings = {path.suffix for path in (tmp_path / "build").rglob("*")}
     assert ".npz" in endings
     assert ".pyc" not in endings
+
+
+@pytest.mark.parametrize("name", ["ci", "newest"])
+def test_a_workflow_begins_with_the_test_command_of_the_readme(name):
+    jobs = yaml.safe_load((ROOT / f".github/workflows/{name}.yml").read_text())["jobs"]
+    assert jobs["newcomer"]["steps"][-1]["run"] in (ROOT / "README.md").read_text().splitlines()
+    assert jobs["test"]["needs"] == "newcomer"
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="actionlint is not installed")

@@ -11,7 +11,7 @@ import pytest
 
 from scripts.ci import main, shares
 from scripts.ci.passes import CHECKS, find_unproven, note_passes, read_passes
-from scripts.ci.steps import select_skipped
+from scripts.ci.steps import NEWCOMER, select_skipped
 from scripts.ci.times import (
     ALWAYS,
     SCRIPTS,
@@ -48,14 +48,18 @@ import os
 pytest_plugins = [f"tests.{x}" for x in ("durations", "failures", "quick", "skipped", "turns")]
 os.spent = [0.0] * 5
 os.times = lambda: tuple(os.spent)
+
+def pytest_addoption(parser):
+    parser.addoption("--hypothesis-profile")
 """
 PLUGINS = "__init__", "durations", "failures", "quick", "skipped", "turns"
 TEST_SCRIPT = f"""
-case " $* " in *" tests/"* | *" tests "* | *" --rest "*) ;; *) set -- --quick "$1" "$2" "$3" ;; esac
+case " $* " in *" tests/"* | *" tests "* | *" --rest "*) ;; *) set -- --quick "$@" ;; esac
 exec "{sys.executable}" -m pytest --disable-plugin-autoload -p xdist.plugin "$@" -n 0
 """
 COMMANDS = {
     "scripts/ci/prepare": "true",
+    "scripts/ci/newcomer": 'exec scripts/test "$@"',
     "scripts/check": "test ! -e build/untidy",
     "scripts/test": TEST_SCRIPT,
 }
@@ -145,6 +149,33 @@ def test_a_run_has_all_fast_tests_and_its_share_and_names_the_others(project, ca
 
     write(project / "build/untidy", "")
     assert run(project)[0] == 1
+
+
+@pytest.fixture
+def optional(project, monkeypatch) -> Path:
+    """A file for quick tests. The package `extra` is in the developer's environment only."""
+    shutil.copy(ROOT / NEWCOMER, project / NEWCOMER)
+    write(project / "build/packages/extra.py", "")
+    monkeypatch.setenv("PYTHONPATH", str(project / "build/packages"))
+    return project / "tests/gossip/test_optional.py"
+
+
+@pytest.mark.long
+def test_a_run_begins_with_the_quick_tests_and_without_optional_packages(project, optional, capfd):
+    write(optional, "import extra\ndef test_optional(): pass")
+    assert run(project)[0] == 1
+    steps = [line for line in capfd.readouterr().out.splitlines() if line.startswith("== ")]
+    assert steps[0] == "== README's test command"
+    assert "status 0" not in steps[1]
+
+
+@pytest.mark.long
+def test_a_quick_test_that_a_newcomer_skips_runs_with_its_package(project, optional):
+    skipping = SAMPLE.partition("def test_fast")[0] + 'pytest.importorskip("extra")\n'
+    write(optional, skipping + "def test_optional(): pass")
+    status, ran = run(project)
+    assert status == 0
+    assert ran.count("tests/gossip/test_optional.py::test_optional") == 1
 
 
 @pytest.mark.long

@@ -1,8 +1,6 @@
 """Programs that pass the cluster's features by position work with a local model."""
 
 import numpy as np
-import onnxruntime
-import pandas as pd
 import pytest
 import trio
 from attrs import evolve
@@ -22,6 +20,8 @@ from tests.simulation.test_one_answer import (
     readings,
 )
 
+onnxruntime = pytest.importorskip("onnxruntime")
+pd = pytest.importorskip("pandas")
 pytestmark = pytest.mark.filterwarnings("ignore:.* (is missing, so|without a value)")
 
 

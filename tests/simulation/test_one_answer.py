@@ -1,7 +1,6 @@
 """Calls, commands, Python and exports give one answer, also with a local column or class."""
 
 import numpy as np
-import onnxruntime
 import pytest
 import trio
 from attrs import evolve
@@ -79,17 +78,18 @@ async def test_a_local_column_gives_one_answer_everywhere(autojump_clock, cluste
     assert loaded.inputs[:2] == ("flow", "pressure")
     assert gossipfl.load(tmp_path / "own.model", shared=True).inputs == ("flow", "pressure")
 
-    lines = export_model(running, tmp_path / "own.local.onnx")
-    assert any("it also has mode" in x for x in lines)
-    session = onnxruntime.InferenceSession(tmp_path / "own.local.onnx")
-    features = loaded._inputs(readings(VALUES)).values
-    assert session.run(None, {session.get_inputs()[0].name: features})[0].ravel() == same
-
     plain = [*map(without_mode, readings(VALUES))]
     of_former_width = np.array([[row["flow"], row["pressure"]] for row in plain])
     with pytest.warns(UserWarning, match="mode"):
         by_place, by_name = loaded.predict(of_former_width), loaded.predict(plain)
     assert by_place == pytest.approx(by_name)
+
+    onnxruntime = pytest.importorskip("onnxruntime")
+    lines = export_model(running, tmp_path / "own.local.onnx")
+    assert any("it also has mode" in x for x in lines)
+    session = onnxruntime.InferenceSession(tmp_path / "own.local.onnx")
+    features = loaded._inputs(readings(VALUES)).values
+    assert session.run(None, {session.get_inputs()[0].name: features})[0].ravel() == same
 
 
 async def test_a_file_without_a_local_column_gets_a_note(autojump_clock, cluster, tmp_path):
