@@ -161,7 +161,8 @@ def define(
     if forms_groups:
         _form_groups(operator, yes=yes)
     if like is not None:
-        offers = _read_example(like)
+        tasks = revised(task_list.tasks_of(operator))
+        offers = _read_example(like, [x for task in tasks for x in task.options.get("target", ())])
         absent = list[str]()
     else:
         offers, absent = ({}, []) if is_fixed else read_offers(operator, devices.offers())
@@ -328,7 +329,7 @@ def _form_groups(operator: Operator, *, yes: bool) -> None:
     grouping.release_groups(operator, plan)
 
 
-def _read_example(path: Path) -> "dict[str, Outline]":
+def _read_example(path: Path, targets: list[str]) -> "dict[str, Outline]":
     """The outline of a table. Recordings, pictures and arrays have none."""
     from gossipfl.data.readers.endings import is_npz
     from gossipfl.data.recordings.folder import has_pictures, has_recordings
@@ -337,7 +338,7 @@ def _read_example(path: Path) -> "dict[str, Outline]":
 
     if is_npz(path) or has_pictures(path) or has_recordings(path):
         return {}
-    return {path.name: outline_of(order(open_file(path)), {})}
+    return {path.name: outline_of(order(open_file(path, targets=tuple(targets))), {})}
 
 
 def _confirm(

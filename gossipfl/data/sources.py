@@ -112,12 +112,12 @@ def merged(table: Table, selection: Selection, grid: Grid | None) -> tuple[Table
     """A table with one row for each time, and the grid of a log of changes."""
     if grid is None:
         table, _ = fold_late_lines(table, selection)
-    table = lengthen(table, selection.target, selection.names)
+    table = lengthen(table, selection.target, selection.inputs)
     if needs_changes(table, selection.target, selection.names, grid):
         if selection.every_row:
             return latest_readings(table), None
         table = as_changes(table, selection.names)
-    roles = find_roles(table.header, selection.target, selection.names)
+    roles = find_roles(table.header, selection.target, selection.inputs)
     if roles is None:
         return table, None
     is_known = selection.names is not None

@@ -374,7 +374,9 @@ class _Machine:
         self, given: FileFormat, words: tuple[str, ...], *, is_private: bool = False
     ) -> Timeline | None:
         data = self._config.data
-        read_file = partial(open_file, words=words, independent=is_private)
+        names = (name for task in self._taught_targets() for name in task)
+        targets = tuple(dict(given.columns).get(name) or name for name in names)
+        read_file = partial(open_file, words=words, targets=targets, independent=is_private)
         try:
             if self._recorder is not None:
                 recording = _read_recording(self._recorder.folder, words, is_private)
@@ -383,10 +385,7 @@ class _Machine:
                 # A log that was emptied goes on without its header, which training has stored.
                 headers = FormatFile(self._format_path, data).load().headers
                 given = given.after(KnownFormat(headers=headers))
-                layout = _layout(self._schemas(), given)
-                names = (name for task in self._taught_targets() for name in task)
-                targets = tuple(dict(given.columns).get(name) or name for name in names)
-                table = read_file(data, given, layout=layout, targets=targets)
+                table = read_file(data, given, layout=_layout(self._schemas(), given))
             else:
                 table = None
         except UnclearResults as error:

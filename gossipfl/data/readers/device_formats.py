@@ -63,6 +63,17 @@ class FleetFormat(FileFormat):
     is_unequal: bool = False
 
 
+@frozen(kw_only=True)
+class DividedFormat(FileFormat):
+    """Tells a proposal that its file or folder has the rows of several devices.
+
+    device_column: has the device of each row.  device_files: or else the file of each device.
+    """
+
+    device_column: str | None = None
+    device_files: tuple[Path, ...] = ()
+
+
 def beside_node(
     given: FileFormat, machines: Sequence[MachineFiles], machine: str | None = None
 ) -> FileFormat:

@@ -22,7 +22,7 @@ class Selection:
     optional: names of further columns that are read if the file has them, and are no inputs.
     mentioned: other names that the user expects. Logs have two sets of names.
     target: column to predict, if known. It distinguishes a log of changes from a table.
-    targets: those that late results can be for, if there is no `target` yet.
+    targets: those of all tasks. Their names find the header, and late results can be for them.
     every_row: whether a row counts even if most or all of its cells are empty.
     resampling: of logs of changes. None gives each row the latest readings.
     keeps_rows: whether the model has learnt from a row for each message of a log.
@@ -49,7 +49,7 @@ class Selection:
     @property
     def late_targets(self) -> tuple[str, ...]:
         """The columns that files of results, and late lines of a log, can fill."""
-        if self.target:
+        if self.target and not self.targets:
             # The selection of a model sets all its targets apart.
             return self.apart if self.names and self.target in self.apart else (self.target,)
         return self.layout.targets if self.layout and not self.targets else self.targets
@@ -57,4 +57,10 @@ class Selection:
     @property
     def likely(self) -> tuple[str, ...]:
         """Names that the header probably contains, which help to find it. The target is first."""
-        return (*filter(None, [self.target]), *(self.names or ()))
+        targets = (self.target,) if self.target else self.late_targets
+        return (*targets, *(self.inputs or ()))
+
+    @property
+    def inputs(self) -> tuple[str, ...] | None:
+        """The columns of the model, also if all columns are read. None without a model."""
+        return self.layout.inputs if self.layout and self.names is None else self.names

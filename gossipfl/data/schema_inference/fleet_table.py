@@ -1,6 +1,7 @@
 """Joins the rows of several devices into one table, with the cluster's names, labels and units."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 
 import numpy as np
@@ -13,7 +14,7 @@ from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.examples import without_sentinels
 from gossipfl.data.preprocessing.labels import labels_of
-from gossipfl.data.readers.device_formats import FleetFormat, MachineFiles
+from gossipfl.data.readers.device_formats import DividedFormat, FleetFormat, MachineFiles
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.recipe import CATEGORIES_MAX, Grid
@@ -30,8 +31,11 @@ def load_fleet(
     targets: Sequence[str],
     selection_for: Callable[[FileFormat], Selection],
     grid: Grid | None,
-) -> tuple[Table, Grid | None, list[str]]:
-    """The table, its grid, and the inputs that only some devices have. Raises DataError."""
+) -> tuple[Table, Grid | None, list[str], list[Table]]:
+    """The table, its grid, the inputs that only some devices have, and the rows of each device.
+
+    Raises DataError.
+    """
     has_labels = len(targets) == 1 and any(each.format.labels for each in fleet.devices)
     tables = []
     for device in fleet.devices:
@@ -60,9 +64,23 @@ def load_fleet(
     _check_labels(tables, targets)
     whole = joined(first_names([each.source for each in tables], 2), tables)
     if not fleet.is_unequal:
-        return whole, grid, []
+        return whole, grid, [], tables
     notes = (f"{name}: {PARTIAL}; the other devices do without it" for name in inputs)
-    return whole.replaced(whole.columns, *notes), grid, inputs
+    return whole.replaced(whole.columns, *notes), grid, inputs, tables
+
+
+def divide(
+    whole: Table, given: DividedFormat, selection: Selection, grid: Grid | None
+) -> Iterator[Table]:
+    """The rows of each device.  whole: those of all, as they are written."""
+    if given.device_column is None:
+        for file in given.device_files:
+            with suppress(DataError), file_errors(file):  # reading the devices reports it
+                yield load(file, selection, given, grid)[0]
+    elif (column := whole.find(given.device_column)) is not None:
+        names, places = labels_of(column)
+        for place in range(len(names)):
+            yield whole.take(np.flatnonzero(places == place))
 
 
 def _load(

@@ -29,12 +29,14 @@ def open_file(
 ) -> Table:
     """All rows in order. Raises DataError.  layout, words, targets: see `Selection`.
 
-    independent: see `Schema`.
+    The targets lead to the header and the rows that a proposal for them finds.
+    independent: see `Schema`. The targets then only find the header.
     """
+    target = None if independent else next(iter(targets), None)
     with file_errors(path):
         how = Resampling(kinds=tuple(choices.all_kinds.items()), zone=given.zone)
         selection = Selection(
-            resampling=how, is_new=True, layout=layout, words=words, targets=targets
+            resampling=how, is_new=True, layout=layout, words=words, target=target, targets=targets
         )
         table, _ = load(path, selection, given, grid_of(choices))
         return arrange(table, given, independent=independent).table

@@ -1,6 +1,7 @@
 """Derives the cluster's schema from a file."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -26,7 +27,7 @@ from gossipfl.data.preprocessing.examples import (
 )
 from gossipfl.data.preprocessing.features import make_features
 from gossipfl.data.preprocessing.stretches import in_stretches
-from gossipfl.data.readers.device_formats import FleetFormat
+from gossipfl.data.readers.device_formats import DividedFormat, FleetFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.recipe import ColumnRule, Grid
 from gossipfl.data.resampling.inference import infer_kinds
@@ -98,6 +99,12 @@ def _without_counting(finding: Finding) -> Finding:
     return attrs.evolve(finding, kind="counter", reason=reason) if reason else finding
 
 
+def _renamed(devices: Iterable[Table], given: FileFormat) -> Iterator[Table]:
+    for table in devices:
+        with suppress(DataError):  # reading the devices reports it
+            yield with_cluster_names(table, given)[0]
+
+
 class Proposer:
     """Derives the schema of supervised learning from one file.
 
@@ -114,6 +121,7 @@ class Proposer:
         self.targets, self.windowing = tuple(targets), windowing
         self.choices, self.given = choices, given
         self._notes: tuple[str, ...] = ()
+        self._devices: Iterable[Table] | None = None  # the rows of each, if there are several
 
     def propose(
         self, path: Path | Table, builder_of: Callable[[Schema], ExampleBuilder]
@@ -140,7 +148,7 @@ class Proposer:
         increases = self.choices.increases
         given = self.given
         timeline = rows_with_targets(with_increases(whole, increases), self.targets, self.windowing)
-        findings = survey(timeline.table, self.targets)
+        findings = self._survey(timeline.table)
         note = ""
         if self.windowing == WHOLE_ROWS and self.targets and not (grid or self.is_series):
             self.choices, note = with_whole_signals(findings, self.targets, self.choices)
@@ -272,14 +280,37 @@ class Proposer:
     def _load(self, path: Path) -> tuple[Table, Grid | None, list[str]]:
         """The rows, their grid, and the columns that only some devices of a fleet have."""
         grid = grid_of(self.choices)
-        if not isinstance(self.given, FleetFormat):
+        if not isinstance(self.given, FleetFormat | DividedFormat):
             return *load(path, self.selection(), self.given, grid), []
-        from gossipfl.data.schema_inference.fleet_table import load_fleet
+        from gossipfl.data.schema_inference.fleet_table import divide, load_fleet
+
+        if isinstance(self.given, DividedFormat):
+            table, grid = load(path, self.selection(), self.given, grid)
+            self._devices = divide(table, self.given, self.selection(), grid)
+            return table, grid, []
 
         def selection_for(given: FileFormat) -> Selection:
             return type(self)(self.targets, self.windowing, self.choices, given).selection()
 
-        return load_fleet(self.given, self.targets, selection_for, grid)
+        table, grid, optional, devices = load_fleet(self.given, self.targets, selection_for, grid)
+        self._devices = devices
+        return table, grid, optional
+
+    def _survey(self, table: Table) -> tuple[Finding, ...]:
+        findings = survey(table, self.targets)
+        if self._devices is None:
+            return findings
+        from gossipfl.data.schema_inference.device_findings import as_devices_find
+
+        return as_devices_find(findings, self._as_nodes(self._devices), self.choices.increases)
+
+    def _as_nodes(self, devices: Iterable[Table]) -> Iterator[Table]:
+        """The rows that each device would survey as a first node."""
+        for table in devices:
+            if any(table.find(name) is None for name in self.targets):
+                continue
+            with suppress(DataError):  # reading the devices reports it
+                yield rows_with_targets(self.arranged(table), self.targets, self.windowing).table
 
     def _find_signal(self, table: Table, windows: Windowing) -> Signal | None:
         choices = self.choices
@@ -356,6 +387,8 @@ class Proposer:
     def _with_names(self, table: Table) -> Table:
         """The table with the cluster's names. The user's names get their spelling."""
         written = table
+        if self._devices is not None:
+            self._devices = _renamed(self._devices, self.given)
         table, self.given = with_cluster_names(table, self.given)
         if self.targets == UNNAMED and find_name(UNNAMED[0], table.names) is None:
             if not any(map(width_in, table.header)):

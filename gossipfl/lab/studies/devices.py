@@ -1,6 +1,6 @@
 """The manifest and the rows of a cluster whose nodes are real devices."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -10,7 +10,9 @@ import attrs
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.systems.links import show_file
 from gossipfl.data.datasets.devices import device_files, labelled_files, largest_device
+from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
+from gossipfl.data.readers.device_formats import DividedFormat
 from gossipfl.data.readers.endings import LINKS
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.errors import DataError
@@ -48,7 +50,8 @@ def manifest_of_devices(
         file, given = largest_device(data, column, spec.format)
         return make_manifest(name, attrs.evolve(spec, format=given), cluster, like=file, show=show)
     try:
-        return make_manifest(name, spec, cluster, like=data, show=show)
+        own = _divided(spec, column, device_files(data).values()) if is_table else spec
+        return make_manifest(name, own, cluster, like=data, show=show)
     except DataError:
         if not isinstance(data, Path) or not is_table:
             raise
@@ -57,7 +60,14 @@ def manifest_of_devices(
         if len(labelled) in (0, len(device_files(data))):
             raise
     with _folder_of(labelled) as folder:
-        return make_manifest(name, spec, cluster, like=folder, show=show)
+        own = _divided(spec, column, labelled)
+        return make_manifest(name, own, cluster, like=folder, show=show)
+
+
+def _divided(spec: ModelSpec, column: str | None, files: Iterable[Path]) -> ModelSpec:
+    settings = {x.name: getattr(spec.format, x.name) for x in attrs.fields(FileFormat)}
+    given = DividedFormat(**settings, device_column=column, device_files=tuple(files))
+    return attrs.evolve(spec, format=given)
 
 
 @contextmanager

@@ -14,6 +14,7 @@ from gossipfl.data.cursors.files import data_files
 from gossipfl.data.preprocessing.labels import label_key, meant_labels
 from gossipfl.data.schema_inference.columns import spelling, with_cluster_names
 from gossipfl.data.schema_inference.opening import open_file
+from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.operator.definitions.deriving import derive_from_file
 from gossipfl.operator.definitions.task_list import Task
@@ -82,12 +83,17 @@ def _make_manifest(
     return derive_from_file(name, options, path, given=machine.format, classes=others)
 
 
+def _read(path: Path, machine: NodeConfig, target: str) -> Table:
+    """The columns that the proposal finds, with the cluster's names. Raises DataError."""
+    own = dict(machine.columns).get(target) or target
+    written = open_file(path, machine.format, targets=(own,) if own else ())
+    return with_cluster_names(written, machine.format)[0]
+
+
 def _text_columns(path: Path, machine: NodeConfig, target: str) -> list[str]:
     """Those whose texts a model would contain, although their owner has not disclosed them."""
     with suppress(DataError):  # it is no table, or the proposal names the problem
-        own = dict(machine.columns).get(target) or target
-        written = open_file(path, machine.format, targets=(own,) if own else ())
-        table, _ = with_cluster_names(written, machine.format)
+        table = _read(path, machine, target)
         texts = (each for each in table.columns if each.kind == "words" and each.name)
         return [x.name for x in texts if not (x.is_disclosed or is_flag(used_words(x)))]
     return []
@@ -98,7 +104,7 @@ def _only_label(path: Path, machine: NodeConfig, target: str) -> str | None:
     if path.is_dir() and _begins_with_several_labels(path, machine, target):
         return None
     with suppress(DataError):  # it is no table, or the proposal names the problem
-        table, _ = with_cluster_names(open_file(path, machine.format), machine.format)
+        table = _read(path, machine, target)
         column = table.column(spelling(target, table, ""))
         labels = meant_labels(column, dict(machine.labels))
         if len(labels) == 1 and not column.missing.any():
@@ -110,7 +116,7 @@ def _begins_with_several_labels(folder: Path, machine: NodeConfig, target: str) 
     """Whether its oldest file has several, which spares reading all others."""
     with suppress(DataError):
         oldest, _ = data_files(folder)[0]
-        table, _ = with_cluster_names(open_file(oldest, machine.format), machine.format)
+        table = _read(oldest, machine, target)
         column = table.column(spelling(target, table, ""))
         return len(meant_labels(column, dict(machine.labels))) > 1
     return False

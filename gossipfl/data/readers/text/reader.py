@@ -59,10 +59,10 @@ THOUSANDS: Final = "a mark before three digits separates thousands; --decimal sa
 
 def fit_selection(selection: Selection, header: Collection[str]) -> Selection:
     """The selection for a file. Rows that have to be rearranged need all columns."""
-    roles = find_roles(header, selection.target, selection.names)
+    roles = find_roles(header, selection.target, selection.inputs)
     if roles is not None:
         return attrs.evolve(selection, names=None, words=(roles.name, roles.value))
-    if is_wide(header, selection.target, selection.names):
+    if is_wide(header, selection.target, selection.inputs):
         return attrs.evolve(selection, names=None)
     return selection
 
