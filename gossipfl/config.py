@@ -377,7 +377,8 @@ class NodeConfig(Sensitivity, FormatFields):
     mqtt_plain: bool | None = setting(
         None,
         "Connect to the MQTT broker without TLS, so that others on the network can read password "
-        "and predictions. Default: only if the broker is on this device.",
+        "and predictions. Default: only if the broker is on this device, and without "
+        "--mqtt-authority.",
     )
     checkpoint_interval_s: float = setting(
         5.0,

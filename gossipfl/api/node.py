@@ -21,7 +21,7 @@ from gossipfl.api.readings import Readings
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.json_records import to_json
 from gossipfl.common.machine_names import ONLY
-from gossipfl.common.options import keywords_in_errors
+from gossipfl.common.options import keywords_in_errors, with_keywords
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
@@ -35,6 +35,7 @@ from gossipfl.node.listeners import Listeners
 from gossipfl.node.model_loading import answered_model, find_model, former_model, with_known_format
 from gossipfl.node.saved_settings.device_files import machines_of
 from gossipfl.node.settings import given_config, replaced_lists
+from gossipfl.node.unused_security import find_unused
 from gossipfl.operator.custody import Custody
 from gossipfl.runtime.blocking_client import ask_blocking
 from gossipfl.runtime.observer import Sink
@@ -120,6 +121,7 @@ class Node:
         given = {"state": None if state is None else Path(state), **settings}
         self._config = given_config(path, given, "gossipfl.Node")
         warn_caller(f"{key}= {sentence}" for key, sentence in replaced_lists(path, given).items())
+        warn_caller(map(with_keywords, find_unused(self._config)))
         self._inbox = None
         self._merges = MergeWatch()
         if isinstance(self._config.data, Addresses):

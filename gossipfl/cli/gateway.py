@@ -11,7 +11,14 @@ from gossipfl.cli.options.any_size import ANY_SIZE
 from gossipfl.cli.options.fields import config_options, flags_of
 from gossipfl.cli.options.shared import AS_JSON, path_option, state_option
 from gossipfl.cli.support.lazy import Group
-from gossipfl.cli.support.running import CONFIG, EVENTS, prepare_to_stay, say, warn_of_replaced
+from gossipfl.cli.support.running import (
+    CONFIG,
+    EVENTS,
+    prepare_to_stay,
+    say,
+    warn_of_replaced,
+    warn_of_unused,
+)
 from gossipfl.cli.support.sections import SectionedCommand
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
@@ -22,6 +29,7 @@ from gossipfl.microcontrollers.gateway.settings import (
     GatewayConfig,
     load_settings,
 )
+from gossipfl.node.unused_security import find_unused, find_unused_of_broker
 from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.commands import state_flag
 
@@ -237,6 +245,7 @@ def run(config: Path | None, events: str, **flags: Any) -> None:
     given = {key: value for key, value in flags.items() if value not in (None, ())}
     settings, own = load_settings(config, given)
     warn_of_replaced(config, flags)
+    warn_of_unused([*find_unused(settings), *find_unused_of_broker(own)])
     keep_kernels_in(settings.state)
     prepare_to_stay()
     import trio

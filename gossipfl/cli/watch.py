@@ -9,12 +9,20 @@ from attrs import evolve, frozen
 from gossipfl.cli.options.fields import config_options
 from gossipfl.cli.options.shared import AS_JSON, CLUSTER, WATCH, path_option
 from gossipfl.cli.output.plain import print_json
-from gossipfl.cli.support.running import CONFIG, JOIN, prepare_to_stay, take_join, warn_of_replaced
+from gossipfl.cli.support.running import (
+    CONFIG,
+    JOIN,
+    prepare_to_stay,
+    take_join,
+    warn_of_replaced,
+    warn_of_unused,
+)
 from gossipfl.cli.support.watching import ask_fleet, ask_viewer, watch_state, with_contacts
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig, load_beside
 from gossipfl.errors import ConfigError
 from gossipfl.node.settings import check_addresses
+from gossipfl.node.unused_security import find_unused
 
 PAGE: Final = "127.0.0.1:7480"
 # The settings of a node that a viewer has too.
@@ -83,6 +91,7 @@ def command(
 
     settings, operator = _load(config, flags, joins=join is not None)
     warn_of_replaced(config, flags)
+    warn_of_unused(find_unused(evolve(settings, page=settings.page or PAGE)))
     once = text or as_json
     prepare_to_stay(prints_events=not once)
     view = ask_fleet(settings.state) if once else None

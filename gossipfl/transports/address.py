@@ -22,6 +22,8 @@ def parse_address(text: str) -> tuple[str, int]:
     shown = repr(text[:80])
     if len(text) > ADDRESS_MAX:
         raise ConfigError(f"address {shown}... is longer than {ADDRESS_MAX} characters")
+    if "://" in text:  # it is not repeated, because it can have a password
+        raise ConfigError("this address takes no scheme and no path: write HOST:PORT")
     host, colon, port = text.rpartition(":")
     if not colon or not _PORT.fullmatch(port):
         raise ConfigError(f"address {shown} has no port: write HOST:PORT or [IPV6]:PORT")

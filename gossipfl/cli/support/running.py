@@ -3,7 +3,7 @@
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -17,6 +17,7 @@ from gossipfl.common.systems.processes import raise_file_limit
 from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.errors import GossipFLError
 from gossipfl.node.settings import replaced_lists
+from gossipfl.node.unused_security import find_unused
 from gossipfl.runtime.late_openssl import postpone_openssl, postpone_unused
 from gossipfl.runtime.late_zeroconf import postpone_zeroconf
 from gossipfl.runtime.starting import (
@@ -76,6 +77,12 @@ def warn_of_replaced(config: Path | None, flags: dict[str, Any]) -> None:
         click.echo(f"gossipfl: {flag_of(key)} {sentence}", err=True)
 
 
+def warn_of_unused(sentences: Iterable[str]) -> None:
+    """sentences: on settings for security that have no effect."""
+    for sentence in sentences:
+        click.echo(f"gossipfl: warning: {sentence}", err=True)
+
+
 def run_device(
     settings: NodeConfig,
     join: Path | None,
@@ -90,6 +97,7 @@ def run_device(
     after_join: gives the settings that count once the cluster is known.
     brought: additional arguments of `Device`.
     """
+    warn_of_unused(find_unused(settings))
     has_only_data = not any(getattr(settings, name) for name in SOURCES if name != "data")
     if has_only_data:
         postpone_openssl()

@@ -234,13 +234,15 @@ def client_id(public_key: bytes) -> str:
 
 
 def make_broker(config: NodeConfig) -> Broker:
-    """The broker in the node's settings, without TLS only on this device or if that is wanted."""
+    """The broker in the node's settings. By default, only one on this device has no TLS."""
     assert config.mqtt is not None
     plain = config.mqtt_plain
+    if plain is None:
+        plain = is_on_this_device(config.mqtt) and config.mqtt_authority is None
     return Broker(
         address=config.mqtt,
         user=config.mqtt_user,
         password=read_password(config.mqtt_password_file),
         authority=config.mqtt_authority,
-        plain=is_on_this_device(config.mqtt) if plain is None else plain,
+        plain=plain,
     )

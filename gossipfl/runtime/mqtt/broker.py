@@ -6,6 +6,7 @@ from typing import Final
 
 from attrs import field, frozen
 
+from gossipfl.common.addresses import BROKERS, parse_source_address
 from gossipfl.common.encodings import as_utf8
 from gossipfl.common.files import read_bytes
 from gossipfl.errors import ConfigError
@@ -15,6 +16,7 @@ from gossipfl.transports.web.tls import trusting
 PORT_TLS: Final = 8883
 PORT_PLAIN: Final = 1883
 TOPIC_BYTES_MAX: Final = 200
+_GENERAL_FORM: Final = "leave out the rest, and log in with --mqtt-user and --mqtt-password-file"
 
 
 def is_on_this_device(address: str) -> bool:
@@ -33,6 +35,26 @@ def read_password(file: Path | None) -> str | None:
         return as_utf8(read_bytes(file)).decode().rstrip("\r\n")
     except UnicodeDecodeError:
         raise ConfigError(f"{file} is not a text file with a password") from None
+
+
+def _as_options(text: str) -> str:
+    """How to write an address in the form of --data. It never repeats a password."""
+    try:
+        address = parse_source_address(text if "://" in text else f"mqtts://{text}")
+    except ConfigError:
+        return _GENERAL_FORM
+    # A slash in a password can make its start look like a host with a port.
+    if address.scheme not in BROKERS or not address.host or "@" in address.path:
+        return _GENERAL_FORM
+    words = ["--mqtt", address.server.partition("://")[2]]
+    words.append("--mqtt-plain" if address.scheme == "mqtt" else "--no-mqtt-plain")
+    if address.user:
+        words.append("--mqtt-user USER")
+    if address.password or address.option("password_file"):
+        words.append("--mqtt-password-file FILE")
+    if address.option("authority"):
+        words.append("--mqtt-authority FILE")
+    return f"write {' '.join(words)}"
 
 
 def _check_topic(_: object, __: object, topic: str) -> None:
@@ -68,6 +90,8 @@ class Broker:
 
     def endpoint(self) -> tuple[str, int]:
         """(host, port). Raises ConfigError if the address is invalid."""
+        if "/" in self.address or "@" in self.address:
+            raise ConfigError(f"--mqtt takes HOST or HOST:PORT: {_as_options(self.address)}")
         port = PORT_PLAIN if self.plain else PORT_TLS
         bare = ":" not in self.address or self.address.endswith("]")
         host, port = parse_address(f"{self.address}:{port}" if bare else self.address)

@@ -25,6 +25,7 @@ from gossipfl.sources.live.rows import Row
 from gossipfl.sources.live.selection import NAME_LENGTH_MAX, OTHER_MACHINE, Selection, kind_of
 from gossipfl.sources.live.table import SENSORS_MAX, Scale, Table
 from gossipfl.sources.live.tracks import Track, clean_word, printable
+from gossipfl.sources.live.unused_security import find_unused
 
 # Seconds for which values stay valid without a connection, so that a restart loses nothing.
 GRACE_S: Final = 60.0
@@ -371,6 +372,8 @@ class Feed:
     async def run(self) -> None:
         """Until cancelled, or until the input has ended."""
         first = self.group[0]
+        for sentence in find_unused(self.driver.address):
+            self.warn(sentence)
         try:
             await (self._connect() if first is self else first._has_stopped.wait())
         finally:
