@@ -91,6 +91,18 @@ def test_a_class_that_came_last_is_still_learnt(tmp_path):
     assert np.bincount(readings.train.targets).tolist() == [126, 126, 18]
 
 
+@pytest.mark.parametrize("sign", [1, -1])
+@pytest.mark.parametrize(("noise", "is_block"), [(15, False), (0, True)], ids=["ramp", "wear"])
+def test_the_end_of_a_ramp_is_learnt_and_that_of_a_trend_held_out(tmp_path, sign, noise, is_block):
+    numbers = np.arange(300) + np.random.default_rng(0).normal(0, noise, 300)
+    start_time = datetime(2025, 1, 1)
+    lines = [f"{start_time + timedelta(hours=x)},{numbers[x]},{sign * x}\n" for x in range(300)]
+    (tmp_path / "log.csv").write_text("time,number,heat\n" + "".join(lines))
+    readings = start(tmp_path / "log.csv").readings
+    assert is_newest_block(readings.train, readings.held_back, later=0) == is_block
+    assert (np.abs(readings.train.targets).max() > 290) != is_block
+
+
 def test_rows_that_are_sorted_by_their_target_have_no_newest(tmp_path):
     write(tmp_path / "log.csv", {hour: hour for hour in range(300)}, is_dated=False)
     readings = start(tmp_path / "log.csv").readings

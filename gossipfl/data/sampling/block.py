@@ -10,14 +10,18 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Indices, distinct
+from gossipfl.common.arrays import Exact, Floats, Indices, distinct
 from gossipfl.data.dataset import Dataset, out_of_reach
+from gossipfl.data.quality.law import WIDTH_MAX
+from gossipfl.data.quality.order import follows_target
 from gossipfl.data.sampling.stamps import moments_of_rows
 
 # Fewer values can rise or fall by chance.
 SORTED_MIN: Final = 8
 # Held-out rows count as the newest ones if this share of them is.
 BLOCK_SHARE: Final = 0.75
+# A value is extreme if at most this share of the earlier ones lies beyond it.
+EXTREME: Final = 0.02
 
 
 class Block:
@@ -84,6 +88,25 @@ def ends_with_newest(rows: Dataset) -> bool:
     if rows.recordings is not None:
         return False
     return rows.classification or not are_sorted(rows.targets[:, 0])
+
+
+def ends_with_extremes(rows: Dataset, share: float) -> bool:
+    """Whether the order has put the highest or lowest values into this last share, as a ramp does.
+
+    As a block, they would be missing from the scales, the pieces and the shared model.
+    """
+    newest = int(share * len(rows))
+    if rows.classification or rows.features.shape[1] > WIDTH_MAX or not 0 < newest < len(rows):
+        return False
+    values = rows.targets[:, 0]
+    lowest, highest = np.quantile(values[:-newest], (EXTREME, 1 - EXTREME))
+    usual = np.median(values[-newest:])
+    is_extreme = bool(usual < lowest or usual > highest)
+
+    def take(places: Indices) -> tuple[Floats, Exact]:
+        return rows.features[places], rows.targets[places].astype(np.float64)
+
+    return is_extreme and follows_target(take, len(rows), newest)
 
 
 def are_sorted(values: NDArray[Any]) -> bool:

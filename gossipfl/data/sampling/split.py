@@ -16,7 +16,7 @@ from gossipfl.common.arrays import Flags, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import STRETCH, draw_validation
 from gossipfl.data.known_rows import ROWS_MAX, Keys, KnownRows, mixed
-from gossipfl.data.sampling.block import Block, ends_with_newest
+from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
 from gossipfl.data.sampling.origin import Arrival, Origin, Places
 from gossipfl.data.windows import Windowing
 
@@ -126,10 +126,10 @@ class Splitter:
             rows = attrs.evolve(rows, targets=np.zeros((len(rows), 1), np.float32))
         # Examples without rows are not remembered, so they need the same choice at each start.
         elif block_share is not None and arrival.origin is not None and rows.recordings is None:
-            if arrival.times is not None:
-                return self._block.draw(rows, block_share, rng)
-            if ends_with_newest(rows):
-                return self._block.draw(rows, self._share, rng)
+            has_times = arrival.times is not None
+            share = block_share if has_times else self._share
+            if (has_times or ends_with_newest(rows)) and not ends_with_extremes(rows, share):
+                return self._block.draw(rows, share, rng)
         return draw_validation(rows, self._share, rng)
 
     def _whole(self, arrival: Arrival, key: Keys) -> Split:

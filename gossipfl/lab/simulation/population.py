@@ -16,7 +16,7 @@ from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.arrays import Places
 from gossipfl.data.dataset import Dataset, draw_validation, split_validation
 from gossipfl.data.datasets.partition import Parts, share_rows
-from gossipfl.data.sampling.block import Block, ends_with_newest
+from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.data.transforms.statistics import (
     COUNT_MIN,
@@ -184,7 +184,8 @@ class Population:
         if not share:
             return rows, None
         rng = stream(self._seed, "own", node)
-        if not (task_of(self.manifest.schema).is_supervised and ends_with_newest(rows)):
+        has_newest = task_of(self.manifest.schema).is_supervised and ends_with_newest(rows)
+        if not has_newest or ends_with_extremes(rows, share):
             return split_validation(rows, share, rng)
         kept, held = Block(share).draw(rows, share, rng)
         return (rows.take(kept), rows.take(held)) if kept.size and held.size else (rows, None)

@@ -1,15 +1,19 @@
 """Finds the stretches of a device's values that break the law of its earlier rows.
 
-They only shape candidates, which later rows can reject.
+They only shape candidates, which later rows can reject. An order that follows the target looks like
+such a stretch, and is none.
 """
 
 import numpy as np
 
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.data.dataset import pieces
 from gossipfl.data.quality.law import EXCESS_MIN, FIRST_ROWS, WIDTH_MAX, Law, spread, stretches
+from gossipfl.data.quality.order import follows_target
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.own.unmet.rare import find_rare
 
 
 def find_disturbances(history: History, recipe: Recipe, changed_rows: int = 0) -> list[slice]:
@@ -29,3 +33,29 @@ def find_disturbances(history: History, recipe: Recipe, changed_rows: int = 0) -
         labels = rows.targets.astype(np.float64)
         is_wrong[later[piece]] = law.check(rows.features[:, :readings], labels)[1]
     return stretches(is_wrong - law.wrong_share, EXCESS_MIN)
+
+
+def is_sorted_last(history: History, recipe: Recipe, newest: int) -> bool:
+    """Whether this number of a table's rows is last because of their targets."""
+    spec = history.spec
+    readings = recipe.readings(spec.inputs)
+    if recipe.table is None or readings > WIDTH_MAX:
+        return False
+    # Classes come in runs in most logs. That misleads no model that has new rows of each.
+    if spec.loss not in VALUE_LOSSES and has_all_classes(history, newest):
+        return False
+
+    def take(places: Indices) -> tuple[Floats, Exact]:
+        rows = history.take(places)
+        labels = rows.targets.astype(np.float64)
+        if spec.loss == "cross-entropy":
+            labels = (labels[:, :1] == np.arange(spec.outputs)).astype(np.float64)
+        return rows.features[:, :readings], labels
+
+    return follows_target(take, len(history), newest)
+
+
+def has_all_classes(history: History, newest: int) -> bool:
+    """Whether each usual class occurs in this number of the newest rows."""
+    is_missing = find_rare(history.spec, history.targets[-newest:])
+    return not (is_missing & ~find_rare(history.spec, history.targets)).any()

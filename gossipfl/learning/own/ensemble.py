@@ -12,7 +12,7 @@ All of them answer each new row, and weights.py weighs them. Each keeps the clus
 conditions that the device has not met, because its rows say nothing about those.
 
 A candidate for a change cannot have answered the rows that showed it. A cross-validation on these
-gives it its first weight.
+gives it its first weight. No candidate prefers rows that are the newest because of their targets.
 """
 
 import math
@@ -27,7 +27,7 @@ from gossipfl.common.records import frozen
 from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
-from gossipfl.learning.own.disturbance import find_disturbances
+from gossipfl.learning.own.disturbance import find_disturbances, is_sorted_last
 from gossipfl.learning.own.fitting import RELIANCE_MIN, WRONG_ANSWERS_MIN, fit_own
 from gossipfl.learning.own.history import OLD_ROWS, History
 from gossipfl.learning.own.lone import translate_inputs
@@ -137,7 +137,10 @@ def fit_ensemble(
         lone[lone_of] = model.lone
         return model
 
-    own = fit(history, Kind.OWN)
+    recent = int(RECENT_SHARE * len(history))
+    has_values = spec.loss in VALUE_LOSSES
+    is_sorted = has_values and not history.recent and is_sorted_last(history, recipe, recent)
+    own = fit(history.shuffled() if is_sorted else history, Kind.OWN)
     common = Term.of(spec, shared.copy()) if can_join(spec) else None
     models = {Kind.OWN: own}
     if shared.any():
@@ -148,12 +151,12 @@ def fit_ensemble(
         models[Kind.TWIN] = OwnModel(
             spec, kept.parameters(spec), uses_shared=uses_shared, term=kept
         )
-    recent = int(RECENT_SHARE * len(history))
-    if evidence.has_rows and spec.loss in VALUE_LOSSES and common and recent >= OLD_ROWS:
+    if evidence.has_rows and has_values and common and recent >= OLD_ROWS and not is_sorted:
         models[Kind.RECENT] = fit(attrs.evolve(history, recent=recent), Kind.OWN)
     offset = None
     change = evidence.change
-    if change is not None and 0 < change.rows < len(history):
+    has_changed = change is not None and 0 < change.rows < len(history)
+    if change and has_changed and not is_sorted_last(history, recipe, change.rows):
         changed = attrs.evolve(history, recent=change.rows)
         models[Kind.CHANGED] = fit(changed, Kind.CHANGED)
         if disturbances := find_disturbances(history, recipe, change.rows):

@@ -24,6 +24,7 @@ from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
 from gossipfl.learning.own.choice import candidates_for, wrong_classes
+from gossipfl.learning.own.disturbance import has_all_classes
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
@@ -77,7 +78,9 @@ def fit_own(
     fit = _Fit(history, common, recipe, lone, has_company=elsewhere.has_company)
     own = fit.solve()
     trusts_shared = fit.trusts_shared
-    if _has_all_classes_anew(history) and fit.new_errors.mean() > CONTRADICTED:
+    # New rows that lack a class could not teach it.
+    has_all_anew = history.is_old.any() and has_all_classes(history, history.recent)
+    if has_all_anew and fit.new_errors.mean() > CONTRADICTED:
         newer = attrs.evolve(history, old_rows=CONTRADICTED_ROWS)
         fresh = _Fit(newer, common.times(0.0), recipe, lone)
         of_fresh = fresh.solve()
@@ -102,14 +105,6 @@ def fit_own(
         trusts_shared=trusts_shared,
         claims=fit.claims,
     )
-
-
-def _has_all_classes_anew(history: History) -> bool:
-    """Whether each usual class has occurred since a change. The new rows could teach no other."""
-    if not history.is_old.any():
-        return False
-    is_missing = find_rare(history.spec, history.targets[~history.is_old])
-    return not (is_missing & ~find_rare(history.spec, history.targets)).any()
 
 
 def _fine_tune(history: History, shared: Vector, recipe: Recipe, operations: float) -> OwnModel:

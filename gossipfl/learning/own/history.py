@@ -160,6 +160,10 @@ class History:
         """Only the rows outside of these places."""
         return attrs.evolve(self, order=np.delete(self._sources, np.r_[*stretches]), recent=0)
 
+    def shuffled(self) -> Self:
+        """The same rows in a fixed random order. Of sorted values, each part would lack a range."""
+        return attrs.evolve(self, order=np.random.default_rng(0).permutation(self._sources))
+
     def without_held(self) -> "History":
         """Only the rows that the shared model has learnt."""
         is_trained = ~self.is_held

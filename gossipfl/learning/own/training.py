@@ -16,7 +16,7 @@ from gossipfl.common.arrays import Floats, Indices, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.learner import Evaluation
-from gossipfl.learning.own.disturbance import find_disturbances
+from gossipfl.learning.own.disturbance import find_disturbances, is_sorted_last
 from gossipfl.learning.own.ensemble import Change, Ensemble, Evidence, LoneNetworks, fit_ensemble
 from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.networks import training_operations
@@ -194,7 +194,8 @@ class OwnTraining:
         # Most real logs have a short one somewhere, which is not worth further fits.
         for stretch in reversed(disturbances):
             if stretch.stop - stretch.start > len(history) - stretch.stop:
-                return len(history) - int(stretch.start)
+                changed = len(history) - int(stretch.start)
+                return 0 if is_sorted_last(history, self._terms.recipe, changed) else changed
         return 0
 
     def update(self, shared: Vector, now: Moment) -> None:
