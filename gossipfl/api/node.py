@@ -16,6 +16,7 @@ import trio
 from numpy.typing import NDArray
 
 from gossipfl.api.model import Model
+from gossipfl.api.node_failure import NodeFailure
 from gossipfl.api.node_thread import NodeThread
 from gossipfl.api.readings import Readings
 from gossipfl.common.addresses import Addresses
@@ -31,13 +32,20 @@ from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
 from gossipfl.node.joining.joiner import FIRST_S, Joiner
 from gossipfl.node.joining.joining import ADMITTED
-from gossipfl.node.listeners import Listeners
-from gossipfl.node.model_loading import answered_model, find_model, former_model, with_known_format
+from gossipfl.node.listeners import RETRY_S, Listeners
+from gossipfl.node.model_loading import (
+    Switching,
+    answered_model,
+    find_model,
+    former_model,
+    with_known_format,
+)
 from gossipfl.node.saved_settings.device_files import machines_of
 from gossipfl.node.settings import given_config, replaced_lists
 from gossipfl.node.unused_security import find_unused
 from gossipfl.operator.custody import Custody
 from gossipfl.runtime.blocking_client import ask_blocking
+from gossipfl.runtime.gate import WAIT_S
 from gossipfl.runtime.observer import Sink
 from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
@@ -131,7 +139,7 @@ class Node:
             self._config = attrs.evolve(self._config, data=data)
         self._join = None if join is None else Path(join)
         self._on_event = on_event
-        self._event_error: BaseException | None = None  # the first one since the start
+        self._failure = NodeFailure()
         self._device: Device | None = None
         self._pid = 0  # of the process that runs the device
         self._rounds = 0  # when it ended
@@ -172,13 +180,17 @@ class Node:
         keep_kernels_in(self._config.state)
         self._token = trio.lowlevel.current_trio_token()
         self._pid = os.getpid()
-        self._event_error = None
+        self._failure.begin()
         waits = joiner is None or not joiner.goes_on
         try:
             if joiner is None or await joiner.try_first(FIRST_S if waits else FIRST_UNWAITED_S):
                 await self._run_member(report)
             else:
                 await self._run_applicant(joiner, report, (lambda: None) if waits else start)
+        except BaseException as error:
+            if is_ready:  # otherwise `start` raises it
+                self._failure.note(error)
+            raise
         finally:
             self._rounds = self._made()
             self._device = None
@@ -188,10 +200,7 @@ class Node:
         try:
             on_event(event)
         except BaseException as error:
-            self._event_error = self._event_error or error
-            logging.getLogger("gossipfl").exception(
-                "on_event has failed for the event %s, so the node stops", event["event"]
-            )
+            self._failure.note_callback(error, event["event"])
             raise
 
     async def _run_member(self, report: Sink) -> None:
@@ -268,10 +277,13 @@ class Node:
         return self
 
     def stop(self) -> None:
-        """Store the model and end the thread. Raises the error that ended the node, if any."""
+        """Store the model and end the thread. Raises the error that ended the node, if any.
+
+        It has no effect in a forked child.
+        """
         thread = self._thread
         self._thread = None
-        if thread is not None:
+        if thread is not None and thread.pid == os.getpid():
             thread.stop()
 
     def __enter__(self) -> Self:
@@ -295,7 +307,8 @@ class Node:
                 raise TimeoutError(f"the node has taken longer than {timeout_s:g} s")
             self._thread.join(LOOK_S)
         if rounds is not None and self._made() < rounds:
-            raise StateError(f"the node has ended before round {rounds}: `stop` raises the reason")
+            reason = self._failure.reason or "it does not run"
+            raise StateError(f"the node has ended before round {rounds}: {reason}")
 
     def _made(self) -> int:
         """Number of rounds, with those of earlier starts."""
@@ -311,12 +324,15 @@ class Node:
         """Hand readings to a node with `data="python://"`, as in `put({"air": 3.1})`.
 
         A value is a number, a switch, a word, or None for a failed sensor. It returns at once.
-        Readings wait until the node runs. Raises ConfigError and DataError.
+        Readings wait until the node runs.
+        Raises ConfigError and DataError, and StateError if an error has ended the node.
         """
         if self._inbox is None:
             raise ConfigError(
                 'this node takes no readings: create it with data="python://", or use learn'
             )
+        if self._thread is not None:  # after `stop`, readings wait for the next start
+            self._failure.check()
         taken = self._inbox.put(readings, units or {})
         device = self._device
         recorder = None if device is None else next(iter(device.recorders.values()), None)
@@ -334,7 +350,8 @@ class Node:
 
     def status(self) -> dict[str, Any]:
         """The values of `gossipfl status --json`. Raises StateError unless the node runs."""
-        status = self._ask("status")
+        with self._failure.explaining():
+            status = self._ask("status")
         if status.keys() == {"error"}:
             raise StateError(status["error"])
         if self._inbox is not None:
@@ -350,17 +367,33 @@ class Node:
         shared: the cluster's shared model, and not the node's own.
         Raises StateError unless the node runs, and ConfigError if the cluster has no such task.
         """
+        end_s = time.monotonic() + WAIT_S
+        while True:
+            try:
+                with self._failure.explaining():
+                    return self._present_model(task, machine, shared)
+            except Switching:
+                if trio.lowlevel.in_trio_run() or time.monotonic() >= end_s:
+                    raise
+            time.sleep(RETRY_S)
+
+    def _present_model(self, task: str | None, machine: str | None, shared: bool) -> Model:
         given = beside_node(PLAIN, machines_of(self._config), machine)
         if self._is_client:
             _check_blocking()
             state = self._config.state
             return Model(find_model(None, state, task=task, machine=machine, shared=shared), given)
-        definitions = self._running()[0].context.definitions
+        agent = self._running()[0]
+        definitions = agent.context.definitions
         assert definitions is not None
         name, agreement = find_task(definitions.joined, definitions.newest, task)
         answer = self._ask("model", task=name, machine=machine or "")
         home = Home(self._config.state)
         former = None if shared else former_model(answer, home, agreement, machine)
+        if former is None and (shared or not answer.get("is_local")):
+            # During a switch, the agent still runs the definition before the newest.
+            running = {job.context.agreement.id.hex(): job.context.agreement for job in agent.jobs}
+            agreement = running.get(answer.get("manifest", ""), agreement)
         model = former or answered_model(answer, agreement, shared=shared)
         folder = home.of_job(agreement.id) if name else home.path
         return Model(with_known_format(model, home, folder, answer.get("machine", ONLY)), given)
@@ -442,7 +475,8 @@ class Node:
         """
         from gossipfl.api.inviting import invite
 
-        return _run_aside(partial(invite, self._config.state, devices))
+        with self._failure.explaining():
+            return _run_aside(partial(invite, self._config.state, devices))
 
     def _call(self, name: str, document: object) -> Any:
         from gossipfl.api.calling import call
@@ -451,13 +485,8 @@ class Node:
         device = self._own_device
         token = self._token
         own = (device.listeners, token) if device and device.agent and token else None
-        try:
+        with self._failure.explaining():
             return call(self._config.state, own, name, document)
-        except StateError:
-            if self._event_error is None:
-                raise
-            reason = f"on_event has raised {self._event_error!r}, which has stopped this node"
-            raise StateError(f"{reason}: mend that, and start it again") from self._event_error
 
     @property
     def _is_client(self) -> bool:

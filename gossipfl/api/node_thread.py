@@ -1,6 +1,7 @@
 """Runs a trio service in a thread, for programs without a trio loop."""
 
 import contextlib
+import os
 import threading
 import weakref
 from collections.abc import Callable
@@ -15,11 +16,13 @@ class NodeThread(threading.Thread):
     """A thread with a trio loop for one service.
 
     service: an async function that calls `task_status.started` when it is ready.
+    pid: of the process that runs it. A forked child has only a copy of this object.
     Signals stay with the main thread, so they have their usual effect on the program.
     """
 
     def __init__(self, service: Callable[..., Any]) -> None:
         super().__init__(name="gossipfl node", daemon=True)
+        self.pid = os.getpid()
         self._service = service
         self._begun = threading.Event()
         self._ready = threading.Event()

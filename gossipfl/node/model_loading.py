@@ -54,6 +54,10 @@ from gossipfl.tasks.live.registry import live_task
 from gossipfl.tasks.registry import task_of
 
 
+class Switching(StateError):
+    """The running node has a model, but not yet that of the newest definition."""
+
+
 def find_model(
     file: Path | None,
     state: Path,
@@ -214,12 +218,13 @@ def answered_model(
     if "no_model" in answer:
         raise StateError(str(answer["no_model"]))
     is_switching = answer.get("manifest", agreement.id.hex()) != agreement.id.hex()
-    if answer.get("is_local") and (is_switching or not answer["has_shared"]):
-        if best or shared:
-            raise StateError(NO_SHARED)
+    if answer.get("is_local") and not answer["has_shared"] and (best or shared):
+        raise StateError(NO_SHARED)
+    is_local = answer.get("is_local") and not (best or shared)
+    if is_local and (is_switching or not answer["has_shared"]):
         return _standing_alone(agreement, *_answered_local(answer, agreement))
     if is_switching:
-        raise StateError("the node is switching to another definition: ask again in a moment")
+        raise Switching("the node is switching to another definition: ask again in a moment")
     manifest = _of_layers(agreement)
     try:
         if best and answer["best"] is None:

@@ -18,6 +18,7 @@ import trio
 from gossipfl.common.json_records import from_json, to_json
 from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.common.systems import system
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import DiskRefuses, StateError
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.disk import REFUSALS
@@ -59,6 +60,7 @@ async def serve_status(
     listener, admit = await _listen(path)
 
     async def answer(stream: trio.SocketStream) -> None:
+        withhold(stream)
         with trio.move_on_after(TIMEOUT_S) as patience:
             if await admit(stream):
                 await _answer_one(stream, queries, patience)

@@ -13,6 +13,7 @@ from typing import Final
 import trio
 
 from gossipfl.common.systems import IS_LINUX, IS_WINDOWS
+from gossipfl.common.systems.forks import postponing_forks, withhold
 from gossipfl.transports.interfaces import Interface
 
 GROUPS: Final = {4: "224.0.0.251", 6: "ff02::fb"}
@@ -50,7 +51,8 @@ class MdnsPort:
         self.hears_itself = False
         self.hears_others = False
         family = socket.AF_INET if version == 4 else socket.AF_INET6
-        self._socket = socket.socket(family, socket.SOCK_DGRAM)
+        with postponing_forks():
+            self._socket = withhold(socket.socket(family, socket.SOCK_DGRAM))
         try:
             self._socket.setblocking(False)
             # All mDNS programs of a device share the port.

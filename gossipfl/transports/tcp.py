@@ -13,6 +13,7 @@ from typing import Any, Protocol, TypeVar
 import trio
 
 from gossipfl.common.systems import streams
+from gossipfl.common.systems.forks import postponing_forks, withhold
 from gossipfl.errors import ConfigError, RemoteProtocolError, Unreachable
 from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.base import (
@@ -293,6 +294,7 @@ class TcpTransport(Transport):
             _delay_acknowledgements(listener.socket)
 
         async def accept(stream: trio.SocketStream) -> None:
+            withhold(stream)
             try:
                 label = format_address(*_place(stream.socket.getpeername()))
             except OSError:  # the peer has closed the connection already
@@ -308,7 +310,8 @@ async def connect(host: str, port: int, peer: str) -> trio.SocketStream:
     """Open a connection. `peer` is its name in errors. Raises Unreachable."""
     try:
         detour = await connect_by_detour(format_address(host, port))
-        return detour or await trio.open_tcp_stream(host, port, happy_eyeballs_delay=0.25)
+        stream = detour or await trio.open_tcp_stream(host, port, happy_eyeballs_delay=0.25)
+        return withhold(stream)
     except (OSError, UnicodeError) as error:  # UnicodeError: the host name is invalid
         raise Unreachable(f"{peer} does not answer: {reason_of(error)}") from error
 
@@ -358,7 +361,8 @@ def refuse_used_port(address: str) -> None:
     host, port = parse_address(address)
     try:
         if port:
-            socket.create_server((host, port)).close()
+            with postponing_forks():
+                socket.create_server((host, port)).close()
     except OSError as error:  # others are left to `listen`, which also knows IPv6
         if error.errno == errno.EADDRINUSE:
             raise ConfigError(_cannot_listen(host or _ALL[0], port, "--listen", error)) from error
@@ -366,7 +370,8 @@ def refuse_used_port(address: str) -> None:
 
 async def _open(host: str, port: int, flag: str) -> list[trio.SocketListener]:
     try:
-        return await trio.open_tcp_listeners(port, host=host)
+        with postponing_forks():
+            return [*map(withhold, await trio.open_tcp_listeners(port, host=host))]
     except (OSError, UnicodeError) as error:
         raise ConfigError(_cannot_listen(host, port, flag, error)) from error
 

@@ -10,6 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
+from gossipfl.common.systems.forks import postponing_forks, withhold
+
 if TYPE_CHECKING:
     import socket
 
@@ -140,7 +142,7 @@ def is_remote(directory: Path) -> bool:
 
 def lock_open_file(file: IO[Any]) -> None:
     """Locks it until it is closed. Raises BlockingIOError if it is locked already."""
-    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    fcntl.flock(withhold(file), fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
 class Lock:
@@ -151,13 +153,14 @@ class Lock:
 
     def __init__(self, path: Path, *, is_folder: bool) -> None:
         flags = os.O_RDONLY | os.O_DIRECTORY if is_folder else os.O_RDWR | os.O_CREAT
-        self._descriptor = open_private(path, flags)
+        with postponing_forks():
+            self._descriptor = open_private(path, flags)
+            _held.add(self)
         try:
             self._take()
         except OSError:
-            os.close(self._descriptor)
+            self.release()
             raise
-        _held.add(self)
 
     def _take(self) -> None:
         deadline_s = time.monotonic() + _PROBE_S
@@ -169,9 +172,10 @@ class Lock:
         fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
     def release(self) -> None:
-        if self in _held:
-            _held.remove(self)
-            os.close(self._descriptor)
+        with postponing_forks():
+            if self in _held:
+                _held.remove(self)
+                os.close(self._descriptor)
 
 
 _held: set[Lock] = set()
@@ -211,7 +215,8 @@ async def listen_locally(
     async def admit(_: trio.SocketStream) -> bool:
         return True  # the system has checked its right to enter the folder
 
-    listening = trio.socket.socket(trio.socket.AF_UNIX, trio.socket.SOCK_STREAM)
+    with postponing_forks():
+        listening = withhold(trio.socket.socket(trio.socket.AF_UNIX, trio.socket.SOCK_STREAM))
     try:
         await listening.bind(str(path))
         listening.listen(backlog)

@@ -11,6 +11,7 @@ from typing import Final
 import trio
 
 from gossipfl.common.systems.connections import user_of
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import ConfigError
 from gossipfl.monitoring.page.connection import Connection
 from gossipfl.monitoring.page.guards import (
@@ -104,7 +105,7 @@ class PageServer:
                 scope.cancel()
 
     async def _accept(self, stream: trio.SocketStream) -> None:
-        async with stream:
+        async with withhold(stream):
             if len(self._open) >= CONNECTIONS_MAX and not self._make_room():
                 return
             connection = Connection(stream, partial(self._refuse, stream), self._respond)

@@ -5,6 +5,7 @@ from typing import Final
 
 import trio
 
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import PeerError, RemoteProtocolError, Unreachable
 from gossipfl.protocol.devices.mqtt import USER_REFUSALS, Connected, Will, connect
 from gossipfl.runtime.mqtt.broker import Broker
@@ -67,7 +68,7 @@ class Client:
 
     async def _stream(self) -> trio.abc.Stream:
         try:
-            stream = await trio.open_tcp_stream(self._host, self._port)
+            stream = withhold(await trio.open_tcp_stream(self._host, self._port))
         except (OSError, UnicodeError) as error:
             raise Unreachable(f"{self.name}: the broker cannot be reached") from error
         if self._tls is None:

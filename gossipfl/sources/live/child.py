@@ -107,6 +107,10 @@ def _kill(group: int) -> None:
         os.killpg(group, signal.SIGKILL)
 
 
+if hasattr(os, "fork"):  # the end of a forked child must not end the programs of its parent
+    os.register_at_fork(after_in_child=_GROUPS.clear)
+
+
 @atexit.register
 def _kill_all() -> None:
     for group in [*_GROUPS]:

@@ -9,6 +9,7 @@ from typing import Final
 import trio
 
 from gossipfl.common.systems import IS_WINDOWS, refuse_on_windows
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import Unreachable
 from gossipfl.sources.modbus.settings import Line
 
@@ -25,7 +26,7 @@ async def open_wire(line: Line) -> trio.abc.Stream:
         return SerialPort(line)
     try:
         with trio.fail_after(CONNECT_S):
-            return await trio.open_tcp_stream(line.host, line.port)
+            return withhold(await trio.open_tcp_stream(line.host, line.port))
     except (socket.gaierror, UnicodeError):
         raise Unreachable("the host name is not known; check it, or use the IP address") from None
     except (OSError, trio.TooSlowError):
@@ -48,6 +49,7 @@ class SerialPort(trio.abc.Stream):
             )
         except (OSError, ValueError, termios.error) as error:
             raise Unreachable(_explain(getattr(error, "errno", None))) from None
+        withhold(self._port)
         # Virtual ports, such as those of socat, have no parity and can refuse it.
         with suppress(OSError, termios.error):
             self._port.parity = line.parity.upper()

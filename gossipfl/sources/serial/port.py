@@ -14,6 +14,7 @@ from typing import Final
 from attrs import frozen
 
 from gossipfl.common.systems import IS_WINDOWS
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import Unreachable
 from gossipfl.runtime.terminals import ABSENT, raw_settings
 
@@ -93,7 +94,7 @@ def opened(path: str, settings: Settings) -> Iterator[int]:
         port = os.open(path, os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError as error:
         raise _refusal(path, error) from None
-    try:
+    with withhold(open(port, "rb", buffering=0)):  # which closes it
         try:
             fcntl.flock(port, fcntl.LOCK_EX | fcntl.LOCK_NB)
             _configure(port, settings, is_real=is_real)
@@ -105,8 +106,6 @@ def opened(path: str, settings: Settings) -> Iterator[int]:
                 "name one such as /dev/ttyUSB0"
             ) from None
         yield port
-    finally:
-        os.close(port)
 
 
 def _configure(port: int, settings: Settings, *, is_real: bool) -> None:

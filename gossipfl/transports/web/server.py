@@ -6,6 +6,7 @@ from typing import Final
 
 import trio
 
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import Unreachable
 from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.base import Handler, Link, Reception, Traffic
@@ -37,7 +38,7 @@ class WebServer:
         listeners = await listen(*self._place, "--listen-web")
 
         async def accept(connection: trio.SocketStream) -> None:
-            stream = TcpStream(connection)
+            stream = TcpStream(withhold(connection))
             local = local_host(connection)
             link = WebSocketLink(stream, PEER, local, Traffic(), dialled=False)
             await self._reception.host(link, partial(_serve, link, on_link))
