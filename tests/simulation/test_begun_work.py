@@ -193,3 +193,29 @@ async def test_the_status_names_a_program_that_has_failed(autojump_clock, cluste
         await trio.sleep(3 * SLOW_S)
         problems = [each["problem"] for each in pi.status()["problems"]]
     assert "The program true failed at the last alarm: it ended with status 3." in problems
+
+
+@pytest.mark.parametrize("failing", [{"alarm.ended"}, {"alarm.began", "alarm.ended"}])
+async def test_only_a_failure_when_an_alarm_begins_is_a_problem(
+    autojump_clock, cluster, monkeypatch, failing
+):
+    events = []
+
+    async def run(_, message) -> str:
+        events.append(message["event"])
+        return f"it dislikes {message['event']}" if message["event"] in failing else ""
+
+    monkeypatch.setattr(program_runs, "run_program", run)
+    data = cluster.folder / "log.csv"
+    data.write_text("time,x\n2024-03-01T10:00Z,1\n2024-03-01T10:01Z,1\n")
+    pi = cluster.admit("pi", data=str(data), alarm=RULES[:1], silence="off", **PROGRAM)
+    async with cluster.open():
+        for minute, reading in enumerate([1, 9, 9] + [1] * 10, start=2):
+            with data.open("a") as file:
+                file.write(f"2024-03-01T10:{minute:02}Z,{reading}\n")
+            await trio.sleep(30)
+        problems = [each["problem"] for each in pi.status()["problems"]]
+    assert events == ["alarm.began", "alarm.ended"]
+    assert reasons(pi) == [f"it dislikes {event}" for event in sorted(failing)]
+    of_begin = ["The program true failed at the last alarm: it dislikes alarm.began."]
+    assert problems == (of_begin if "alarm.began" in failing else [])

@@ -11,6 +11,7 @@ import trio
 
 from gossipfl.common.files import read_present, sync_directory, write_private
 from gossipfl.errors import StateError
+from gossipfl.fleet.alarm_rules.board import Step
 from gossipfl.monitoring.alarms.program import run_program
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.environment import RunBlocking
@@ -70,14 +71,16 @@ class ProgramRuns:
             await trio.lowlevel.checkpoint_if_cancelled()
             self._is_running = True
             with trio.CancelScope(shield=True):  # a run that has left the store must begin
-                await self._begin(self._program)
-            self._note_result(self._program, await self._work.wait(_TASK))
+                message = await self._begin(self._program)
+            self._note_result(self._program, message, await self._work.wait(_TASK))
             self._is_running = False
 
-    def _note_result(self, program: Path, reason: str | None) -> None:
+    def _note_result(self, program: Path, message: Mapping[str, Any], reason: str | None) -> None:
+        """A script that acts only when an alarm begins often has the status 1 for other events."""
         outages = self._context.observer.outages
-        outages.pop(_TASK, None)
-        if reason:
+        if not reason:
+            outages.pop(_TASK, None)
+        elif message["event"].endswith(f".{Step.BEGAN}"):
             problem = f"The program {program.name} failed at the last alarm: {reason}."
             outages[_TASK] = problem, FAILURE_ADVICE
 
@@ -90,8 +93,8 @@ class ProgramRuns:
             self._context.observer.emit("alarm.failed", program=program, reason=LOST)
             await self._context.run_blocking(_remove, self._running_file)
 
-    async def _begin(self, program: Path) -> None:
-        """In this order, a power cut can neither hide a run nor repeat it."""
+    async def _begin(self, program: Path) -> Mapping[str, Any]:
+        """Returns the run's message. In this order, a power cut can neither hide nor repeat it."""
         run_blocking = self._context.run_blocking
         name = program.name.encode(errors="replace")
         with suppress(StateError):  # alarms also work on a full disk
@@ -101,6 +104,7 @@ class ProgramRuns:
         await self._context.journal.save()
         run = partial(_run_and_report, program, message, self._work, self._running_file)
         self._work.begin(_TASK, partial(run, run_blocking))
+        return message
 
     def _store(self) -> None:
         self._context.journal.put(Kept(RUNS, [*self._waiting] or None))
