@@ -352,3 +352,11 @@ def test_a_row_whose_sensors_failed_is_no_result_for_its_neighbour(data):
     (data / "log.csv").write_text("time,flow,pressure,moisture\n" + "".join(lines))
     table, _ = load(data, Selection(target="moisture"), NodeConfig().format, None)
     assert table.column("moisture").numbers().tolist() == [row + 0.5 for row in range(40)]
+
+
+def test_an_import_counts_the_lines_of_a_conflict(data, capsys):
+    write_repeats(data / "lab.csv", {1: [14.2, 142]} | {row: [row + 5] for row in range(10, 28)})
+    results, _ = by_import(data)
+    assert len(results) == 18
+    count = "The model learns 18 of 20 results. 2 lines conflict, and teach nothing.\n"
+    assert capsys.readouterr().out == count

@@ -38,7 +38,10 @@ def import_results(state: Path, path: Path, machine: str | None, models: list[An
     errors = [reply["error"] for reply in replies if "error" in reply]
     for error in [*dict.fromkeys(errors)][:10]:
         print_note(error)
-    click.echo(f"The model learns {len(replies) - len(errors):,} of {len(replies):,} results.")
+    disputed = sum(reading.disputed for _, reading in readings)
+    total = len(replies) + disputed
+    count = f"The model learns {len(replies) - len(errors):,} of {total:,} results."
+    click.echo(f"{count} {disputed:,} lines conflict, and teach nothing." if disputed else count)
     for reply in replies:
         if "dropped" in reply:
             print_note(reply["note"])

@@ -42,12 +42,14 @@ class Reading(NamedTuple):
 
     questions: about lines that teach nothing until the owner corrects them.
     conflict: the one among them that is about lines which contradict each other, if any.
+    disputed: the number of those lines.
     """
 
     results: list[Result]
     summary: str
     questions: list[str]
     conflict: str = ""
+    disputed: int = 0
 
 
 def result_columns(header: Sequence[str], targets: Sequence[str]) -> list[str]:
@@ -173,7 +175,7 @@ class ResultFile:
             )
         if empty := int((is_used & is_empty).sum()):
             summary += f"; {count_rows(empty)} without a time or a value left out"
-        return Reading(results, summary, questions, conflict)
+        return Reading(results, summary, questions, conflict, len(disputed))
 
     def _keep_valid(self, written: Table, is_own: Flags) -> tuple[Flags, str]:
         """These lines without the invalid ones, and the clauses of the summary about those."""
