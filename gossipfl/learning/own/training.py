@@ -22,6 +22,7 @@ from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.networks import training_operations
 from gossipfl.learning.own.noise import noise_of
 from gossipfl.learning.own.own_model import OwnModel, can_join
+from gossipfl.learning.own.pruning import prune
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.twin import Twin, fit_twin, is_base, twin_steps
 from gossipfl.learning.own.unmet.keeping import Elsewhere, Teacher
@@ -399,7 +400,9 @@ class OwnTraining:
     def _mix(self, history: History, shared: Vector, limit: float, now: Moment) -> OwnModel | None:
         evidence = _evidence(self.weights, now)
         self.ensemble = self._fit_ensemble(history, shared, limit, evidence, self.twin)
-        return None if self.ensemble is None else self.ensemble.mix(self.weights)
+        if self.ensemble is None:
+            return None
+        return prune(self.ensemble.mix(self.weights), history, self._terms.recipe, self._drawn())
 
     def _fit_ensemble(
         self,
