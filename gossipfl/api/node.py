@@ -36,6 +36,7 @@ from gossipfl.node.listeners import RETRY_S, Listeners
 from gossipfl.node.model_loading import (
     Switching,
     answered_model,
+    answered_warnings,
     find_model,
     former_model,
     with_known_format,
@@ -316,7 +317,7 @@ class Node:
         if agent is None:
             return self._rounds
         if agent.context.has_cluster or agent.predictions.lone_manifest is None:
-            return agent.mixer.replica.rounds
+            return agent.jobs[0].rounds_made
         self._alone_s = self._alone_s or time.monotonic()
         return 1 + int((time.monotonic() - self._alone_s) / self._config.usual_interval_s)
 
@@ -395,6 +396,7 @@ class Node:
             running = {job.context.agreement.id.hex(): job.context.agreement for job in agent.jobs}
             agreement = running.get(answer.get("manifest", ""), agreement)
         model = former or answered_model(answer, agreement, shared=shared)
+        warn_caller(() if shared else answered_warnings(answer))
         folder = home.of_job(agreement.id) if name else home.path
         return Model(with_known_format(model, home, folder, answer.get("machine", ONLY)), given)
 

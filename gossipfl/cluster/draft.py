@@ -109,6 +109,14 @@ def _protection(options: Mapping[str, Any]) -> Protection:
     return Protection(privacy, is_summed, is_continual=bool(options.get(CONTINUAL)))
 
 
+def gives_positions(agreement: Agreement, key: bytes) -> bool:
+    """Whether the device with this public key has yet to define its private cluster.
+
+    That can take many more rows than its own model, whose order of inputs the cluster will get.
+    """
+    return isinstance(agreement, Draft) and agreement.promises_privacy and agreement.definer == key
+
+
 def without_model(joined: Agreement, protection: Protection) -> Draft:
     """What a device of this cluster runs while it cannot use a manifest."""
     if isinstance(joined, Draft) and joined.protection == protection:

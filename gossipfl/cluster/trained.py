@@ -50,6 +50,10 @@ NO_POSITIONS: Final = (
     "this device has learnt alone so far, and its cluster can still give the inputs and classes "
     "another order"
 )
+NO_PROTECTED: Final = (
+    "this device has learnt alone so far, and differential privacy covers only a shared model. "
+    "Wait for that, or write the device's own model with --own, or own=True in Python"
+)
 NO_SHARED: Final = (
     "this device has learnt alone so far, and has no shared model yet. Without --shared, it gives "
     "its own model. With privacy, a file of that needs --own"
@@ -273,6 +277,8 @@ class TrainedModel(UsableModel):
     is_local: whether the manifest is a device's local definition. Only then do files keep
         `stands_for`, and without that the device has no shared model.
     extends: the cluster's manifest, if a local model is kept without `stands_for`.
+    gives_positions: whether a local model is that of a private first node, whose cluster has no
+        model yet. Arrays and exports then have its own order.
     """
 
     MARK = b"gossipfl model 1\n"
@@ -288,6 +294,7 @@ class TrainedModel(UsableModel):
     experience: Experience | None = None
     is_local: bool = False
     extends: Manifest | None = None
+    gives_positions: bool = False
 
     def __attrs_post_init__(self) -> None:
         _check("parameters", self.parameters, self.manifest.model().parameters)
@@ -307,9 +314,16 @@ class TrainedModel(UsableModel):
         )
 
     @property
+    def _cluster_manifest(self) -> Manifest | None:
+        """The one that gives a local model's inputs their positions."""
+        if self.stands_for is not None:
+            return self.stands_for.manifest
+        return self.manifest if self.gives_positions else self.extends
+
+    @property
     def cluster_inputs(self) -> Schema | None:
         """The cluster's schema, if this model is local and has those inputs in their order."""
-        cluster = self.stands_for.manifest if self.stands_for else self.extends
+        cluster = self._cluster_manifest
         if cluster is None or not self.is_local:
             return None
         base = cluster.schema
@@ -375,7 +389,7 @@ class TrainedModel(UsableModel):
         if not self.reveals_rows:
             return self
         experience = self.experience and attrs.evolve(self.experience, is_private=False)
-        extends = self.stands_for.manifest if self.is_local and self.stands_for else None
+        extends = self._cluster_manifest if self.is_local else None
         return attrs.evolve(
             self, shared=None, stands_for=None, experience=experience, extends=extends
         )
@@ -384,6 +398,8 @@ class TrainedModel(UsableModel):
         """See `UsableModel.folded`. If this model reveals rows, files get the shared one."""
         if not self.reveals_rows:
             return super().folded()
+        if self.is_local and self.stands_for is None and self.extends is None:
+            raise StateError(NO_PROTECTED)
         shared = self.as_shared()
         if not shared.manifest.promises_privacy:  # only its former cluster did
             shared = attrs.evolve(self, stands_for=None).as_shared()

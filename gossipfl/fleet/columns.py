@@ -1,6 +1,6 @@
 """What a device says about a column that cannot be right."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from shlex import quote
 from typing import Final, Literal
 
@@ -22,13 +22,22 @@ _TEXT_ADVICE: Final[dict[TextReason, str]] = {
 
 @frozen
 class ColumnProblem:
-    """problem, advice: sentences.  withholds: whether the device gives no answers meanwhile."""
+    """problem, advice: sentences.  withholds: whether the cluster's model gives no answers.
+
+    doubts_target: whether its values or labels may not be the cluster's. It is not stored.
+    """
 
     column: str
     problem: str
     advice: str
     trouble: Trouble = Trouble.COLUMN
     withholds: bool = False
+    doubts_target: bool = False
+
+
+def warnings_of(problems: Iterable[ColumnProblem]) -> list[str]:
+    """The sentences that go with each answer of a machine."""
+    return [each.problem for each in problems if each.trouble in (Trouble.QUESTION, Trouble.DOUBT)]
 
 
 def describe_unit(found: OtherUnit) -> ColumnProblem:
@@ -78,6 +87,7 @@ def describe_outdated_unit(column: str, factor: float, *, is_of_input: bool) -> 
         "move the earlier rows away.",
         Trouble.QUESTION,
         withholds=is_of_input,
+        doubts_target=not is_of_input,
     )
 
 

@@ -108,4 +108,5 @@ def describe_questions(questions: Sequence[Question], command: Command) -> Colum
         f"{condition}, run `{likely}` on the device. Otherwise run `{unlikely}`.",
         Trouble.QUESTION,
         withholds,
+        doubts_target=not all(each.is_of_input for each in questions),
     )

@@ -73,6 +73,10 @@ class Concerns:
         """Whether the machine gives no answers."""
         return any(each.withholds for each in self.of(machine))
 
+    def doubts_target(self, machine: str) -> bool:
+        """Whether a question of the machine is about the name, unit or labels of a target."""
+        return any(each.doubts_target for each in self.of(machine))
+
     def note_sizes(self, machine: str, columns: Collection[str]) -> Collection[str]:
         """All columns that have differed because the machine has another size.
 
@@ -111,7 +115,7 @@ class Concerns:
         while self._gone:
             self.note(*self._gone.pop(), ())
         own = self._found.setdefault(machine, {})
-        if len(own.get(finder, ())) != len(problems):
+        if [*map(_effect, own.get(finder, ()))] != [*map(_effect, problems)]:
             self._announce()
         own[finder] = tuple(problems)
         former = self._reported.get((machine, finder), ())
@@ -131,6 +135,10 @@ class Concerns:
         self._reported[machine, finder] = tuple(problems)
         rows = [(*key, *write_concern(x)) for key, found in self._reported.items() for x in found]
         self._context.journal.put(Kept(CONCERNS, rows or None))
+
+
+def _effect(problem: ColumnProblem) -> tuple[bool, bool]:
+    return problem.withholds, problem.doubts_target
 
 
 def write_concern(each: ColumnProblem) -> tuple[str, str, str, int, bool]:

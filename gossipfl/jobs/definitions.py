@@ -39,6 +39,7 @@ class Definitions:
     obstacle: why the device cannot run the first task of the newest one, or "".
     obstacles: the same for each further task that it cannot run, by its name.
     waiting: what the owner is told while there is none, instead of the usual sentence.
+    lacks_rows: whether this device would define a private model, but has too few rows for that.
     is_alone: whether the device is known to be the only one that has been admitted.
     is_left_out_here: whether the cluster is known to leave out only what this device's owner does.
     requests: on the node that extends the definitions, the sealed additions that the newest one
@@ -68,6 +69,7 @@ class Definitions:
         self.refused = trio.Event()  # once the disk has refused a definition
         self.weights_arrived = trio.Event()  # once a large app has fetched its first weights
         self.obstacle = self.waiting = ""
+        self.lacks_rows = False
         self.is_alone = False
         self.is_left_out_here = False
         self.requests: dict[bytes, bytes] = {}

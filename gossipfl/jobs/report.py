@@ -3,6 +3,7 @@
 import base64
 from typing import Final
 
+from gossipfl.cluster.draft import gives_positions
 from gossipfl.common.arrays import encode_vector
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.encoding import encode_base
@@ -35,6 +36,7 @@ def report_model(
     own: the device's own model, which takes its place if there is one. It can be wider.
     base: the shared model, manifest and scale that `own` was built on; see `FixedModel`.
     is_local: whether these are of a local definition.  has_shared: False if only they count.
+    gives_positions: see `TrainedModel`.
     experience: see `Experience`.
     parameters: the gossiped part in its present state.
     best: the whole model with the lowest validation loss.
@@ -55,6 +57,7 @@ def report_model(
         "base": base,
         "is_local": models.fixed is not None and models.fixed.is_local,
         "has_shared": context.job.has_model,
+        "gives_positions": gives_positions(context.agreement, context.own_key),
         "experience": models.experience and base64.b64encode(models.experience.encode()).decode(),
         "parameters": encode_vector(replica.parameters),
         "best": None if best is None else encode_vector(best.parameters),

@@ -82,7 +82,7 @@ class RunningJob:
         group = None
         groups = (first or self).releases.groups
         if not context.job.has_model:
-            self.rounds = NoRounds(context, self.model.checkpoints)
+            self.rounds = NoRounds(context, self.model.checkpoints, self.answering)
         elif context.job.coordinator is None and groups is not None:
             from gossipfl.gossip.groups.rounds import GroupRounds, GroupSummaries  # few need them
 
@@ -100,6 +100,11 @@ class RunningJob:
 
             self.rounds = exchanges = seed_service.SeedService(*services)
         self.messages = JobMessages(exchanges, self.sharing, self.releases, self.predictions, group)
+
+    @property
+    def rounds_made(self) -> int:
+        """The rounds that programs see. Those of the shared model include earlier starts."""
+        return self.rounds.made if isinstance(self.rounds, NoRounds) else self.model.rounds
 
     def _open_rehearsing(self, peers: Peers, first: "RunningJob") -> Rehearsing | None:
         manifest = self.context.job.manifest

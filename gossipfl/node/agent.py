@@ -4,6 +4,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import trio
+from attrs import evolve
 
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.releases.envelope import decode_file
@@ -239,8 +240,10 @@ class Agent:
                     return {"no_model": str(error), "manifest": job.context.agreement.id.hex()}
                 predictions = job.machines[name or self.context.name]
                 withholds = job.answering.withholds(name)
-                found = (x for x in self.context.concerns.of(name) if withholds or not x.withholds)
-                concerns = [*map(write_concern, found)]
+                concerns = [
+                    write_concern(evolve(each, withholds=withholds and each.withholds))
+                    for each in self.context.concerns.of(name)
+                ]
                 answer = report_model(job.context, job.model, job.answering, predictions)
                 return answer | {"machine": name, "concerns": concerns}
         obstacles = self.context.definitions.obstacles if self.context.definitions else {}

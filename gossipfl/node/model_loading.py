@@ -10,7 +10,7 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.draft import Definition, Draft, without_model
+from gossipfl.cluster.draft import Definition, Draft, gives_positions, without_model
 from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.cluster.trained import NO_SHARED, TrainedModel, UsableModel
@@ -21,8 +21,7 @@ from gossipfl.common.paths import expand
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
-from gossipfl.fleet.columns import ColumnProblem
-from gossipfl.fleet.vitals import Trouble
+from gossipfl.fleet.columns import ColumnProblem, warnings_of
 from gossipfl.jobs.answering import stored_local
 from gossipfl.jobs.answering.encoding import decode_base, read_experience
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
@@ -87,7 +86,7 @@ def find_model(
         model, concerns = _model_of_node(expand(state), task, machine, best, shared)
         if not shared:
             _refuse_if_asking(concerns)
-            warn(each.problem for each in concerns if each.trouble is Trouble.DOUBT)
+            warn(warnings_of(concerns))
     elif best or task is not None:
         refuse("best" if best else "task", "trained model")
     else:
@@ -121,7 +120,8 @@ def _model_of_node(
     if answer is None:
         alone = None if best or shared else _stored_alone(database, manifest)
         if alone is not None:
-            return alone, []
+            is_first = gives_positions(manifest, device.device_key().public)
+            return attrs.evolve(alone, gives_positions=is_first), []
         model, key = _stored(device, database, _of_layers(manifest), machine, best, shared)
         stored = _stored_concerns(home, first_agreement(*agreed).id)
         concerns = [fields for name, _, *fields in stored if name == key]
@@ -132,6 +132,11 @@ def _model_of_node(
         concerns = answer.get("concerns", ())
     model = with_known_format(model, device, folder if task else device.path, key)
     return model, [*map(read_concern, concerns)]
+
+
+def answered_warnings(answer: dict[str, Any]) -> list[str]:
+    """The doubts of a running node about the answers of its model."""
+    return warnings_of(map(read_concern, answer.get("concerns", ())))
 
 
 def _read_agreed(device: Home, home: Home) -> tuple[Agreement, Definition | None]:
@@ -222,7 +227,8 @@ def answered_model(
         raise StateError(NO_SHARED)
     is_local = answer.get("is_local") and not (best or shared)
     if is_local and (is_switching or not answer["has_shared"]):
-        return _standing_alone(agreement, *_answered_local(answer, agreement))
+        alone = _standing_alone(agreement, *_answered_local(answer, agreement))
+        return attrs.evolve(alone, gives_positions=bool(answer.get("gives_positions")))
     if is_switching:
         raise Switching("the node is switching to another definition: ask again in a moment")
     manifest = _of_layers(agreement)

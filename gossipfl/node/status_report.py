@@ -204,7 +204,7 @@ def _job(job: RunningJob) -> JobStatus:
         description=LONE_MODEL if is_alone else _describe_model(context),
         learns=_describe_aim(manifest.schema) if manifest else "",
         state=progress.state,
-        rounds=model.rounds,
+        rounds=job.rounds_made,
         exchanges=model.mixer.applied,
         readings=model.training.inputs.seen if local is None else local.inputs.seen,
         accuracy=progress.accuracy,

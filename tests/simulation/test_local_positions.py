@@ -106,13 +106,32 @@ async def test_a_question_about_labels_stops_neither_arrays_nor_exports(autojump
     pd.read_csv(data)[["time", "pressure", "flow", "power"]].to_csv(data, index=False)
     async with cluster.open():
         await trio.sleep(40)
-        assert device.status()["learns_alone"]
+        assert not device.status()["learns_alone"]
         own = Model(model_of(device))
         shared = Model(model_of(device, shared=True))
     features = [[row[name] for name in shared.inputs] for row in readings(STATES)]
     assert [*own.predict(features)] == [*own.predict(readings(STATES))]
-    note = export_model(own.trained, cluster.folder / "own.onnx")[-1]
-    assert note.startswith("it is the cluster's model")
+    assert own.classes == shared.classes
+    export_model(own.trained, cluster.folder / "own.onnx")
+    session = onnxruntime.InferenceSession(cluster.folder / "own.onnx")
+    exported = session.run(None, {"features": np.asarray(features, np.float32)})[0]
+    assert exported == pytest.approx(shared.probabilities(features), abs=1e-4)
+
+
+async def test_a_question_about_an_input_and_labels_exports_the_shared_model(
+    autojump_clock, cluster
+):
+    device = join(cluster, STATES)
+    frame = pd.read_csv(device.config.data).rename(columns={"flow": "flow_in"})
+    frame["power"] = frame["power"].map({"ok": "gut", "worn": "alt", "dry": "leer"})
+    frame.to_csv(device.config.data, index=False)
+    async with cluster.open():
+        await trio.sleep(40)
+        assert device.status()["learns_alone"]
+        own = model_of(device)
+        shared = Model(model_of(device, shared=True))
+    assert export_model(own, cluster.folder / "own.onnx")[-1].startswith("it is the cluster's")
+    features = [[row[name] for name in shared.inputs] for row in readings(STATES)]
     session = onnxruntime.InferenceSession(cluster.folder / "own.onnx")
     exported = session.run(None, {"features": np.asarray(features, np.float32)})[0]
     assert exported == pytest.approx(shared.probabilities(features), abs=1e-4)

@@ -9,8 +9,10 @@ from click.testing import CliRunner
 import gossipfl
 from gossipfl.api.model import Model
 from gossipfl.cli.main import gossipfl as command
+from gossipfl.cluster.draft import Step
 from gossipfl.errors import StateError
 from gossipfl.node.model_loading import answered_model
+from gossipfl.operator.definitions.task_list import define, tasks_of
 from gossipfl.standalone.export import export_model
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted
@@ -173,6 +175,21 @@ async def test_a_column_that_the_first_device_leaves_out_is_no_local_one(autojum
         for machine in (first, device):
             assert model_of(machine).is_local
             assert model_of(machine).manifest.schema.row_columns == ("flow", "pressure")
+
+
+async def test_a_device_adds_its_column_to_a_fixed_definition_at_once(autojump_clock, cluster):
+    device = join(cluster, VALUES)
+    cluster.machines.remove(device)
+    async with cluster.open():
+        await until(lambda: cluster.operator.definition, within_s=30)
+        define(cluster.operator, tasks_of(cluster.operator), Step.DECIDED, grows=False)
+        await trio.sleep(20)
+        cluster.start(device)
+        await trio.sleep(30)
+        assert cluster.operator.manifest.schema.row_columns == ("flow", "pressure")
+        assert model_of(device).local_columns == ("mode",)
+        assert VALUES.error(await call(device, "predict", VALUES.requests())) < 1.5
+        assert not model_of(cluster.machines[0]).is_local
 
 
 async def test_a_device_that_stands_alone_has_no_shared_model(autojump_clock, cluster):

@@ -206,6 +206,15 @@ class AnsweringModel:
             self._note_fixed()
             self.on_switch()
 
+    async def forget_local(self) -> None:
+        """Let the cluster's model answer at once. Call it after `use` without local rows."""
+        async with self.switching:
+            if self._former is not None and self._former.is_local:
+                self._former = None
+                self.experience = None
+                self.quick.forget_model()
+                self._note_fixed()
+
     def _translate(self, old: Manifest, new: Manifest) -> None:
         """The former model has to read the new rows."""
         if reads_alike(old, new):

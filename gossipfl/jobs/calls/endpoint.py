@@ -18,7 +18,7 @@ from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.results.matching import Cell, Key, Result
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError
-from gossipfl.fleet.vitals import Trouble
+from gossipfl.fleet.columns import warnings_of
 from gossipfl.jobs.calls.answerer import Answerer, check_task
 from gossipfl.jobs.calls.lessons import (
     Remarks,
@@ -119,12 +119,14 @@ class Endpoint:
     @property
     def _has_learnt(self) -> bool:
         has_rounds = bool(self._answering.rounds) or self._model.has_fetched
-        return has_rounds and not self._awaits_private_step()
+        return has_rounds and not self._awaits_first_step()
 
-    def _awaits_private_step(self) -> bool:
-        """Rounds and exchanges go on before the first batch, with the random first weights."""
+    def _awaits_first_step(self) -> bool:
+        """Rounds go on with the random first weights before a private batch, or with a question."""
         manifest = self._manifest
-        if not manifest.has_batches or manifest.start or self._answering.fixed is not None:
+        context = self._context
+        may_wait = manifest.has_batches or context.concerns.doubts_target(context.machine)
+        if not may_wait or manifest.start or self._answering.fixed is not None:
             return False
         return bool((self._model.mixer.replica.parameters == manifest.initial()).all())
 
@@ -223,7 +225,7 @@ class Endpoint:
             if concern.withholds and self._answering.withholds(self._context.machine):
                 reason = f"the node has a question. {concern.problem} {concern.advice}"
                 raise Refusal("", reason, UNAVAILABLE)
-        return [concern.problem for concern in concerns if concern.trouble is Trouble.DOUBT]
+        return warnings_of(concerns)
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         """Returns when the results are on the disk."""

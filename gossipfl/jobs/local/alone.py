@@ -7,6 +7,8 @@ from attrs import evolve
 from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cells.machines import match_columns
+from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.schema import Schema
 from gossipfl.jobs.context import OwnTable
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.local.proposing import choices_of, propose_alone
@@ -16,11 +18,16 @@ from gossipfl.tasks.spec import ModelSpec
 
 
 def define_alone(
-    definitions: Definitions, of_job: Manifest | None, read: Callable[[], Sequence[OwnTable]]
+    definitions: Definitions,
+    of_job: Manifest | None,
+    read: Callable[[], Sequence[OwnTable]],
+    *,
+    doubts_target: bool = False,
 ) -> Manifest | None:
     """That of an unprotected lone node, with placeholders for its scales. It blocks.
 
     of_job: the cluster's, if the job has one. None unless the cluster predicts a target from rows.
+    doubts_target: keeps the device's name and unit of the target, instead of the cluster's.
     Raises ConfigError or DataError.
     """
     of_cluster = of_job or next(iter(definitions.manifests()), None)
@@ -42,6 +49,8 @@ def define_alone(
     if of_cluster is not None:
         tables = [_in_order(own, of_cluster.schema.row_columns) for own in tables]
     schema = propose_alone(tables, spec.target, choices)
+    if of_cluster is not None and not doubts_target:
+        schema = _with_target_of(of_cluster.schema, schema)
     has_pieces = (
         default_pieces(schema, spec, DEFAULT_CLUSTER) if spec.pieces is None else spec.pieces
     )
@@ -51,6 +60,13 @@ def define_alone(
         target_scale=() if schema.classes else [(0.0, 1.0)] * schema.values,
     )
     return manifest_for(definitions.joined.cluster, schema, spec, DEFAULT_CLUSTER)
+
+
+def _with_target_of(cluster: Schema, own: Schema) -> Schema:
+    """With the cluster's name, unit and spelling of classes, so that programs read one answer."""
+    spellings = {label_key(name): name for name in cluster.classes}
+    classes = tuple(spellings.get(label_key(name), name) for name in own.classes)
+    return evolve(own, target=cluster.target, target_units=cluster.target_units, classes=classes)
 
 
 def _in_order(own: OwnTable, names: Sequence[str]) -> OwnTable:

@@ -31,6 +31,8 @@ READING_SHARE: Final = 0.1
 POLL_S: Final = 5.0
 # Rows that have changed are read again after this time, since they can have another column.
 AGAIN_S: Final = 1800.0
+# The signs of a device that `follows_cluster`.
+_FOLLOWING: Final = "following"
 
 
 @frozen
@@ -82,7 +84,10 @@ class LocalDefiner:
         self._woken.set()
 
     async def wait_for_change(self, present: LocalDefinition | None) -> LocalDefinition | None:
-        """Returns another definition than the present one. The first call can return the same."""
+        """Returns another definition than the present one. The first call can return the same.
+
+        So can the one during which `follows_cluster` begins.
+        """
         context = self._context
         while True:
             self._woken = Flag()
@@ -94,7 +99,7 @@ class LocalDefiner:
                 is_first = self._looked is None
                 self._looked = signs
                 wanted = await self._look()
-                if wanted != present or is_first:
+                if wanted != present or is_first or signs == _FOLLOWING:
                     return wanted
             await trio.sleep(self._pause_s)
             self._pause_s = LOOK_S
@@ -110,20 +115,38 @@ class LocalDefiner:
 
     @property
     def _stands_alone(self) -> bool:
-        """With an open question, the device's readings may not mean what the cluster's do."""
+        """With a question about an input, the cluster's model cannot read the device's rows."""
         concerns = self._context.concerns
         machines = self._context.job.machines
-        return self._manifest is None or all(map(concerns.question, machines))
+        return self._manifest is None or all(map(concerns.withholds, machines))
+
+    @property
+    def _doubts_target(self) -> bool:
+        return any(map(self._context.concerns.doubts_target, self._context.job.machines))
+
+    @property
+    def follows_cluster(self) -> bool:
+        """Whether a local model could answer in another unit, or with other names of classes."""
+        return self._doubts_target and not (self._stands_alone or self._answering.is_separate)
+
+    @property
+    def _takes_any_column(self) -> bool:
+        """In a cluster that does not grow, no request names the device's further columns."""
+        definitions = self._context.definitions
+        return definitions is not None and definitions.may_add_columns and not definitions.grows
 
     def _is_stale(self) -> bool:
-        local = self._answering.local
-        has_changed = local is not None and local.inputs.seen != self._seen
+        rows = self._answering.rows
+        is_read = self._answering.local is not None or self._takes_any_column
+        has_changed = is_read and rows is not None and rows.seen != self._seen
         return has_changed and trio.current_time() - self._looked_s >= AGAIN_S
 
     async def _read_signs(self) -> object:
         """A value that changes when the rows call for another look."""
         context = self._context
         now_s = trio.current_time()
+        if self.follows_cluster:
+            return _FOLLOWING
         if self._stands_alone and self._answering.local is None:
             if now_s < self._alone_s:
                 return "waiting"
@@ -134,12 +157,13 @@ class LocalDefiner:
         if any(count >= CLASS_ROWS_MIN for count in lacks) or context.concerns.unused:
             grows = context.definitions is not None and context.definitions.grows
             self._due_s = min(self._due_s, now_s + PATIENCE_S * grows)
-        if not (self._answering.is_separate or self._stands_alone or now_s >= self._due_s):
+        looks_at_once = self._answering.is_separate or self._stands_alone or self._takes_any_column
+        if not (looks_at_once or now_s >= self._due_s):
             return "nothing to add"
         counts = _count_labelled(rows), *(count // CLASS_ROWS_MIN for count in lacks)
         recorded = [each.columns for each in context.job.recorders.values()]
         sizes = [count.bit_length() for count in counts]
-        return self._stands_alone, sizes, self._allowed_columns(), recorded
+        return self._stands_alone, self._doubts_target, sizes, self._allowed_columns(), recorded
 
     async def _look(self) -> LocalDefinition | None:
         if isinstance(self._looked, str):
@@ -163,7 +187,7 @@ class LocalDefiner:
         if labelled < ROWS_MIN and self._former is None:
             return None
         base = manifest.schema
-        limits = Limits(self._allowed_columns(), self._fixed_columns())
+        limits = Limits(self._allowed_columns(), self._fixed_columns(), self._barred_columns())
         schema = as_read(base)
         if self._former is not None and self._former.target == base.target:
             kept = self._former.optional if limits.columns != () else ()
@@ -190,10 +214,18 @@ class LocalDefiner:
         definitions = self._context.definitions
         if definitions is None or not definitions.may_add_columns:
             return ()
-        if self._answering.is_separate:
+        if self._answering.is_separate or self._takes_any_column:
             return None
         former = self._former.optional if self._former else ()
         return sorted({*self._context.concerns.unused, *former})
+
+    def _barred_columns(self) -> list[str]:
+        """The classes of other tasks, which a cluster that grows does not add either."""
+        definitions = self._context.definitions
+        if definitions is None or self._answering.is_separate:
+            return []
+        schemas = (each.schema for each in definitions.manifests())
+        return [name for schema in schemas if schema.classes for name in schema.target]
 
     def _fixed_columns(self) -> list[str]:
         definitions = self._context.definitions
@@ -211,8 +243,11 @@ class LocalDefiner:
         is_first = definitions.newest is None and self._manifest is None
         if is_first and self._is_definer and not context.agreement.protection.measures:
             return None  # the cluster gets the same definition
+        read = self._data.read_tables
         try:
-            manifest = define_alone(definitions, self._manifest, self._data.read_tables)
+            manifest = define_alone(
+                definitions, self._manifest, read, doubts_target=self._doubts_target
+            )
         except (ConfigError, DataError):  # the cluster's definer says why
             return None
         if manifest is None or not is_table(manifest):

@@ -36,11 +36,12 @@ class Limits:
     """What a device may add to the schema of its cluster.
 
     columns: None allows each one that is no diagnostic, such as a signal strength.
-    fixed: see `extend`.
+    fixed: see `extend`.  barred: columns that are never added.
     """
 
     columns: Collection[str] | None
     fixed: Collection[str]
+    barred: Collection[str] = ()
 
 
 class _TableProposer(Proposer):
@@ -156,6 +157,8 @@ def _count_labelled(table: Table, targets: Sequence[str]) -> int:
 
 
 def _may_add(name: str, found: Proposal, limits: Limits) -> bool:
+    if find_name(name, limits.barred) is not None:
+        return False
     if limits.columns is None:
         return found.kinds.get(name) != "diagnostic"
     return find_name(name, limits.columns) is not None

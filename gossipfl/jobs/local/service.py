@@ -56,6 +56,8 @@ class LocalLearning:
             reader = None if definition is None else await self._open(definition)
             if definition is None or reader is None:
                 await self._answering.use(None)
+                if self._definer.follows_cluster:
+                    await self._answering.forget_local()
                 definition = await self._definer.wait_for_change(None)
             else:
                 definition = await self._learn(reader, definition)

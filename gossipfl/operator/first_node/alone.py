@@ -183,10 +183,12 @@ class Definer:
         self._private = self._private or PrivateTasks(device, has_example(self._config))
         former = tasks_of(self._operator)
         running_s = trio.current_time() - self._started_s
+        device.definitions.lacks_rows = False
         try:
             made, notes = await run_in_thread(self._private.make, tasks, running_s)
         except TooFewRows as error:
             device.definitions.waiting = f"The shared model waits: {error}."
+            device.definitions.lacks_rows = True
             raise
         if tasks_of(self._operator) == former:
             for note in notes:
