@@ -31,14 +31,14 @@ PARTS_OF_FLEETS = {
 TAUGHT_FLEETS = "turbines", "heating", "air"
 
 
-def _read_fleets(asked: argparse.Namespace) -> dict[str, list[Log]]:
+def _read_fleets(asked: argparse.Namespace, part: str) -> dict[str, list[Log]]:
     if asked.fleet:
         return {folder.name: read_logs(folder) for folder in asked.fleet}
     if asked.folder:
         folder, target = asked.folder
         return {"folder": read_logs(Path(folder), target)}
     fleets = {}
-    for name in TAUGHT_FLEETS[:1] if asked.quick else TAUGHT_FLEETS:
+    for name in TAUGHT_FLEETS[:1] if asked.quick or part == "cost" else TAUGHT_FLEETS:
         source = FLEETS[name]
         fleets[name] = read_logs(Path(data_of(name, source)), source.options["target"])
     return fleets
@@ -46,7 +46,7 @@ def _read_fleets(asked: argparse.Namespace) -> dict[str, list[Log]]:
 
 def _measure(name: str, asked: argparse.Namespace, figures: Figures, place: Path) -> None:
     if name in PARTS_OF_FLEETS:
-        PARTS_OF_FLEETS[name](figures, _read_fleets(asked))
+        PARTS_OF_FLEETS[name](figures, _read_fleets(asked, name))
         return
     if name == "store":
         store.measure(figures, place, asked.quick)
