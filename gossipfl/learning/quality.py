@@ -24,7 +24,7 @@ last: all new rows since some moment.  recent: a sample of these.
 """
 _PHRASES: Final[dict[Basis, str]] = {
     "validation": "{} validation {}",
-    "newest": "the newest {} held-out {}",
+    "newest": "the newest {} test {}",
     "last": "the last {} {}",
     "recent": "{} recent {}",
 }

@@ -129,7 +129,7 @@ def check_calm_days(fleet: Seen, own: Seen, status: str) -> None:
     learnt = r"learnt these cases only from others: wind[^,]* above 5\.\d+"
     assert re.search(f"{learnt}$", status)
     assert re.search(learnt, own.heading)
-    assert "young has learnt 1 range of readings only from others" in fleet.heading
+    assert "young has learnt what happens in conditions that only others have met" in fleet.heading
     assert "wind" not in fleet.text + json.dumps(fleet.data)
     assert fleet.outcomes["young"] == "unknown"
     assert "predict" not in fleet.above

@@ -79,7 +79,7 @@ async def test_a_node_says_that_it_is_wrong_and_follows_within_days(
     machine = first_device(cluster, house)
     async with cluster.open():
         await trio.sleep(60)
-        assert facts(machine)["quality"].endswith("on the newest 60 held-out rows")
+        assert facts(machine)["quality"].endswith("on the newest 60 test rows")
         assert facts(machine)["best"].endswith("on 60 validation rows")
         await give(machine, house, 48)
         assert facts(machine)["quality"].endswith("on the last 48 rows")

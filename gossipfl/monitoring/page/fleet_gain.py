@@ -1,6 +1,9 @@
 """The sentences at the top of the fleet's page: what the cluster has done for its devices."""
 
 from collections.abc import Sequence
+from typing import Final
+
+from attrs import evolve
 
 from gossipfl.common.listing import join
 from gossipfl.common.records import frozen
@@ -12,6 +15,7 @@ from gossipfl.learning.verdicts import Gain, Outcome
 
 # By the names of their devices.
 Gains = dict[str, Gain]
+UNMET: Final = "what happens in conditions that only others have met"
 
 
 @frozen
@@ -85,15 +89,17 @@ def _describe_more(gains: Gains, total: int) -> str:
 
 
 def _describe_taught(gains: Gains, total: int) -> str:
-    if len(gains) == 1:
-        ((name, gain),) = gains.items()
-        return f"{name} has learnt {count_others(gain)} only from others."
-    kinds = []
-    if any(gain.classes_from_others_count for gain in gains.values()):
-        kinds.append("classes")
-    if any(gain.ranges_from_others_count for gain in gains.values()):
-        kinds.append("ranges of readings")
-    return f"{_have([*gains], total)} learnt {' or '.join(kinds)} only from others."
+    """The table has the number of ranges of readings, which says little without their names."""
+    start = f"{_have([*gains], total)} learnt"
+    has_ranges = any(gain.ranges_from_others_count for gain in gains.values())
+    with_classes = [gain for gain in gains.values() if gain.classes_from_others_count]
+    if not with_classes:
+        return f"{start} {UNMET}."
+    if len(gains) > 1:
+        return f"{start} classes{' or conditions' if has_ranges else ''} only from others."
+    classes = count_others(evolve(with_classes[0], ranges_from_others_count=0))
+    learnt = f"{start} {classes} only from others"
+    return f"{learnt}, and {UNMET}." if has_ranges else f"{learnt}."
 
 
 def _compare(gains: Gains) -> str:

@@ -1,15 +1,20 @@
 """What the page shows first: the column of an alarm, spectrograms, and the devices' links."""
 
+from contextlib import asynccontextmanager
 from itertools import pairwise
 
 import numpy as np
 import pytest
 from attrs import evolve
 
+from gossipfl.fleet.timeline import Curve, Point, Timeline
 from gossipfl.fleet.view import Alarm, Limit
+from gossipfl.monitoring.page.fleet_routes import FleetRoutes
+from gossipfl.tasks.live.predictions import Prediction
 from tests.monitoring.page.browser import PROGRAM, open_browser
+from tests.monitoring.page.client import serving
 from tests.monitoring.page.rooms import ICED_S, Rooms
-from tests.monitoring.page.standin import StandIn, make_fleet
+from tests.monitoring.page.standin import NOW_S, StandIn, make_device, make_fleet
 from tests.monitoring.page.test_browser import shown
 from tests.monitoring.page.test_curves_browser import HOSTILE, click, showing, text
 
@@ -96,3 +101,53 @@ async def test_the_overview_names_all_devices_and_their_links_on_a_phone() -> No
                 if count == 3:
                     links = (await tab.run(LINKS)).split("; ")[1:]
                     assert links == ["attic to bath", "attic to cellar", "bath to cellar"]
+
+
+@asynccontextmanager
+async def turbines(width):
+    """The two means end close to each other, and between the devices' lines."""
+    day = (-1.88, 789.0) * 48
+    prediction = Prediction(
+        task="regression", target="power", value=412.0, unit="kW", day=day, is_young=True
+    )
+    ends = {"north": (20, 24), "south": (60, 62), "west": (38, 40)}
+    fleet = StandIn([make_device(x, version="0.10.0", predictions=(prediction,)) for x in ends])
+    curves = {
+        name: Curve("error", "kW", [Point(NOW_S - 600, 90, 95), Point(NOW_S, *errors)])
+        for name, errors in ends.items()
+    }
+    timeline = Timeline(has_target=True, curves=curves)
+
+    def routes(server):
+        return FleetRoutes(fleet, server.token, timeline=timeline).routes()
+
+    async with serving(routes) as (_, port), open_browser() as tab:
+        await tab.resize(width, 1300)
+        await tab.open(f"http://127.0.0.1:{port}/")
+        await tab.wait("document.querySelector('#errors svg')")
+        yield tab
+        assert tab.complaints == []
+
+
+async def test_versions_and_phrases_stay_whole() -> None:
+    async with turbines(1280) as tab:
+        version = "document.querySelector('td.version')"
+        assert await tab.run(f"{version}.checkVisibility()")
+        assert await tab.run(f"{version}.scrollWidth <= {version}.clientWidth")
+        for width in range(390, 1300, 70):
+            await tab.resize(width, 1300)
+            phrase = "document.querySelector('.prediction .more > :last-child')"
+            assert await tab.run(f"{phrase}.textContent") == "15-minute means -1.88 to 789 kW"
+            assert await tab.run(f"{phrase}.offsetHeight") < 30
+
+
+async def test_a_line_leads_from_each_mean_to_its_text() -> None:
+    async with turbines(1280) as tab:
+        for name in "together", "alone":
+            leader = f"document.querySelector('#errors .leader.{name}')"
+            start = await tab.run(f"{leader}.getPointAtLength(0).y")
+            end = await tab.run(f"{leader}.getPointAtLength(1000).y")
+            dot = f"document.querySelector('#errors .mean circle.{name}').cy.baseVal.value"
+            label = f"document.querySelector('#errors .end.{name}').y.baseVal[0].value"
+            assert start == pytest.approx(await tab.run(dot), abs=0.1)
+            assert end == pytest.approx(await tab.run(label), abs=5)

@@ -62,20 +62,26 @@ def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
         ),
         (
             [judged(300, rows=8, ranges=2), judged(114)],
-            "a has learnt 2 ranges of readings only from others. "
+            "a has learnt what happens in conditions that only others have met. "
             "b has 14 % more error than alone on the last 1,000 rows.",
             "For a, the effect on the error is not known yet.",
         ),
         (
             [judged(40, ranges=1), evolve(judged(100), classes_from_others_count=2)],
-            "Both devices have learnt classes or ranges of readings only from others. "
+            "Both devices have learnt classes or conditions only from others. "
             "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
             "b has about the same error as alone.",
         ),
         (
+            [evolve(judged(100, ranges=1), classes_from_others_count=2)],
+            "a has learnt 2 classes only from others, and what happens in conditions that only "
+            "others have met.",
+            "a has about the same error as alone.",
+        ),
+        (
             [judged(40, ranges=1)],
             "The cluster has helped a: 60 % less error than alone on the last 1,000 rows.",
-            "a has learnt 1 range of readings only from others.",
+            "a has learnt what happens in conditions that only others have met.",
         ),
     ],
 )

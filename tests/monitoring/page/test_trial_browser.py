@@ -22,11 +22,11 @@ ANSWER |= {"contributions": {"flow": 0.42}, "missing": [], "outside": ["flow"]}
 
 
 @asynccontextmanager
-async def trying(lessons):
+async def trying(lessons, answer=lambda: ANSWER):
     async def call(name, body):
         if name == "learn":
             lessons.append(json.loads(body))
-        return {"describe": MODEL, "predict": ANSWER, "learn": {"rows": 1}}[name]
+        return {"describe": MODEL, "predict": answer(), "learn": {"rows": 1}}[name]
 
     async with (
         serving(lambda server: Rooms().routes(server, calls=call_routes(call))) as (_, port),
@@ -78,3 +78,25 @@ async def test_the_reasons_add_up_to_a_lowered_probability():
     async with trying([]) as tab:
         reasons = await tab.run("document.querySelector('#trial ul').textContent")
         assert reasons == "missing or unusual inputs\N{MINUS SIGN}57 %flow+42 %"
+
+
+async def test_enter_teaches_and_the_answer_follows_a_lesson_and_its_withdrawal():
+    lessons = []
+    later = []
+
+    def answer():
+        is_taught = bool(lessons) and "withdraw" not in lessons[-1]
+        value = lessons[-1]["value"]["leak"] + sum(later) if is_taught else 20.8
+        return {"target": "leak", "value": value, "unit": "l", "missing": [], "outside": []}
+
+    async with trying(lessons, answer) as tab:
+        await see(tab, "#trial output", "20.8 l")
+        await tab.run("document.querySelector('#teach [name=leak]').focus()")
+        await tab.call("Input.insertText", text="23")
+        await tab.press("Enter", 13)
+        await see(tab, "#trial output", "23 l")
+        later.append(0.5)  # as after the next round
+        await see(tab, "#trial output", "23.5 l")
+        await tab.run("document.querySelector('#teach [role=status] button').click()")
+        await see(tab, "#trial output", "20.8 l")
+        assert [lesson.get("value") for lesson in lessons] == [{"leak": 23}, None]

@@ -27,10 +27,10 @@ export function showPrediction(device, prediction) {
     prediction.is_young && (learnt === null ? "still learning" : isCalm && "still unsure, reports only gross deviations"),
     isPast(reading_s) ? since(reading_s).replace(/^(?!yesterday)/, "on ") : isTimed && !isSilent(device) && since_s && `since ${since(since_s)}`,
     share !== null && `${percent(share)}${isUnsure ? "" : " sure"}`,
-    range && `15-minute means ${range}`,
+    range && `15-minute means ${range} ${unit}`.trim(),
     learnt !== null && learnt < 1 && (isLearning || !prediction.is_young) && `${isLearning ? "" : "still learning, "}${Math.floor(100 * learnt)} %`,
     unusual && `unusual: ${unusual}`,
-  ].filter((text) => text).join(", ");
+  ].filter((text) => text);
   const cause = describeCause(prediction);
   const now = isLearning ? "learning what is normal"
     : isUnsure ? "not sure"
@@ -46,7 +46,7 @@ export function showPrediction(device, prediction) {
       isNamed ? html("span", { class: "target" }, unit ? withoutUnit(target) : target) : null,
       isSilent(device) ? html("span", { class: "target" }, "last known") : null,
       html("strong", { class: label === null || isOutranked || isSilent(device) ? null : `class ${colourOf(label)}` }, now),
-      more ? html("span", { class: "more" }, more) : null,
+      more.length ? html("span", { class: "more" }, listed(more)) : null,
       cause ? html("span", { class: "more cause" }, cause) : null,
       prediction.changes.map(({ text, since_s }) => html("span", { class: "changed-level" }, `${text} since ${since(since_s)}`)),
       prediction.note ? html("span", { class: "more compared" }, prediction.note) : null,
@@ -54,6 +54,11 @@ export function showPrediction(device, prediction) {
     ),
     hasDay ? drawDay(prediction, reading_s) : null,
   );
+}
+
+/** A line breaks between the phrases, and within one only if it is wider than the line. */
+function listed(phrases) {
+  return phrases.flatMap((text, place) => (place < phrases.length - 1 ? [html("span", {}, `${text},`), " "] : [html("span", {}, text)]));
 }
 
 /** An anomaly has no column if only a word has made it one. */

@@ -5,12 +5,14 @@ import { svg } from "./elements.js";
 import { NONE, clock, fixed, reading, shorten } from "./words.js";
 
 // Least pixels around the curves: for values, the newest means, the texts of marks, and times.
-const [LEFT, RIGHT, TOP, FOOT] = [36, 62, 24, 22];
+const [LEFT, RIGHT, TOP, FOOT] = [36, 72, 24, 22];
 const [HEIGHT_MIN, HEIGHT_MAX] = [250, 350];
 // Pixels of a letter, and of the two lines beside a mean.
 const [LETTER, END_HEIGHT] = [6.4, 32];
 // Pixels of a bold digit, of a line of marks' texts, and within which marks of one kind share a text.
 const [END_DIGIT, LINE, NEAR] = [9, 13, 60];
+// Pixels from the end of a mean to its text, which a line bridges.
+const LEADER = 19;
 const LINES_MAX = 3;
 const SPAN_MIN_S = 10;
 const MEAN_STEPS = 90;
@@ -37,7 +39,7 @@ export function drawTimeline({ curves, marks, unit, tested_on }, width, colourOf
   const scale = scaleOf(curves);
   const [began, together, alone] = [means[0][TOGETHER], ...means.at(-1).slice(TOGETHER)].map((error) => writeError(error, unit));
   const left = Math.max(LEFT, gutterOf(scale) + (unit === "%" ? 2 * LETTER : 0));
-  const right = width - Math.max(RIGHT, END_DIGIT * (1 + Math.max(together.length, alone.length)));
+  const right = width - Math.max(RIGHT, LEADER + END_DIGIT * Math.max(together.length, alone.length));
   const x = (time_s) => left + ((right - left) * (time_s - since_s)) / (until_s - since_s);
   const groups = placeTexts(groupMarks(marks.filter(({ time_s }) => time_s >= since_s), x), x, width);
   const above = LINE * Math.max(0, ...groups.map(({ line }) => line));
@@ -109,16 +111,17 @@ function shadeBetween(means, x, y) {
   });
 }
 
-/** The newest means stand beside their lines. The higher one gives way.  model: the word for the mean with the cluster. */
+/** The newest means. The higher one gives way, so a line leads from each dot to its text.  model: the word for the mean with the cluster. */
 function writeEnds([, together, alone], unit, right, y, model) {
   const ends = Object.entries({ together, alone }).filter(([, error]) => error !== null).sort((a, b) => a[1] - b[1]);
   let level = Infinity;
   return ends.flatMap(([name, error], place) => {
     level = Math.min(Math.max(y(error), place ? 0 : TOP + END_HEIGHT), level - END_HEIGHT);
     return [
+      svg("path", { class: `leader ${name}`, d: `M${right} ${y(error).toFixed(1)}L${right + LEADER - 3} ${(level - 4).toFixed(1)}` }),
       svg("circle", { class: name, cx: right, cy: y(error), r: 4 }),
-      svg("text", { class: `end ${name}`, x: right + 9, y: level }, writeError(error, unit)),
-      svg("text", { x: right + 9, y: level + 13 }, name === "alone" ? name : model),
+      svg("text", { class: `end ${name}`, x: right + LEADER, y: level }, writeError(error, unit)),
+      svg("text", { x: right + LEADER, y: level + 13 }, name === "alone" ? name : model),
     ];
   });
 }

@@ -7,6 +7,8 @@ import { call, offers } from "./server.js";
 const PAUSE_MS = 150;
 // Milliseconds before a device without a model is asked again.
 const RETRY_MS = 5000;
+// Milliseconds between the questions after a lesson. Its full effect needs the next rounds.
+const FOLLOW_MS = [1000, 2000, 4000, 8000, 15000, 30000, 60000];
 // Inputs and reasons beyond this number are folded, and classes become a list.
 const SHOWN_MAX = 8;
 const NUMBER = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
@@ -23,7 +25,9 @@ let fields = [];
 let rows = 1;
 let explain = true;
 let timer = 0;
+let followTimer = 0;
 let newest = 0;
+let shown = "";
 let retryAt = Infinity;
 
 /** Makes the form for a machine, and again when a model that was missing may have come. */
@@ -41,6 +45,8 @@ async function open() {
   // Until the model arrives, the former machine's form must neither answer nor teach.
   newest += 1;
   clearTimeout(timer);
+  clearTimeout(followTimer);
+  shown = "";
   result.replaceChildren();
   const model = await call("model", { machine });
   if (name !== machine) return;
@@ -109,12 +115,22 @@ function askSoon() {
   timer = setTimeout(ask, PAUSE_MS);
 }
 
+/** Asks now, and again while the model takes in a lesson or its withdrawal. */
+function follow(step = 0) {
+  clearTimeout(followTimer);
+  if (step < FOLLOW_MS.length) followTimer = setTimeout(follow, FOLLOW_MS[step], step + 1);
+  ask();
+}
+
 async function ask() {
   newest += 1;
   const number = newest;
   const error = findMistake(fields);
   const answer = error ? { error } : await call("predict", {}, { readings: Array(rows).fill(readFields(fields)), explain, machine });
   if (number !== newest) return;
+  // A screen reader would repeat an equal answer.
+  if (JSON.stringify(answer) === shown) return;
+  shown = JSON.stringify(answer);
   if (answer.error) {
     result.replaceChildren(html("p", { class: "failed" }, answer.error));
     return;
@@ -124,7 +140,9 @@ async function ask() {
     ...answer.outside.map((name) => `${name} is unlike all that the cluster has met.`),
     ...answer.warnings ?? [],
   ];
+  const unfolded = [...result.querySelectorAll("details")].map(({ open }) => open);
   result.replaceChildren(...(answer.targets ?? [answer]).flatMap(describe), ...doubts.map((text) => html("p", { class: "doubt" }, text)));
+  result.querySelectorAll("details").forEach((details, place) => { details.open = unfolded[place] ?? false; });
 }
 
 function describe(answer) {
@@ -190,6 +208,7 @@ function makeTeaching({ targets, classes, time_zone }) {
     const address = lesson.time ? lesson : { id: LESSON_ID + crypto.getRandomValues(new BigUint64Array(1))[0], machine };
     const { error } = await call("learn", {}, { ...lesson, ...address });
     if (error) taught = "";
+    else if (form.isConnected) follow();
     const receipt = `Stored. The model learns ${Object.values(value).join(", ")} for the readings ${lesson.time ? "of that time" : "that you tried"}. `;
     report(error, receipt, button("Undo", ({ target }) => undo(address, target)));
   }
@@ -200,13 +219,19 @@ function makeTeaching({ targets, classes, time_zone }) {
     report(error, "Withdrawn. The model no longer trains on it.");
     if (error) outcome.append(" ", control);
     else taught = "";
+    if (!error && form.isConnected) follow();
   }
   const hasButtons = targets.length === 1 && classes.length > 0 && classes.length <= SHOWN_MAX;
   const choice = hasButtons
     ? html("div", { class: "actions" }, classes.map((name) => button(name, () => teach({ [targets[0]]: name }))))
     : html("div", { class: "fields" }, values.map((element) => html("label", {}, element.name, element)),
-      button("Teach", () => teach(readFields(values)), "main"));
-  const form = html("form", { id: "teach", onsubmit: (event) => event.preventDefault() },
+      html("button", { type: "submit", class: "action main" }, "Teach"));
+  function submit(event) {
+    event.preventDefault();
+    if (!hasButtons) teach(readFields(values));
+  }
+  // `teach` names a mistyped number first, and then lets the browser check the form.
+  const form = html("form", { id: "teach", novalidate: true, onsubmit: submit },
     html("h3", {}, takesReadings ? "Teach it the true result of these readings" : "Teach it a true result"),
     takesReadings ? [choice, earlier] : [timeField, choice], outcome);
   return form;
