@@ -100,3 +100,13 @@ async def test_a_device_that_learns_alone_answers_in_the_clusters_unit(
         assert (reply["target"], reply["unit"], reply["value"]) == ("power (kW)", "kW", POWER_KW)
         assert "but t_amb: is that the same?" in reply["warnings"][0]
         assert answered_warnings(b.agent.report_model()) == reply["warnings"]
+
+
+async def test_questions_about_an_input_and_the_targets_unit_give_no_value(cluster, autojump_clock):
+    found(cluster)
+    async with cluster.open():
+        await trio.sleep(20)
+        b = join(cluster, Device("b", factors={"outside": 1000, "power": 1000}))
+        await until(lambda: len(proposal(b).get("unit", ())) == 2, within_s=60)
+        await trio.sleep(30)
+        assert (await ask(b))["error"].startswith("the node has a question")

@@ -18,16 +18,11 @@ from gossipfl.tasks.spec import ModelSpec
 
 
 def define_alone(
-    definitions: Definitions,
-    of_job: Manifest | None,
-    read: Callable[[], Sequence[OwnTable]],
-    *,
-    doubts_target: bool = False,
+    definitions: Definitions, of_job: Manifest | None, read: Callable[[], Sequence[OwnTable]]
 ) -> Manifest | None:
     """That of an unprotected lone node, with placeholders for its scales. It blocks.
 
     of_job: the cluster's, if the job has one. None unless the cluster predicts a target from rows.
-    doubts_target: keeps the device's name and unit of the target, instead of the cluster's.
     Raises ConfigError or DataError.
     """
     of_cluster = of_job or next(iter(definitions.manifests()), None)
@@ -49,7 +44,7 @@ def define_alone(
     if of_cluster is not None:
         tables = [_in_order(own, of_cluster.schema.row_columns) for own in tables]
     schema = propose_alone(tables, spec.target, choices)
-    if of_cluster is not None and not doubts_target:
+    if of_cluster is not None:
         schema = _with_target_of(of_cluster.schema, schema)
     has_pieces = (
         default_pieces(schema, spec, DEFAULT_CLUSTER) if spec.pieces is None else spec.pieces

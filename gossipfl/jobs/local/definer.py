@@ -115,10 +115,15 @@ class LocalDefiner:
 
     @property
     def _stands_alone(self) -> bool:
-        """With a question about an input, the cluster's model cannot read the device's rows."""
-        concerns = self._context.concerns
-        machines = self._context.job.machines
-        return self._manifest is None or all(map(concerns.withholds, machines))
+        """With a question about an input, the cluster's model cannot read the device's rows.
+
+        If the unit of its values is in doubt too, no model can answer in the cluster's unit.
+        """
+        if self._manifest is None:
+            return True
+        if self._doubts_target and not self._manifest.schema.classes:
+            return False
+        return all(map(self._context.concerns.withholds, self._context.job.machines))
 
     @property
     def _doubts_target(self) -> bool:
@@ -163,7 +168,7 @@ class LocalDefiner:
         counts = _count_labelled(rows), *(count // CLASS_ROWS_MIN for count in lacks)
         recorded = [each.columns for each in context.job.recorders.values()]
         sizes = [count.bit_length() for count in counts]
-        return self._stands_alone, self._doubts_target, sizes, self._allowed_columns(), recorded
+        return self._stands_alone, sizes, self._allowed_columns(), recorded
 
     async def _look(self) -> LocalDefinition | None:
         if isinstance(self._looked, str):
@@ -243,11 +248,8 @@ class LocalDefiner:
         is_first = definitions.newest is None and self._manifest is None
         if is_first and self._is_definer and not context.agreement.protection.measures:
             return None  # the cluster gets the same definition
-        read = self._data.read_tables
         try:
-            manifest = define_alone(
-                definitions, self._manifest, read, doubts_target=self._doubts_target
-            )
+            manifest = define_alone(definitions, self._manifest, self._data.read_tables)
         except (ConfigError, DataError):  # the cluster's definer says why
             return None
         if manifest is None or not is_table(manifest):

@@ -127,7 +127,7 @@ def _reductions(term: Term, features: Floats, weights: Exact) -> Iterator[Term]:
         yield Term(
             weights=term.weights[kept],
             biases=term.biases[kept],
-            heads=heads,
+            heads=np.asarray(heads, np.float64),
             slopes=term.slopes + lost[:, :-1],
             offsets=term.offsets + lost[:, -1],
         )
