@@ -267,6 +267,7 @@ def _no_room(status: NodeStatus) -> Lines:
 def _results(status: NodeStatus, watched: MachinesStatus) -> Lines:
     return [
         *_learning(status, watched),
+        *_quick_layers(status),
         *_tasks(status),
         *([("words", ", ".join(watched.words))] if watched.words else []),
         *describe_privacy(status),
@@ -342,6 +343,15 @@ def _learning(status: NodeStatus, watched: MachinesStatus) -> Lines:
         *([("recognised", classes)] if classes else []),
         ("best", _best(status)),
         ("readings", _readings(status)),
+    ]
+
+
+def _quick_layers(status: NodeStatus) -> Lines:
+    jobs = {each.name: each.job for each in status.tasks} if status.tasks[1:] else {"": status.job}
+    return [
+        ("lessons", f"{clean_text(name)}: {layer.note}" if name else layer.note)
+        for name, job in jobs.items()
+        if (layer := job.quick_layer)
     ]
 
 

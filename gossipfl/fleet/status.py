@@ -32,6 +32,15 @@ class PaceStatus:
 
 
 @frozen(kw_only=True)
+class QuickLayerStatus:
+    """changed_share: of the stored rows, from 0 to 1.  mean_change: of their values, if any."""
+
+    changed_share: float
+    mean_change: float | None
+    note: str
+
+
+@frozen(kw_only=True)
 class JobStatus:
     """How far the model of one task has come. `Progress` explains most fields."""
 
@@ -60,6 +69,7 @@ class JobStatus:
     unknown_classes: dict[str, int] = Factory(dict)
     trouble: str | None = None
     gain: Gain | None = None
+    quick_layer: QuickLayerStatus | None = None  # only if it changes many answers
     learns_alone: bool = False  # a local model answers, and the job has no shared one
     own_model_bytes: int | None = None  # of its weights, if exports have that model
     has_tables: bool = False  # whether exports have more than weights and scales

@@ -177,6 +177,7 @@ class DeviceView:
     answer: the word, or NORMAL, that people have given to its latest event of the last day, or "".
     page: the address of the device's own page, or "".
     delivery: only the device itself knows it.
+    quick_layer: how far the newest lessons change its answers, or "". Only on its own page.
     """
 
     name: str
@@ -228,6 +229,7 @@ class DeviceView:
     answer: str = ""
     page: str = ""
     delivery: Delivery | None = None
+    quick_layer: str = ""
 
     @property
     def device_name(self) -> str:

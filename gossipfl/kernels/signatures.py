@@ -154,10 +154,10 @@ DO_TASKS = Signature(
 )
 VECTOR_BITS = Signature(I8, ())
 
-# See quick/. Rows: places among the knots, answers, targets, noises. Hypotheses: knots of each
-# column, prior, shifts. Searches: odds, their sums and factors, effects.
-_LESSONS = read(F8, 2), read(F8, 2), read(F8, 2), read(F8)
-_HYPOTHESES = read(I8), read(F4, 3), read(F8), F8
+# See quick/. Rows: places among the knots, answers, targets, runs, noises. Hypotheses: knots of
+# each column, prior, shifts, growths, slips. Searches: odds, their sums and factors, effects.
+_LESSONS = read(F8, 2), read(F8, 2), read(F8, 2), read(F8, 2), read(F8)
+_HYPOTHESES = read(I8), read(F4, 3), read(F8), read(F4, 3), F8
 _SEARCHES = written(F4, 3), written(F8, 2), written(F8, 3)
 FIND_CHANGES = Signature(I8, (_LESSONS, _HYPOTHESES, _SEARCHES, written(F4, 2), written(F8, 3)))
 # Rows: functions, answers, targets. Filters: settings, priors. State: weights, covariances, peaks.

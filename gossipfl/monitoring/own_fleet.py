@@ -25,6 +25,7 @@ from gossipfl.fleet.view import (
 )
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.gossip.links.peers import Peers
+from gossipfl.jobs.answering.quick.report import report_quick_layer
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.privacy_report import report_privacy
 from gossipfl.jobs.running import RunningJob
@@ -97,6 +98,7 @@ class _Seen:
     alarms: tuple[Alarm, ...] = ()
     fault: Fault | None = None
     delivery: Delivery | None = None
+    quick_layer: str = ""
 
 
 class OwnFleet:
@@ -159,11 +161,14 @@ class OwnFleet:
     async def _look_regularly(self) -> None:
         while True:
             notes = await self._context.run_blocking(self._history.read)
+            layers = (report_quick_layer(job.answering) for job in self._jobs)
+            layer_note = next((layer.note for layer in layers if layer), "")
             for machine in self._machines.values():
                 vitals = await self._read(machine)
                 newest = await machine.newest()
+                predictions = newest.predictions if newest else ()
                 self._update(
-                    machine, vitals=vitals, predictions=newest.predictions if newest else ()
+                    machine, vitals=vitals, predictions=predictions, quick_layer=layer_note
                 )
             if (notes, self._machines.words) != (self._notes, self._words):
                 self._words = self._machines.words
@@ -229,6 +234,7 @@ class OwnFleet:
             alarms=seen.alarms,
             alarm_rules=machine.alarms.rules if machine.alarms else (),
             silences=progress.silences,
+            quick_layer=seen.quick_layer,
             delivery=machine.alarms.desk.delivery if machine.alarms else None,
         )
         if not self._shows_readings or (recorder := context.job.recorder) is None:

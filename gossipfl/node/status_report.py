@@ -27,6 +27,7 @@ from gossipfl.fleet.status import (
 )
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.jobs.answering.quick.report import report_quick_layer
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.dropped_report import report_dropped
 from gossipfl.jobs.privacy_report import report_privacy
@@ -213,6 +214,7 @@ def _job(job: RunningJob) -> JobStatus:
         validation_rows=progress.validation_rows,
         rows_left_out=of_rows.rows_left_out,
         rows_limited=of_rows.rows_limited,
+        quick_layer=report_quick_layer(job.answering),
         basis=progress.basis,
         growth=progress.growth,
         metrics={name: metric.value for name, metric in progress.metrics.items()},

@@ -36,7 +36,8 @@ def test_kernels_equal_references(
     said = []
     for twin in quick, reference:
         monkeypatch.setattr(engine, "quick", lambda twin=twin: twin)
-        candidates = Candidates(readings, answers, targets, errors, has_classes=has_classes)
+        stored = (readings, answers) if has_classes else None
+        candidates = Candidates(readings, answers, targets, errors, stored=stored)
         said.append(candidates.learn(readings, answers, targets))
     assert np.abs(said[0] - answers[:, None, None]).max() > 2
     np.testing.assert_allclose(*said, atol=1e-3)
@@ -46,6 +47,6 @@ def test_kernels_equal_references(
 def test_a_place_beyond_the_knots_is_refused(monkeypatch: pytest.MonkeyPatch, place: float) -> None:
     monkeypatch.setattr(engine, "quick", lambda: quick)
     readings, answers, targets = changing_rows(3, has_classes=True)
-    changes = Changes.of_classes(Grid.measure(readings, targets, targets), 3)
+    changes = Changes.of_classes(Grid.measure(readings, targets, targets), readings, answers)
     with pytest.raises(LocalProtocolError):
         changes.learn(np.array([[0, place, 0]]), answers[:1], targets[:1])

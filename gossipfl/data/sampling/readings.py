@@ -20,6 +20,7 @@ from gossipfl.data.sampling.reservoir import Reservoir
 from gossipfl.data.sampling.split import Correction, Splitter
 from gossipfl.data.sampling.stamps import (
     FIRST_NUMBER,
+    LESSONS,
     ROTATED,
     are_among,
     file_number,
@@ -236,7 +237,7 @@ class Readings:
             self._remove(moments)
             self._train_on_held_back()
             return None
-        rows = self._stamp_results(arrival, zone)
+        rows = self._stamp_results(arrival, zone, RESULTS)
         own = moments_of_rows(rows)
         changed = own[~are_among(rows, filter(None, self.with_blanks()))]
         was_blank = np.zeros(len(own), np.bool_)
@@ -257,7 +258,7 @@ class Readings:
         self, arrival: Arrival, *, zone: ZoneInfo | None = None, is_start: bool = False
     ) -> Dataset | None:
         """Like `relabel`, for rows whose times no other row has. It looks at no earlier row."""
-        rows = self._stamp_results(arrival, zone)
+        rows = self._stamp_results(arrival, zone, LESSONS)
         self._add_to_days(arrival, rows)
         origin = arrival.origin
         is_plain = self.places > 0 and not is_start and not are_blank(rows)[0]
@@ -297,8 +298,8 @@ class Readings:
         known = self._newest
         self._newest = latest if known is None else joined_rows(known, latest).newest(NEWEST)
 
-    def _stamp_results(self, arrival: Arrival, zone: ZoneInfo | None) -> Dataset:
-        stamps = self._stamps(arrival, file_number(RESULTS), zone)
+    def _stamp_results(self, arrival: Arrival, zone: ZoneInfo | None, file: str) -> Dataset:
+        stamps = self._stamps(arrival, file_number(file), zone)
         spans = arrival.spans if self._is_blind else None
         return attrs.evolve(arrival.dataset, stamps=stamps, spans=spans)
 

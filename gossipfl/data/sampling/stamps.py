@@ -17,6 +17,8 @@ from gossipfl.data.sampling.origin import Rewrite, unique_keys
 
 # The file of examples whose log was rotated. No later change concerns them.
 ROTATED: Final = -1.0
+# Stands for the file of the lessons that calls have brought. No file has this name.
+LESSONS: Final = "/lessons"
 # Numbers of examples begin here, so that none is taken for a time.
 FIRST_NUMBER: Final = -(2.0**50)
 # A file without dates is the same one if this many first rows have the same inputs or targets.
@@ -40,6 +42,13 @@ def moments_of_rows(rows: Dataset) -> Exact:
     """f64[n], a view."""
     assert rows.stamps is not None
     return rows.stamps[:, 1]
+
+
+def are_lessons(rows: Dataset) -> Flags:
+    """bool[n]: the rows that a program or a person has taught with their readings."""
+    if rows.stamps is None:
+        return np.zeros(len(rows), np.bool_)
+    return np.asarray(files_of(rows) == file_number(LESSONS))
 
 
 def is_time(moments: Exact) -> Flags:

@@ -62,6 +62,7 @@ from gossipfl.sources.source import Source
 FIRST_ROUNDS: Final = 30
 FIRST_ROUNDS_S: Final = 4.0
 UNTRAINED: Final = "the model has learnt nothing yet: ask again soon"
+LEFT_OUT: Final = "See `gossipfl status`, and withdraw the lessons that are wrong"
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 
 
@@ -268,6 +269,8 @@ class Endpoint:
             for result in lot:
                 if lack := joined.waiting.get(result.key):
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
+                elif reason := joined.left_out.get(result.since_s, ""):
+                    replies[place]["note"] = f"it is stored, but left out: {reason}. {LEFT_OUT}"
                 if result.id:
                     self._note_lesson(result, is_waiting=lack is not None)
         in_order = [replies[place] for place in range(len(requests))]

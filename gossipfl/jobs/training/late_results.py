@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from gossipfl.data.quality.checks.nonsense import WILD_MIN
 from gossipfl.data.table import count_rows
 from gossipfl.errors import DataError, StateError
 from gossipfl.jobs.context import JobContext
@@ -158,6 +159,9 @@ class LateResults:
             self._context.observer.emit(
                 "data.arrived", file="late results", rows=len(new), seen=readings.seen
             )
+            find = partial(self._inputs.screening.find_left_out, self._machine, new)
+            # Few rows change no finding by themselves, so they need not wait for the screen.
+            joined.left_out = await self._inputs.hold(find) if len(new) >= WILD_MIN else find()
 
 
 def _with_labels(labels: Sequence["Result"], known: "Results") -> "Joined":

@@ -21,6 +21,7 @@ from gossipfl.data.quality.policy import POLICY, Action
 from gossipfl.data.quality.screen import Screen, Screened
 from gossipfl.data.quality.sizes import is_comparable, lanes_of, outgrown_ranges
 from gossipfl.data.sampling.readings import Readings
+from gossipfl.data.sampling.stamps import moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import OWNER_BYTES
 from gossipfl.errors import StateError
@@ -280,12 +281,26 @@ class Screening:
         """Those of these new rows whose labels can judge an answer."""
         return self.apply(name, rows, is_training=False).answerable if self.teaches(name) else None
 
+    def find_left_out(self, name: str, rows: Dataset) -> dict[float, str]:
+        """The moments of those of these new rows that teach nothing, each with the reason."""
+        machine = self._machines[name]
+        if not machine.must(Action.SKIP):
+            return {}
+        moments = moments_of_rows(rows)
+        pausing = [each for each in machine.findings if Action.PAUSE in POLICY[each.cause]]
+        if pausing:
+            reason = f"the labels in {pausing[0].column} do not follow from the readings"
+            return dict.fromkeys(moments.tolist(), reason)
+        screened = self.apply(name, rows, is_training=False)
+        skipping = [each for each in screened.findings if Action.SKIP in POLICY[each.cause]]
+        if not skipping:
+            return {}
+        return dict.fromkeys(moments[screened.skipped].tolist(), f"it is among {skipping[0].text}")
+
     def wants_model(self, rounds: int) -> bool:
         """Whether `review` is due. Only the shared model can judge some machines."""
         machines = self._machines.values()
-        needs = any(
-            not x.readings.can_train or x.screen.labels.nonsense.is_unrelated for x in machines
-        )
+        needs = any(not x.readings.can_train or x.screen.labels.is_doubtful for x in machines)
         return self._has_labels and self._may_hold and needs and not rounds % REVIEW_ROUNDS
 
     def review(self, complete: Callable[[], Vector], rounds: int) -> None:
@@ -298,7 +313,7 @@ class Screening:
         for name, machine in self._machines.items():
             rows = machine.readings.train
             labels = machine.screen.labels
-            if rows is not None and labels.nonsense.is_unrelated and not labels.is_senseless:
+            if rows is not None and labels.is_doubtful and not labels.is_senseless:
                 is_off = labels.nonsense.is_constant and stands_still(model, rows)
                 if not is_off and contradicts(model, rows, are_slow=labels.nonsense.is_slow):
                     labels.is_senseless = True

@@ -14,9 +14,9 @@ FILTERS_KERNEL = Kernel("quick.filters.run_filters", RUN_FILTERS)
 
 def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None:
     """Update the searches for changes with each row."""
-    _, prior, _, _ = hypotheses
+    _, prior, *_ = hypotheses
     odds, _, _ = searches
-    scratch = np.empty((2 + prior.shape[1], odds.shape[2]), np.float32)
+    scratch = np.empty((3 + prior.shape[1], odds.shape[2]), np.float32)
     checked(CHANGES_KERNEL.call(*lessons, *hypotheses, *searches, scratch, out), "find_changes")
 
 

@@ -11,11 +11,14 @@ from numba.extending import register_jitable
 from gossipfl.kernels.arrays import ZERO, add, clear, copy
 from gossipfl.kernels.calls import at, kernel
 from gossipfl.kernels.reference.quick import (
+    CERTAIN,
     FACTORS,
+    LIKELY,
     LOOSENESS,
     NEEDLESS,
     ODDS_MAX,
     PASSED,
+    RATIO_MAX,
     SLIPS,
     SUMS,
     SURE,
@@ -26,21 +29,24 @@ from gossipfl.kernels.simd import lanes
 
 f4 = np.float32
 ONE = f4(1)
-# Rows of the scratch memory. Those from MASSES on have the odds of all ranges that cover a knot.
-RATIOS, TOTAL, MASSES = range(3)
+# Rows of the scratch memory. RUN is 1 for the shifts of a class that is in a run. Those from MASSES
+# on have the odds of all ranges that cover a knot.
+RATIOS, RUN, TOTAL, MASSES = range(4)
 
 
 @kernel(FIND_CHANGES)
 def find_changes(lessons, hypotheses, searches, scratch, out):
     """scratch: f32[MASSES + knots, outputs x s]."""
-    places, answers, targets, noises = lessons
-    counts, prior, shifts, spread = hypotheses
+    places, answers, targets, runs, noises = lessons
+    counts, prior, shifts, _, spread = hypotheses
     odds, ledger, effects = searches
     if not _fits(lessons, hypotheses, searches, scratch, out):
         return UNEQUAL
     knots = prior.shape[1]
     outputs = answers.shape[1]
     for row in range(len(places)):
+        for lane in range(scratch.shape[1]):
+            scratch[RUN, lane] = runs[row, lane // len(shifts)]
         for search in range(len(odds)):
             if search and not ledger[SUMS, search]:
                 break
@@ -70,17 +76,22 @@ def find_changes(lessons, hypotheses, searches, scratch, out):
 
 @register_jitable
 def _fits(lessons, hypotheses, searches, scratch, out):
-    places, answers, targets, noises = lessons
-    counts, prior, shifts, _ = hypotheses
+    places, answers, targets, runs, noises = lessons
+    counts, prior, shifts, growths, _ = hypotheses
     odds, ledger, effects = searches
     rows, outputs = answers.shape
     columns, knots, _ = prior.shape
     width = outputs * len(shifts)
-    fits = places.shape == (rows, columns) and targets.shape == answers.shape
+    fits = places.shape == (rows, columns) and targets.shape == runs.shape == answers.shape
     fits &= len(noises) == rows and len(counts) == columns > 0 and prior.shape[2] == knots
     fits &= odds.shape[1:] == (columns * knots * knots, width) and ledger.shape == (2, len(odds))
     fits &= effects.shape == (len(odds) + 1, columns * knots, outputs) and len(odds) > 1
     fits &= scratch.shape == (MASSES + knots, width)
+    fits &= growths.shape == (
+        columns,
+        knots + 1,
+        width,
+    )
     fits &= out.shape == (rows, columns * knots, outputs)
     for column in range(columns if fits else 0):
         fits &= counts[column] <= knots
@@ -121,7 +132,8 @@ def _value_ratios(error, noise, shifts, spread, scratch):
     unshifted = _chance(error, noise, spread)
     for place in range(len(shifts)):
         scale = math.sqrt(noise * noise + (LOOSENESS * shifts[place]) ** 2)
-        scratch[RATIOS, place] = _chance(error - shifts[place], scale, spread) / unshifted
+        ratio = _chance(error - shifts[place], scale, spread) / unshifted
+        scratch[RATIOS, place] = min(ratio, RATIO_MAX)
 
 
 @register_jitable
@@ -146,7 +158,7 @@ def _class_ratios(answer, target, outputs, shifts, scratch):
     for output in range(outputs):
         right += answer[output] * target[output]
         largest = max(largest, answer[output])
-    limit = NEEDLESS if right >= largest else math.inf
+    limit = NEEDLESS if right >= largest else RATIO_MAX
     slip = SLIPS / outputs
     unshifted = (1 - SLIPS) * right + slip
     for place in range(len(shifts)):
@@ -160,8 +172,9 @@ def _class_ratios(answer, target, outputs, shifts, scratch):
 @register_jitable
 def _update(place, column, search, hypotheses, searches, scratch):
     """Update the odds of one column's ranges, and leave their sums in the scratch memory."""
-    counts, prior, _, _ = hypotheses
-    odds, ledger, _ = searches
+    counts, prior, _, growths, _ = hypotheses
+    odds, ledger, effects = searches
+    has_classes = effects.shape[2] > 1
     knots = prior.shape[1]
     width = scratch.shape[1]
     factor = lanes.fill(f4(ledger[FACTORS, search]))
@@ -173,7 +186,9 @@ def _update(place, column, search, hypotheses, searches, scratch):
     for lane in range(0, width, lanes.LANES):
         rest = width - lane
         ratios = lanes.load(at(scratch, RATIOS * width + lane), rest)
+        run = lanes.load(at(scratch, RUN * width + lane), rest)
         for first in range(counts[column]):
+            before = lanes.load(at(growths, (column * (knots + 1) + first) * width + lane), rest)
             line = search * odds.shape[1] + (column * knots + first) * knots
             tail = lanes.fill(ZERO)  # the ranges from `first` to at least `last`
             for last in range(counts[column] - 1, first - 1, -1):
@@ -184,6 +199,10 @@ def _update(place, column, search, hypotheses, searches, scratch):
                     inside = f4((1 - share) * (first <= below) + share * (above <= last))
                     mixed = lanes.multiply_add(lanes.fill(inside), ratios, lanes.fill(ONE - inside))
                     own = lanes.multiply(own, mixed)
+                if has_classes:
+                    after = at(growths, (column * (knots + 1) + last + 1) * width + lane)
+                    growth = lanes.subtract(lanes.load(after, rest), before)
+                    own = lanes.divide(own, lanes.multiply_add(run, growth, lanes.fill(ONE)))
                 lanes.store(own, memory, rest)
                 tail = lanes.add(tail, own)
                 _add_to(at(scratch, (MASSES + last) * width + lane), tail, rest)
@@ -215,11 +234,10 @@ def _normalise(search, ledger, effects, scratch):
     ledger[SUMS, search] = factor * total
     size = effects.shape[1] * effects.shape[2]
     effect = at(effects, search * size)
-    share = factor / (1 + factor * total)
-    if effects.shape[2] > 1:  # classes
-        share *= share * total
+    chance = factor * total / (1 + factor * total)
+    weight = min(max((chance - LIKELY) / (CERTAIN - LIKELY), 0.0), 1.0)
     for i in range(size):
-        effect[i] *= share
+        effect[i] *= weight / total
 
 
 @register_jitable

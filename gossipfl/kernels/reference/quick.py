@@ -4,12 +4,16 @@ from typing import Any
 
 import numpy as np
 
-# The share of lessons that mean nothing. So one surprise moves little.
+# The share of lessons that mean nothing.
 SLIPS = 0.03
+# One lesson multiplies the odds by at most this. A change begins to count at the first probability,
+# and counts fully at the second. So one slip moves little, whatever its size, and two are a habit.
+RATIO_MAX = 250.0
+LIKELY, CERTAIN = 0.3, 0.8
 # A true change differs from the nearest of the shifts by about this share.
 LOOSENESS = 0.15
-# The largest ratio for a class that is right already. Otherwise a long run of it would pass for a
-# change, and displace all other classes.
+# The largest ratio for a class that is right already. Otherwise a long run of the usual class would
+# pile up the odds of changes that nothing in it contradicts.
 NEEDLESS = 0.9
 # At the first odds a change is sure, and a further search begins. Below the second, it has passed.
 SURE, PASSED = 19.0, 0.05
@@ -32,38 +36,43 @@ LOGIT_STEP = 4.0
 def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None:
     """Update the searches with each row. out: f64[n, columns x knots, outputs], their effect then.
 
-    lessons: places f64[n, columns], answers and targets f64[n, outputs], noises f64[n].
+    lessons: places f64[n, columns], answers, targets and runs f64[n, outputs], noises f64[n].
+        Runs are 1 for a class that the previous row had too.
     hypotheses: counts i64[columns] of knots, prior f32[columns, knots, knots] by first and last
-        knot, shifts f64[s] that each output can have, and the spread of a slip.
+        knot, shifts f64[s] that each output can have, growths f32[columns, knots + 1, outputs x s]
+        for classes (see `changes.py`), and the spread of a slip.
     searches: odds f32[m, columns x knots x knots, outputs x s], ledger f64[2, m], and effects
         f64[m + 1, columns x knots, outputs]. The newest search is first, and the last effect
         has those that are settled.
     """
-    _, prior, shifts, spread = hypotheses
+    _, prior, shifts, growths, spread = hypotheses
     odds, ledger, effects = searches
     columns, knots, _ = prior.shape
     numbers = np.arange(knots)
     covers = (numbers[:, None, None] <= numbers) & (numbers <= numbers[:, None])
     covers = covers.reshape(-1, knots).astype(np.float32)
-    for row, (places, answer, target, noise) in enumerate(zip(*lessons, strict=True)):
+    of_ranges = np.maximum(growths[:, None, 1:] - growths[:, :-1, None], 0).reshape(odds.shape[1:])
+    for row, (places, answer, target, run, noise) in enumerate(zip(*lessons, strict=True)):
         tents = np.maximum(0, 1 - np.abs(places[:, None] - numbers))
         inside = (tents @ covers.T).reshape(-1, 1).astype(np.float32)
         for search in range(1 + np.count_nonzero(ledger[SUMS, 1:])):
             others = answer + tents.ravel() @ (effects.sum(0) - effects[search])
-            ratios = _ratios(others, target, noise, shifts, spread).astype(np.float32)
+            ratios = _ratios(others, target, noise, shifts, spread)
+            ratios = np.minimum(ratios, RATIO_MAX).astype(np.float32)
             own = odds[search]
             own *= np.float32(ledger[FACTORS, search])
             own += prior.reshape(-1, 1) * np.float32(TRICKLE if search else 1)
             own *= (1 - inside) + inside * ratios
+            if len(answer) > 1:
+                own /= 1 + of_ranges * np.repeat(run, len(shifts)).astype(np.float32)
             total = float(own.sum(dtype=np.float64))
             factor = ledger[FACTORS, search] = min(1, ODDS_MAX / total)
             ledger[SUMS, search] = factor * total
             masses = covers.T @ own.reshape(columns, knots * knots, -1)
             moments = masses.reshape(columns * knots, len(answer), -1) @ shifts
-            effects[search] = moments * factor / (1 + factor * total)
-            if len(answer) > 1:
-                # In a mean of logits, an unlikely large shift would flip the class.
-                effects[search] *= factor * total / (1 + factor * total)
+            chance = factor * total / (1 + factor * total)
+            weight = min(max((chance - LIKELY) / (CERTAIN - LIKELY), 0), 1)
+            effects[search] = moments * weight / total
         _rearrange(odds, ledger, effects)
         out[row] = effects.sum(0)
 

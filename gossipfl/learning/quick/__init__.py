@@ -2,6 +2,8 @@
 
 layer         keeps the newest lessons, and decides when the candidates learn them again
 lessons       their table, and the rows that were only taught again
+stored        a sample of all rows
+order         the lessons whose order follows their values
 grid          the columns and knots of all curves
 clocks        the phase of a sine and a cosine, and curves over it
 changes       change-point detection over the ranges of each column
@@ -9,5 +11,7 @@ sizes         refines the size of these changes
 filters       Kalman filters for a slow drift
 candidates    both together, and what each had said before a lesson
 weighing      their weights, from their log scores
+outlook       all that at one moment, and how it fades
 correction    the result, and its hidden units
+effect        how far it changes the answers to the stored rows
 """

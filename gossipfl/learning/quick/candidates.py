@@ -49,14 +49,19 @@ class Candidates:
         targets: Exact,
         errors: Exact,
         *,
-        has_classes: bool,
+        stored: tuple[Floats, Exact] | None = None,
+        has_filters: bool = True,
         clocks: tuple[int, ...] = (),
     ) -> None:
-        """These rows only give knots and sizes.  errors: from before each row was learnt."""
+        """These rows only give knots and sizes.  errors: from before each row was learnt.
+
+        stored: only for classes, the readings and logits of a sample of all rows.
+        """
         outputs = targets.shape[1]
-        if has_classes:
+        has_classes = stored is not None
+        if stored is not None:
             self.grid = Grid.measure(readings, targets, errors, clocks)
-            self._changes = [Changes.of_classes(self.grid, outputs)]
+            self._changes = [Changes.of_classes(self.grid, *stored)]
             usual = _limited(errors, 1 + len(targets) // TYPO_ROWS)
             peaks = LOGIT_STEP * np.maximum(np.abs(usual).max(0), SLIPS)
         else:
@@ -69,11 +74,12 @@ class Candidates:
             usual = _limited(remaining, len(targets) // TYPO_ROWS)
             peaks = np.maximum(np.abs(usual).max(0), 1e-3 * deviations)
         shares = tents(self.grid.places(readings))
-        self._filters = Filters(self.grid, shares, peaks, has_classes=has_classes)
+        filters = len(FILTERS) if has_filters else 0
+        self._filters = Filters(self.grid, shares, peaks, has_classes=has_classes, count=filters)
         knots, size = self._filters.functions.shape
         self._sizes = None if has_classes else Sizes(errors, knots)
         self._heights = np.zeros((HORIZONS[-1], knots, outputs))
-        self._weights = np.zeros((HORIZONS[-1], len(FILTERS), outputs, size))
+        self._weights = np.zeros((HORIZONS[-1], filters, outputs, size))
 
     @property
     def state(self) -> State:
@@ -99,7 +105,7 @@ class Candidates:
         self._heights = heights[count:]
         self._weights = weights[count:]
 
-        said = np.empty((count, len(HORIZONS), FIRST_FILTER + len(FILTERS), targets.shape[1]))
+        said = np.empty((count, len(HORIZONS), FIRST_FILTER + weights.shape[1], targets.shape[1]))
         said[:, :, NOTHING] = answers[:, None]
         said[:, :, CHANGES:] = changed[:, :, None]
         for horizon, rows in enumerate(earlier.T):

@@ -4,6 +4,9 @@ A hypothesis is one range of knots with one shift. Its odds against "no change" 
 Shiryaev-Roberts recursion of change-point detection. The correction is the mean of all hypotheses,
 as in single-effect regression (Wang et al. 2020). When a change is sure, a further search begins on
 the errors that it leaves.
+
+People record one class after another, so it is no evidence that a class comes again (label shift).
+Within a run, the likelihood is therefore that of the readings given the class, p(y | x) / p(y).
 """
 
 from functools import cache
@@ -14,7 +17,8 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
-from gossipfl.learning.quick.grid import KNOTS, Grid
+from gossipfl.kernels.reference.quick import SLIPS, softmax
+from gossipfl.learning.quick.grid import KNOTS, Grid, tents
 
 # The chance that a change begins with a lesson.
 HAZARD: Final = 0.01
@@ -38,14 +42,17 @@ NOISE_MIN: Final = 0.01
 class Changes:
     """The searches for one value, or for the logits of all classes."""
 
-    def __init__(self, grid: Grid, outputs: int, shifts: Exact, noise: "_Noise") -> None:
+    def __init__(self, grid: Grid, shifts: Exact, growths: Floats, noise: "_Noise") -> None:
+        """growths: see `_growths`."""
         counts = grid.counts
-        width = outputs * len(shifts)
+        width = growths.shape[2]
+        outputs = width // len(shifts)
         prior = np.array([_prior_of(count) for count in counts.tolist()])
         prior *= (1 - TELLING + TELLING * len(counts) * grid.relevance)[:, None, None]
         prior *= HAZARD / (width * prior.sum())
         self._noise = noise
-        self._hypotheses = counts, prior, shifts, noise.of_slips
+        self._last_target = np.zeros((1, outputs))
+        self._hypotheses = counts, prior, shifts, growths, noise.of_slips
         self._shape = len(counts) * KNOTS, outputs
         self._searches = (
             np.zeros((SEARCHES, prior.size, width), np.float32),
@@ -56,19 +63,45 @@ class Changes:
     @classmethod
     def of_value(cls, grid: Grid, answers: Exact, errors: Exact, deviation: float) -> Self:
         """answers, errors: f64[n] of earlier rows.  deviation: of their targets."""
-        return cls(grid, 1, deviation * VALUE_SHIFTS, _Noise.measure(answers, errors, deviation))
+        growths = np.zeros((len(grid.columns), KNOTS + 1, len(VALUE_SHIFTS)), np.float32)
+        noise = _Noise.measure(answers, errors, deviation)
+        return cls(grid, deviation * VALUE_SHIFTS, growths, noise)
 
     @classmethod
-    def of_classes(cls, grid: Grid, classes: int) -> Self:
-        return cls(grid, classes, LOGIT_SHIFTS, _Noise(np.zeros(0), np.ones(1), 1.0))
+    def of_classes(cls, grid: Grid, readings: Floats, logits: Exact) -> Self:
+        """readings, logits: of a sample of all stored rows."""
+        growths = _growths(tents(grid.places(readings)), softmax(logits))
+        return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.ones(1), 1.0))
 
     def learn(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
         """The heights f64[n, knots of all columns, outputs] of the correction after each row."""
         heights = np.empty((len(places), *self._shape))
         noises = self._noise.sizes[np.searchsorted(self._noise.borders, answers[:, 0])]
-        lessons = places, np.ascontiguousarray(answers), np.ascontiguousarray(targets), noises
+        targets = np.ascontiguousarray(targets)
+        runs = np.zeros_like(targets)
+        if targets.shape[1] > 1:
+            runs = targets * np.concatenate([self._last_target, targets[:-1]])
+            self._last_target = targets[-1:]
+        lessons = places, np.ascontiguousarray(answers), targets, runs, noises
         engine.quick().find_changes(lessons, self._hypotheses, self._searches, heights)
         return heights
+
+
+def _growths(shares: Exact, probabilities: Exact) -> Floats:
+    """f32[columns, KNOTS + 1, classes x shifts]: by which part a shift makes its class more common.
+
+    Each entry is for a shift at all earlier knots, so that a range has the difference of two.
+    shares: f64[n, columns x KNOTS], see `tents`.  probabilities: f64[n, classes].
+    """
+    count, classes = probabilities.shape
+    before = probabilities[:, :, None]
+    after = before / (before + (1 - before) * np.exp(-LOGIT_SHIFTS))
+    usual = (1 - SLIPS) * before.mean(0) + SLIPS / classes
+    added = ((1 - SLIPS) * (after - before) / usual).reshape(count, -1)
+    at_knots = (shares.T @ added / count).reshape(-1, KNOTS, added.shape[1])
+    growths = np.zeros((len(at_knots), KNOTS + 1, added.shape[1]), np.float32)
+    growths[:, 1:] = at_knots.cumsum(1)
+    return growths
 
 
 @frozen(eq=False)

@@ -3,11 +3,13 @@
 from collections.abc import Sequence
 from typing import Final, Self
 
+import attrs
 import msgpack
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
+from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.learning.quick.clocks import with_phases
 from gossipfl.learning.quick.grid import COLUMNS, KNOTS, Grid
 
@@ -15,6 +17,7 @@ from gossipfl.learning.quick.grid import COLUMNS, KNOTS, Grid
 FLAT: Final = 0.02
 # The same for a knot at which the curve is nearly straight. Each knot takes a hidden unit.
 STRAIGHT: Final = 0.002
+UNBOUNDED: Final = np.array([[-1.0], [1.0]]) * UNLIMITED
 
 
 @frozen(eq=False)
@@ -45,12 +48,15 @@ class Correction:
     level: f64[outputs].
     readings: f64[2, width], the lowest and the highest of the lessons, or NaN.
     values: f64[2, outputs], the same for their targets.
+    bounds: f64[2, outputs] for the corrected values, UNBOUNDED where they need none. Only
+        corrections of release 0.10 have None.
     """
 
     level: Exact
     curves: tuple[Curve, ...]
     readings: Exact
     values: Exact
+    bounds: Exact | None
 
     def outputs(self, readings: Floats) -> Exact:
         """f64[n, outputs] for f32[n, width]."""
@@ -63,14 +69,27 @@ class Correction:
                 outputs[:, output] += np.interp(column, curve.knots, heights)
         return outputs
 
+    def within(self, ends: Exact, readings: Floats, answers: Exact, usual: Exact) -> Self:
+        """With a bound at each of these ends, if it takes one of these answers clearly beyond it.
+
+        A bound also holds a line that the model continues, so it is not set without need.
+        """
+        ends = np.array([np.minimum(ends[0], answers.min(0)), np.maximum(ends[1], answers.max(0))])
+        corrected = answers + self.outputs(readings)
+        excess = np.array([ends[0] - corrected.min(0), corrected.max(0) - ends[1]])
+        return attrs.evolve(self, bounds=np.where(excess > usual, ends, UNBOUNDED))
+
     def encode(self) -> bytes:
         curves = [[x.column, _pack(x.knots), _pack(x.heights), x.is_clock] for x in self.curves]
-        return bytes(msgpack.packb([*map(_pack, (self.level, self.readings, self.values)), curves]))
+        parts = [*map(_pack, (self.level, self.readings, self.values)), curves]
+        if self.bounds is not None:
+            parts.append(_pack(self.bounds))
+        return bytes(msgpack.packb(parts))
 
     @classmethod
     def decode(cls, packed: bytes, width: int, outputs: int) -> Self:
         """The reverse of `encode`. Raises ValueError or TypeError."""
-        level, readings, values, parts = msgpack.unpackb(packed)
+        level, readings, values, parts, *rest = msgpack.unpackb(packed)
         curves = tuple(
             Curve(column, _unpack(knots, -1), _unpack(heights, -1, outputs), bool(is_clock))
             for column, knots, heights, is_clock in parts
@@ -82,6 +101,7 @@ class Correction:
             curves=curves,
             readings=np.frombuffer(readings, "<f8").reshape(2, width),
             values=_unpack(values, 2, outputs),
+            bounds=_unpack(rest[0], 2, outputs) if rest else None,
         )
 
 

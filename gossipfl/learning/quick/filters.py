@@ -29,22 +29,28 @@ FILTERS: Final = (
 class Filters:
     """functions: f64[knots of all columns, d], the heights of the curves that they weigh."""
 
-    def __init__(self, grid: Grid, tents: Exact, peaks: Exact, *, has_classes: bool) -> None:
-        """tents: of the rows so far.  peaks: f64[outputs], large but usual errors."""
+    def __init__(
+        self, grid: Grid, tents: Exact, peaks: Exact, *, has_classes: bool, count: int
+    ) -> None:
+        """tents: of the rows so far.  peaks: f64[outputs], large but usual errors.
+
+        count: how many of FILTERS to run.
+        """
         self.functions = _functions(grid, tents)
         size = self.functions.shape[1]
         lines = 1 + len(grid.columns)
         settings = [
             (math.exp(-1 / span), noise, size if has_pieces else lines)
-            for span, noise, has_pieces in FILTERS
+            for span, noise, has_pieces in FILTERS[:count]
         ]
         priors = np.array([np.arange(size) < used for *_, used in settings], np.float64)
-        self._filters = np.array(settings), priors
+        priors = priors.reshape(count, size)
+        self._filters = np.array(settings).reshape(count, 3), priors
         self._has_classes = has_classes
         self._state = (
-            np.zeros((len(FILTERS), len(peaks), size)),
+            np.zeros((count, len(peaks), size)),
             priors[:, None] * np.eye(size),
-            np.tile(peaks, (len(FILTERS), 1)),
+            np.tile(peaks, (count, 1)),
         )
 
     def learn(self, values: Exact, answers: Exact, targets: Exact) -> Exact:

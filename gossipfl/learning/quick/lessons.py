@@ -60,18 +60,30 @@ def keys_of(readings: Floats, targets: Exact) -> Keys:
 
 
 def find_repeated(keys: Keys, moments: Exact) -> Flags:
-    """bool[n]: the rows that a program has taught again, for example at each of its starts."""
+    """bool[n]: the rows that a program has taught again, for example at each of its starts.
+
+    A loop that insists on one or a few lessons is no such history, since it skips no newer lesson.
+    So an echo of one of the last few rows only goes with the row before it.
+    """
+    is_echo = np.zeros(len(keys), np.bool_)
+    for distance in range(1, REPEATED_MIN):
+        is_echo[distance:] |= keys[distance:] == keys[:-distance]
+    is_quick = np.diff(moments, prepend=moments[:1]) <= REPEATED_S
+    is_repeated = _find_known_runs(keys[~is_echo], is_quick[~is_echo])
+    return is_repeated[np.cumsum(~is_echo) - 1]
+
+
+def _find_known_runs(keys: Keys, is_quick: Flags) -> Flags:
+    """bool[n]: the runs of rows that follow each other quickly, and as they did before."""
     pairs = mixed(keys[:-1]) ^ keys[1:]
     order = np.argsort(pairs, kind="stable")
     is_known = np.zeros(len(pairs), np.bool_)
     is_known[order[1:]] = pairs[order[1:]] == pairs[order[:-1]]
     is_telling = np.cumsum(is_known) <= RECURRING_MAX * np.arange(1, len(keys))
-    is_quick = np.diff(moments) <= REPEATED_S
-    counts = np.concatenate([[0], np.cumsum(is_known & is_quick)])
+    counts = np.concatenate([[0], np.cumsum(is_known & is_quick[1:])])
     steps = REPEATED_MIN - 1
-    begins_run = (counts[steps:] - counts[:-steps] == steps) & is_telling[
-        : max(0, len(keys) - steps)
-    ]
+    begins_run = counts[steps:] - counts[:-steps] == steps
+    begins_run &= is_telling[: len(begins_run)]
     if not begins_run.any():
         return np.zeros(len(keys), np.bool_)
     return np.convolve(begins_run, np.ones(REPEATED_MIN)) > 0

@@ -46,11 +46,11 @@ def log_losses(said: Exact, horizon: int, targets: Exact, *, has_classes: bool) 
     # Student's t with 4 degrees of freedom. A constant target would have a median of 0.
     usual = 2.2 * newest[len(newest) // 2].min(0) + 1e-6 * newest[-1].min(0) + 1e-30
     # With exact targets, a trace of a change at other rows would outweigh all that it gains.
-    usual = np.maximum(usual, np.square(_coarseness(targets)))
+    usual = np.maximum(usual, np.square(coarseness(targets)))
     return np.asarray(2.5 * np.log1p(squares / (4 * usual)))
 
 
-def _coarseness(targets: Exact) -> Exact:
+def coarseness(targets: Exact) -> Exact:
     """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
     count = len(targets)
     ordered = np.sort(targets, axis=0)[count // 10 : count - count // 10]

@@ -58,6 +58,7 @@ class Joined:
     unfit: the same for each result with an id.
     waiting: the lessons that only a later definition can learn. Each counts as a row.
     overflows: what has left a full store for them.
+    left_out: why a check leaves out examples, by their Unix times.
     """
 
     parts: list[tuple[Exact, Arrival | None]] = Factory(list)
@@ -67,6 +68,7 @@ class Joined:
     unfit: dict[Key, str] = Factory(dict)
     waiting: dict[Key, Lack] = Factory(dict)
     overflows: list[Overflow] = Factory(list)
+    left_out: dict[float, str] = Factory(dict)
 
     @property
     def is_one_lesson(self) -> bool:

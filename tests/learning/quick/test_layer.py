@@ -5,8 +5,9 @@ import pytest
 
 from gossipfl.learning.quick.candidates import CHANGES
 from gossipfl.learning.quick.correction import Correction
-from gossipfl.learning.quick.layer import LASTING, WINDOW, QuickLayer, stage_of
+from gossipfl.learning.quick.layer import WINDOW, QuickLayer
 from gossipfl.learning.quick.lessons import Lessons, find_repeated
+from gossipfl.learning.quick.outlook import LASTING, stage_of
 
 HOURS = np.array([3, 7, 12, 19, 23])
 MORNING, EVENING = 1, 3

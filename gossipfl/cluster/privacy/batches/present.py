@@ -13,7 +13,7 @@ from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.preprocessing.blanks import are_blank
 from gossipfl.data.sampling.origin import unique_keys
 from gossipfl.data.sampling.readings import RESULTS
-from gossipfl.data.sampling.stamps import file_number, files_of, moments_of_rows
+from gossipfl.data.sampling.stamps import are_lessons, file_number, files_of, moments_of_rows
 
 
 @frozen(eq=False)
@@ -52,7 +52,7 @@ class Present:
 def have_results(rows: Dataset) -> Flags:
     if rows.stamps is None:
         return np.zeros(len(rows), np.bool_)
-    return np.asarray(files_of(rows) == file_number(RESULTS))
+    return are_lessons(rows) | (files_of(rows) == file_number(RESULTS))
 
 
 def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Exact]:

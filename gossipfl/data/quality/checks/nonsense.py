@@ -30,7 +30,7 @@ from gossipfl.data.quality.law import (
     spread,
     stretches,
 )
-from gossipfl.data.sampling.stamps import moments_of_rows
+from gossipfl.data.sampling.stamps import are_lessons, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
 
@@ -123,19 +123,29 @@ class Nonsense:
 
 
 class Labels(Check):
-    """is_senseless: whether all are nonsense. A node also sets it if its model contradicts them."""
+    """is_senseless: whether all are nonsense. A node also sets it if its model contradicts them.
+
+    is_setpoint: whether they are lessons that all have one value, which is no broken meter.
+    """
 
     def __init__(self, schema: Schema) -> None:
         self.nonsense = Nonsense()
         self.is_senseless = False
+        self.is_setpoint = False
         self._schema = schema
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether only a model of other devices can say that they are sound."""
+        return self.nonsense.is_unrelated and not self.is_setpoint
 
     def look(self, rows: Dataset, new: int | None) -> Iterator[Finding]:
         if new is None or not (rows.is_labelled and self.nonsense.holds_for(rows, new)):
             self.nonsense = find_nonsense(rows, self._schema.outputs)
         law = self.nonsense.law
         is_wide = self.nonsense.is_noise_beyond(self._schema.target_scale)
-        self.is_senseless = self.nonsense.is_unrelated and (self.is_senseless or is_wide)
+        self.is_setpoint = self.nonsense.is_constant and bool(are_lessons(rows).mean() > 0.5)
+        self.is_senseless = self.is_doubtful and (self.is_senseless or is_wide)
         flags = np.ones(len(rows), np.bool_) if self.is_senseless else self.nonsense.rows
         if flags is None or law is None:
             return
@@ -198,6 +208,7 @@ class _Judge:
     def __init__(self, rows: Dataset, outputs: int) -> None:
         self._rows = rows
         self._labels = rows.target_matrix(outputs)
+        self._are_lessons = are_lessons(rows)
         self._expected = self._labels.copy()
         self._excess = np.full(len(rows), -WRONG_SHARE)
         self._is_wild = np.zeros(len(rows), np.bool_)
@@ -272,6 +283,8 @@ class _Judge:
 
     def _is_stuck(self, law: Law, stretch: slice) -> bool:
         """Whether equal labels should have moved. A machine can also keep a state for long."""
+        if self._are_lessons[stretch].mean() > 0.5:  # no meter has written them
+            return False
         # A value can rest at its limit, as a heating does in summer.
         known = self._labels[: stretch.stop]
         rest = np.median(self._labels[stretch], axis=0)

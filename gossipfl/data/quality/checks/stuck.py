@@ -23,6 +23,7 @@ from gossipfl.data.quality.checks.nonsense import MENDED
 from gossipfl.data.quality.finding import Cause, Check, Finding, Reference
 from gossipfl.data.quality.law import FAR, FIRST_ROWS, WIDTH_MAX, Band, Law, spread
 from gossipfl.data.quality.sizes import COLUMNS_MAX, Lane
+from gossipfl.data.sampling.stamps import are_lessons
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table, count_rows
 
@@ -125,6 +126,9 @@ class StuckInputs(Check):
 def _find_held(rows: Dataset, place: int) -> tuple[Flags, Band] | None:
     """The rows that repeat a sound value after its inputs have moved on, and the others' band."""
     starts, ends = _odd_runs(rows.targets[:, place], HOLD_ROWS)
+    is_logged = ~are_lessons(rows)[starts]  # a program that holds a setpoint means it
+    starts = starts[is_logged]
+    ends = ends[is_logged]
     is_held = np.zeros(len(rows), np.bool_)
     for start, end in zip(starts, ends, strict=True):
         is_held[start + 1 : end] = True

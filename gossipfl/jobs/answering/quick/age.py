@@ -10,6 +10,8 @@ from gossipfl.common.records import frozen
 # answers within a few minutes agree, however quickly a program teaches.
 GAP_ROWS: Final = 16
 GAP_MIN_S: Final = 60.0
+# The rows of one call lie within these seconds.
+AT_ONCE_S: Final = 1.0
 
 
 @frozen
@@ -49,7 +51,9 @@ def age_of(
     gap_s = max((newest_s - float(recent[0])) / max(1, len(recent) - 1), GAP_MIN_S)
     by_clock = abs(now_s - newest_s) / gap_s
     if started_s <= newest_s <= now_s + GAP_MIN_S:
-        return by_clock
+        # The rows of one call have no times of their own, and can be from months.
+        at_once = int((moments > newest_s - AT_ONCE_S).sum())
+        return max(by_clock, min(arrival.rows, at_once) / 2)
     age = min(by_clock, arrival.age(now_s))
     if newest_row_s is None or newest_row_s >= started_s:  # it can be the time of a file's change
         return age

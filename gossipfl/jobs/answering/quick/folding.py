@@ -1,5 +1,6 @@
 """Adds a correction to a model as further hidden units, so all callers get the same answer."""
 
+from functools import cached_property
 from typing import Any, Final
 
 import numpy as np
@@ -10,10 +11,11 @@ from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import REACH, apply
+from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.quick.clocks import as_bumps
-from gossipfl.learning.quick.correction import Correction, Curve, as_units
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, as_units
 
 # The hidden units are a multiple of this, because each new width needs a new manifest.
 WIDTH_STEP: Final = 32
@@ -47,13 +49,36 @@ class Folding:
             return model
         if len(parameters) != self._manifest.model().parameters:
             self._manifest = model.with_own(parameters).manifest
+        experience = model.experience and _widened(model.experience, correction)
+        if correction.bounds is not None and (correction.bounds != UNBOUNDED).any():
+            experience = self._bounded(experience or Experience(), correction.bounds)
         return evolve(
             model,
             manifest=self._manifest,
             parameters=parameters,
             shared=self._shared,
-            experience=model.experience and _widened(model.experience, correction),
+            experience=experience,
         )
+
+    def _bounded(self, experience: Experience, bounds: Exact) -> Experience:
+        """What the model itself answers for readings that other devices have met stays possible."""
+        floor, ceiling = experience.limits or UNBOUNDED
+        floor = np.maximum(floor, self._known_answers.min(0, initial=UNLIMITED).clip(max=bounds[0]))
+        highest = self._known_answers.max(0, initial=-UNLIMITED).clip(min=bounds[1])
+        ceiling = np.maximum(np.minimum(ceiling, highest), floor)
+        return evolve(
+            experience, floor=floor.astype(np.float32), ceiling=ceiling.astype(np.float32)
+        )
+
+    @cached_property
+    def _known_answers(self) -> Floats:
+        """f32[n, outputs] for usual rows with one input at an end of the cluster's readings."""
+        experience = self._model.experience
+        if experience is None or experience.extent is None or experience.background is None:
+            return np.zeros((0, self._spec.outputs), np.float32)
+        is_moved = np.eye(self._width, dtype=np.bool_)[:, None, None]
+        rows = np.where(is_moved, experience.extent[:, None], experience.background)
+        return self._model.outputs(rows.reshape(-1, self._width))
 
     def _parameters(self, correction: Correction) -> Floats:
         inputs = self._spec.inputs

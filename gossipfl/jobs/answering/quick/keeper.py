@@ -23,15 +23,10 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.answers.table import Answers
 from gossipfl.learning.quick.correction import Correction
-from gossipfl.learning.quick.layer import (
-    CLASSES_MAX,
-    LASTING,
-    VALUES_MAX,
-    Outlook,
-    QuickLayer,
-    stage_of,
-)
+from gossipfl.learning.quick.effect import Effect, find_effect
+from gossipfl.learning.quick.layer import CLASSES_MAX, VALUES_MAX, QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
+from gossipfl.learning.quick.outlook import LASTING, Outlook, stage_of
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.saved import QUICK_LAYER, UNREADABLE
 
@@ -63,7 +58,9 @@ class QuickKeeper:
         self._started_s = self._clock()
         self._choose = choose
         self._lock = trio.Lock()
-        self._inherited = inherited
+        # That of release 0.10 can follow the order of the lessons. The layer computes it anew.
+        self._is_outdated = inherited is not None and inherited.bounds is None
+        self._inherited = None if self._is_outdated else inherited
         self._first_answers, self._arrival = _decode(context.saved.kept.get(QUICK_LAYER))
         self._feed: _Feed | None = None
         self._progress = self._job_progress = context.progress
@@ -108,6 +105,12 @@ class QuickKeeper:
             self._corrected = version, outlook.correction(version[1])
         return self._corrected[1]
 
+    def effect(self) -> Effect | None:
+        """That of the present correction."""
+        outlook = self._outlook
+        correction = self.correction()
+        return None if outlook is None or correction is None else find_effect(outlook, correction)
+
     def answers(self) -> Answers | None:
         """Those with the layer to unlearnt rows, if the intervals should follow them."""
         outlook = self._outlook
@@ -147,7 +150,7 @@ class QuickKeeper:
         if model is None:
             self.forget_model()
             return
-        if has_same_rows and feed.outlook is not None:
+        if has_same_rows and feed.has_lessons:
             async with self._lock:
                 await self._run_blocking(feed.follow, model)
         else:
@@ -164,7 +167,7 @@ class QuickKeeper:
         async with self._lock:
             if not lost and new is not None:
                 self._arrival = self._arrival.followed_by(len(new), self._clock())
-            if feed.outlook is None or feed.version is None or lost:
+            if not feed.has_lessons or feed.version is None or lost:
                 model = self._choose()
                 if model is None:
                     feed.screened = None
@@ -179,9 +182,10 @@ class QuickKeeper:
         self, feed: "_Feed", model: TrainedModel, without: Dataset | None = None, must: bool = False
     ) -> None:
         lessons = feed.rows.read(without)
-        has_worked = feed.layer is not None or self._inherited is not None
+        has_worked = feed.layer is not None or self._inherited is not None or self._is_outdated
         if must or has_worked or (lessons is not None and self._stage(lessons) < LASTING):
-            feed.restart(model, lessons, _first_answers(feed.outlook) or self._first_answers)
+            first_answers = _first_answers(feed.outlook) or self._first_answers
+            feed.restart(model, lessons, first_answers, without)
 
     def _publish(self, feed: "_Feed") -> None:
         if feed is self._feed:
@@ -219,14 +223,22 @@ class _Feed:
     def outlook(self) -> Outlook | None:
         return None if self.layer is None else self.layer.outlook
 
+    @property
+    def has_lessons(self) -> bool:
+        return self.layer is not None and self.layer.has_lessons
+
     def restart(
-        self, model: TrainedModel, lessons: Lessons | None, first: dict[int, Exact]
+        self,
+        model: TrainedModel,
+        lessons: Lessons | None,
+        first: dict[int, Exact],
+        without: Dataset | None,
     ) -> None:
         self.layer = QuickLayer(
             partial(_outputs, model), has_classes=self._has_classes, clocks=self._clocks
         )
         if lessons is not None:
-            self.layer.restart(lessons, first)
+            self.layer.restart(lessons, first, self.rows.read_stored(without))
 
     def follow(self, model: TrainedModel) -> None:
         assert self.layer is not None
@@ -236,11 +248,8 @@ class _Feed:
         layer = self.layer
         assert layer is not None
         new, repeated = self.rows.add(machine, rows)
-        if (outlook := layer.outlook) is not None and repeated.size:
-            # Single lessons show only after a while that they are taught again.
-            is_repeated = np.isin(outlook.lessons.moments, repeated)
-            if is_repeated.any():
-                layer.restart(outlook.lessons.take(~is_repeated), _first_answers(outlook))
+        if repeated.size:  # single lessons show only after a while that they are taught again
+            layer.forget(repeated)
         if new is not None:
             layer.learn(new)
 

@@ -1,19 +1,20 @@
 """Chooses the rows of the quick layer: the newest sound ones, unless they are taught again."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import reduce
 from typing import Final
 
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Indices
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.stamps import moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.quick.lessons import Lessons, find_repeated
+from gossipfl.learning.quick.stored import Stored, ends_of, sample_places
 from gossipfl.sources.source import Source
 
 # The newest rows among which a repetition is noticed.
@@ -35,23 +36,40 @@ class NewestRows:
 
     def read(self, without: Dataset | None = None) -> Lessons | None:
         """From all rows that the node keeps, other than these."""
-        parts = []
-        for machine, source in self._inputs.machines.items():
-            for rows in source.readings.kept_once():
-                places = _newest(rows)
-                if without is not None:
-                    moments = moments_of_rows(rows)[places]
-                    places = places[~np.isin(moments, moments_of_rows(without))]
-                if places.size:
-                    parts.append(self._sound(machine, rows.take(places)))
+        parts = self._read_parts(_newest, without)
         self._keys = self._keys[:0]
         self._moments = self._moments[:0]
-        lessons = _in_order([part for part in parts if part is not None])
+        lessons = _in_order(parts)
         if lessons is None:
             return None
         sizes = np.sort(np.abs(lessons.targets), axis=0)
         self._usual = math.inf if self._has_classes else USUAL * sizes[len(sizes) * 3 // 4]
         return self._as_stated(self._remember(lessons)[0])
+
+    def read_stored(self, without: Dataset | None = None) -> Stored | None:
+        """The same for a sample of them."""
+        parts = self._read_parts(lambda rows: sample_places(moments_of_rows(rows)), without)
+        if not parts:
+            return None
+        stored = Stored.of(reduce(Lessons.joined, parts))
+        if self._has_classes:
+            return stored
+        ends = [ends_of(rows.targets) for rows in self._inputs.kept_once()]
+        return evolve(stored, ends=ends_of(np.concatenate(ends, dtype=np.float64)))
+
+    def _read_parts(
+        self, choose: Callable[[Dataset], Indices], without: Dataset | None
+    ) -> list[Lessons]:
+        parts = []
+        for machine, source in self._inputs.machines.items():
+            for rows in source.readings.kept_once():
+                places = choose(rows)
+                if without is not None:
+                    moments = moments_of_rows(rows)[places]
+                    places = places[~np.isin(moments, moments_of_rows(without))]
+                if places.size:
+                    parts.append(self._sound(machine, rows.take(places)))
+        return [part for part in parts if part is not None]
 
     def add(self, machine: str, rows: Dataset) -> tuple[Lessons | None, Exact]:
         """Those of these new rows that count, and the moments of earlier ones that do not."""
@@ -99,7 +117,7 @@ class NewestRows:
         return new.take(~is_repeated[count:]) or None, moments[:count][is_repeated[:count]]
 
 
-def _newest(rows: Dataset) -> np.ndarray:
+def _newest(rows: Dataset) -> Indices:
     return np.argsort(moments_of_rows(rows), kind="stable")[-REMEMBERED:]
 
 

@@ -2,7 +2,7 @@
 
 import { deviceOf } from "./address.js";
 import { find, html, prose, setText } from "./elements.js";
-import { showGain } from "./gain.js";
+import { capitalise, showGain } from "./gain.js";
 import { showSensors } from "./sensors.js";
 import { get } from "./server.js";
 import { deviceActions } from "./steering.js";
@@ -17,6 +17,8 @@ let shown = null;
 export function showDevice(device) {
   find("details").hidden = device === null;
   showGain(device && isCurrent(device) ? device.gain : null);
+  find("quick-layer").hidden = !device?.quick_layer;
+  if (device?.quick_layer) setText(find("quick-layer"), `${capitalise(device.quick_layer)}.`);
   if (device === null) {
     shown = null;
     return;

@@ -1,0 +1,90 @@
+"""Finds the lessons whose order follows their values, as in a sorted table or a ramp.
+
+There, the last value predicts the next one best, which would pass for a change of all rows. The
+sign is that the model's error moves from row to row, while the value hardly does.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Flags, quantiles
+from gossipfl.data.quality.law import stretches
+from gossipfl.learning.quick.weighing import coarseness
+
+# A step is flat if the value moves by less than this share of what the error does. In any other
+# order, about one step in seven is flat.
+FLAT: Final = 0.4
+# A stretch needs this many more flat steps than others.
+FLAT_STEPS: Final = 4
+# Values rise or fall if Kendall's tau with the time reaches this, on a sample of this many rows.
+TREND: Final = 0.5
+TREND_ROWS: Final = 48
+# The band of the usual errors has this share of the other rows, of which it needs this many.
+WITHIN: Final = 0.9
+OTHER_ROWS: Final = 10
+# A held value is a change if this share of its errors lies this many such bands away.
+FAR_SHARE: Final = 0.4
+FAR: Final = 2.0
+
+Sample = Callable[[], tuple[Exact, Exact]]
+"""The targets and the errors f64[m, outputs] of a sample of all stored rows."""
+
+
+def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
+    """bool[n], for values f64[n, outputs] in the order of time."""
+    is_ordered = np.zeros(len(targets), np.bool_)
+    errors = targets - answers
+    for lane, least in enumerate(coarseness(targets).tolist()):
+        values = targets[:, lane]
+        for rows in _flat_stretches(values, errors[:, lane], least):
+            trend = _trend(values[rows])
+            if abs(trend) >= TREND:
+                is_ordered[_with_tails(rows, np.sign(trend) * values)] = True
+                continue
+            others = (part[:, lane] for part in stored())
+            is_ordered[rows] |= not _is_change(values[rows], errors[rows, lane], *others)
+    return is_ordered
+
+
+def _flat_stretches(values: Exact, errors: Exact, least: float) -> list[slice]:
+    """least: a smaller step of the error means nothing, because the values come in steps."""
+    steps = np.abs(np.diff(values))
+    limits = FLAT * np.abs(np.diff(errors))
+    is_flat = (steps < limits) & (limits > FLAT * least)
+    # Ties get a trace of a vote, so that a stretch includes those at its end.
+    is_tie = (steps == 0) & (limits > 0)
+    votes = 1.0 * is_flat - (steps > limits) + 1e-3 * is_tie
+    return [slice(flat.start, flat.stop + 1) for flat in stretches(votes, FLAT_STEPS)]
+
+
+def _trend(values: Exact) -> float:
+    """Kendall's tau-a: 1 if they rise, -1 if they fall, and 0 if they are equal."""
+    sample = values[:: 1 + len(values) // TREND_ROWS]
+    signs = np.sign(sample - sample[:, None])
+    return float(np.triu(signs).sum() / (len(sample) * (len(sample) - 1) / 2))
+
+
+def _with_tails(rows: slice, rising: Exact) -> slice:
+    """The extremes of sorted values are far apart, so their steps are not flat."""
+    steps = np.diff(rising)
+    # A lesson that comes three times in a row is meant, even if it goes on in the same direction.
+    is_insisted = np.zeros(len(steps), np.bool_)
+    is_insisted[:-2] = (steps[:-2] > 0) & (steps[1:-1] == 0) & (steps[2:] == 0)
+    breaks = np.flatnonzero((steps < 0) | is_insisted)
+    start = breaks[breaks < rows.start].max(initial=-1) + 1
+    stop = breaks[breaks >= rows.stop - 1].min(initial=len(steps)) + 1
+    return slice(start, stop)
+
+
+def _is_change(values: Exact, errors: Exact, stored_values: Exact, stored_errors: Exact) -> bool:
+    """Whether a held value, as in a holiday, has errors unlike those of all other rows."""
+    low, high = quantiles(values, [1 - WITHIN, WITHIN])
+    margin = high - low
+    others = stored_errors[(stored_values < low - margin) | (stored_values > high + margin)]
+    if len(others) < OTHER_ROWS:
+        return False
+    (middle,) = quantiles(others, [0.5])
+    (band,) = quantiles(np.abs(others - middle), [WITHIN])
+    return bool(np.mean(np.abs(errors - middle) > FAR * band) >= FAR_SHARE)

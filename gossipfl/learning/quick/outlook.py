@@ -1,0 +1,91 @@
+"""The quick layer at one moment, and the correction that follows from it at each age."""
+
+from collections.abc import Callable
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.records import frozen
+from gossipfl.learning.quick.candidates import HORIZONS, State
+from gossipfl.learning.quick.correction import FLAT, UNBOUNDED, Correction, simplified
+from gossipfl.learning.quick.lessons import Lessons
+from gossipfl.learning.quick.weighing import (
+    earlier_shares,
+    lasting_shares,
+    log_losses,
+    present_shares,
+)
+
+# The stage of a correction is the place of its horizon, or this one beyond all of them.
+LASTING: Final = len(HORIZONS)
+# The ages, in lessons, at which the second and the further stages begin.
+STAGE_AGES: Final = 4, 24, 96
+
+
+def stage_of(age: float) -> int:
+    """age: the lessons that would usually have come since the newest one."""
+    return sum(age >= start for start in STAGE_AGES)
+
+
+@frozen(eq=False, kw_only=True)
+class Outlook:
+    """Later lessons do not change it.
+
+    lessons: those that the candidates have learnt.
+    first: f64[n, outputs], NaN for rows that the model had learnt before.
+    said: see `Candidates.learn`.  usual: f64[outputs], a usual error, or 1 for logits.
+    stored: the readings of a sample of all rows, and the model's answers.  ends: see `Stored`.
+    """
+
+    lessons: Lessons
+    first: Exact
+    said: Exact
+    state: State
+    usual: Exact
+    stored: tuple[Floats, Exact]
+    ends: Exact
+    has_classes: bool
+    has_model: bool
+
+    def correction(self, stage: int) -> Correction | None:
+        """None if it is too small to matter, or if its numbers overflow."""
+        with np.errstate(all="ignore"):
+            heights = self.state.heights(self._shares(stage, present_shares))
+        if not np.abs(heights).max() < 1e30:
+            return None
+        grid = self.state.grid
+        level, curves = simplified(grid, heights, self.usual)
+        if not curves and (np.abs(level) <= FLAT * self.usual).all():
+            return None
+        targets = np.sort(self.lessons.targets, axis=0)
+        second = min(1, (len(targets) - 1) // 2)  # one lesson can be a typo
+        extent = grid.extent(self.lessons.readings.shape[1])
+        values = targets[[second, -1 - second]]
+        bounds = np.broadcast_to(UNBOUNDED, values.shape)
+        correction = Correction(
+            level=level, curves=curves, readings=extent, values=values, bounds=bounds
+        )
+        if self.has_classes:
+            return correction
+        return correction.within(self.ends, *self.stored, self.usual)
+
+    def first_answers(self) -> dict[int, Exact]:
+        """By the key of each lesson."""
+        return dict(zip(self.lessons.keys.tolist(), self.first, strict=True))
+
+    def answers(self, stage: int) -> tuple[Exact, Exact, Exact]:
+        """Targets, first answers, and those with the layer, for the rows that have all three."""
+        with np.errstate(all="ignore"):
+            said = self.said[:, min(stage, LASTING - 1)]
+            mixed = (self._shares(stage, earlier_shares) * said).sum(1)
+        is_known = np.isfinite(self.first + mixed).all(1)
+        return self.lessons.targets[is_known], self.first[is_known], mixed[is_known]
+
+    def _shares(self, stage: int, weigh: Callable[..., Exact]) -> Exact:
+        if stage == LASTING:
+            return lasting_shares([*map(self._losses, range(LASTING))])
+        return weigh(self._losses(stage), has_model=self.has_model)
+
+    def _losses(self, stage: int) -> Exact:
+        return log_losses(self.said, stage, self.lessons.targets, has_classes=self.has_classes)
