@@ -18,7 +18,7 @@ from gossipfl.learning.answers.table import ROWS_MAX, Answers
 from gossipfl.learning.independence import INDEPENDENCE_MIN
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.ensemble import Change
-from gossipfl.learning.own.weights import EXPERTS, Weights
+from gossipfl.learning.own.weights import EXPERTS, WRONG_SHARE_MIN, Weights
 from gossipfl.learning.quality import CLASS_ROWS_MIN, ROWS_MIN, Basis
 from gossipfl.learning.verdicts import Gain, Growth
 
@@ -32,8 +32,6 @@ PATIENCE_S: Final = 30 * DAY_S
 PATIENCE_ROWS: Final = 100
 # Errors below this share of the targets' deviation do not matter, however they grow.
 HARMLESS: Final = 0.01
-# The least usual share of wrong classes. With less, one wrong label would decide the weights.
-WRONG_SHARE_MIN: Final = 0.02
 # The own model is fitted again when the rows since a change have grown by this factor.
 CHANGED_GROWTH: Final = 1.25
 

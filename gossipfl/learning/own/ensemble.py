@@ -8,8 +8,9 @@
     SENSOR   PASSED or else the own model, with an offset taken off one column
     PASSED   for values: fitted without the disturbances, in case the former law returns
 
-All of them answer each new row, and weights.py weighs them. Each keeps the cluster's answers in
-conditions that the device has not met, because its rows say nothing about those.
+All of them answer each held-out or new row, and weights.py weighs them. Each keeps the
+cluster's answers in conditions that the device has not met, because its rows say nothing about
+those.
 
 A candidate for a change cannot have answered the rows that showed it. A cross-validation on these
 gives it its first weight. No candidate prefers rows that are the newest because of their targets.
@@ -88,6 +89,12 @@ class Ensemble:
                 shares[present] = shares.get(present, 0.0) + share
         return shares
 
+    def effective(self, shares: Exact) -> Exact:
+        """f64[n, kinds]: what `mix` makes of each of these `Weights.of_kinds`."""
+        kinds = np.eye(len(Kind))
+        present = shares @ kinds[[kind if kind in self.models else Kind.OWN for kind in Kind]]
+        return present if self.models[Kind.OWN].term else kinds[present.argmax(1)]
+
     def mix(self, weights: Weights) -> OwnModel:
         """The weighted sum. Of models that cannot be joined, the best one answers alone."""
         shares = {self.models[kind]: share for kind, share in self.shares(weights).items()}
@@ -104,11 +111,15 @@ class Ensemble:
 
 @frozen(kw_only=True)
 class Evidence:
-    """What new rows have shown.  has_rows: whether any have arrived."""
+    """What held-out and new rows have shown.  has_rows: whether new ones have arrived.
+
+    teaches_twin: False if held-out rows refute the cluster's values in unmet conditions.
+    """
 
     weights: Weights = attrs.Factory(Weights)
     has_rows: bool = False
     change: Change | None = None
+    teaches_twin: bool = True
 
 
 def fit_ensemble(
@@ -146,7 +157,8 @@ def fit_ensemble(
     if shared.any():
         models[Kind.SHARED] = OwnModel(spec, shared.copy(), term=common)
     if twin is not None and common is not None:
-        kept = keep_unmet(twin, common if own.trusts_shared else None, history, recipe, elsewhere)
+        teacher = common if own.trusts_shared and evidence.teaches_twin else None
+        kept = keep_unmet(twin, teacher, history, recipe, elsewhere)
         uses_shared = is_taught(twin, kept, history, elsewhere)
         models[Kind.TWIN] = OwnModel(
             spec, kept.parameters(spec), uses_shared=uses_shared, term=kept

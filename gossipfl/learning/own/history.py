@@ -69,6 +69,11 @@ class History:
         """bool[n]: the rows that the shared model has not learnt."""
         return (self._sources >= len(self.rows)) & (not self.is_learnt)
 
+    @property
+    def held_order(self) -> Indices:
+        """The indices into `held`, in the order of time."""
+        return self._sources[self._sources >= len(self.rows)] - len(self.rows)
+
     @cached_property
     def is_old(self) -> Flags:
         """bool[n]: the rows from before a change."""

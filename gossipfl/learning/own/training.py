@@ -18,6 +18,7 @@ from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.disturbance import find_disturbances, is_sorted_last
 from gossipfl.learning.own.ensemble import Change, Ensemble, Evidence, LoneNetworks, fit_ensemble
+from gossipfl.learning.own.held import Judgement, answer_in_turn
 from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.networks import training_operations
 from gossipfl.learning.own.noise import noise_of
@@ -124,6 +125,7 @@ class OwnTraining:
 
     model: the mix of `ensemble`. None while the device answers with the shared model.
     weights, twin_weights: of the candidates of both. The caller updates them with each new row.
+        With company, the held-out rows set `weights` first, see held.py.
     twin: fitted on the same rows. None without company, or if it could not finish its training.
     held_outputs: f32[n, outputs] for the held-out rows, together and alone. They come from fits
         without these rows. `model` and `twin` have learnt them, since the newest rows matter most.
@@ -164,6 +166,8 @@ class OwnTraining:
         self._built_at = 0  # the round of the shared model in the own one
         self._compared_at = 0.0  # the latest round of `_lacks_news`
         self._twin_steps = 0
+        self._held_twin: Twin | None = None  # fitted without the held-out rows
+        self._teaches_twin = True
         # Of the fits for the present rows, by the kind of model and the number of its rows.
         self._former: dict[tuple[str, int], LoneNetworks] = {}
         self._release: int | None = None
@@ -262,7 +266,7 @@ class OwnTraining:
 
     def _drop(self) -> None:
         self.model = self.ensemble = self.twin = self.held_outputs = self.evaluation = None
-        self._fitted = None
+        self._fitted = self._held_twin = None
 
     def _moved_weight(self) -> float:
         """The share of the mix that has gone to other candidates since the latest fit."""
@@ -329,7 +333,7 @@ class OwnTraining:
         if not _is_finite(rows, shared):
             return
         if held and self.held_outputs is not None:
-            self._judge(history.without_held(), held, shared, self.held_outputs[1], 0)
+            self._judge(history, held, shared, 0)
         if own := self._mix(history, shared, 0, now):
             self.model = attrs.evolve(own, temperature=former.temperature)
 
@@ -361,11 +365,13 @@ class OwnTraining:
             evidence = _evidence(self.twin_weights, now)
             twin = self._fit_twin(history, limit, evidence) if now.has_company else None
             self.twin = None if twin is None or twin.is_cut_short else twin
-        alone = self.held_outputs[1] if keeps_twin and self.held_outputs else None
+        if is_twin or not keeps_twin:
+            self._held_twin = None
         if held and now.judges_held:
-            self._judge(history.without_held(), held, shared, alone, limit)
+            self._judge(history, held, shared, limit)
         else:
             self.held_outputs = self.evaluation = None
+            self._teaches_twin = True  # the cluster goes on learning, and no row could confirm that
         self.model = self._mix(history, shared, limit, now)
         self.calibrate(None)
         if is_twin and self.ensemble is not None and self.model is not None:
@@ -376,30 +382,36 @@ class OwnTraining:
         self._built_at = now.rounds
         self._fitted_rows = len(history)
         self._fitted_shared = shared.copy()
-        self._fitted_weights = self.weights.of_kinds
         saved_since = now.usual_rounds - SAVED_OPERATIONS / income
         self._paid_at = max(self._paid_at, saved_since) + self._spent / income
 
-    def _judge(
-        self, history: History, held: ModelRows, shared: Vector, alone: Floats | None, limit: float
-    ) -> None:
-        """Answer the held-out rows with fits on the others.  alone: the twin's, if still valid."""
-        if alone is None and self.twin is not None:
-            alone = self._fit_twin(history, limit, Evidence()).outputs(held)
-        ensemble = self._fit_ensemble(history, shared, limit, Evidence())
-        own = None if ensemble is None else ensemble.models[Kind.OWN]
-        if own is None:
-            together = execution.forward(held.spec, shared, held.features)
+    def _judge(self, history: History, held: ModelRows, shared: Vector, limit: float) -> None:
+        """Answer the held-out rows with fits on the others, and let them weigh the candidates."""
+        learnt = history.without_held()
+        if self._held_twin is None and self.twin is not None:
+            self._held_twin = self._fit_twin(learnt, limit, Evidence())
+        twin = self._held_twin
+        alone = None if twin is None else twin.outputs(held)
+        ensemble = self._fit_ensemble(learnt, shared, limit, Evidence(), twin)
+        if ensemble is None:
+            self.held_outputs = execution.forward(held.spec, shared, held.features), alone
             self.evaluation = None
+            self.is_held_lone = False
+            return
+        if alone is None:  # a lone node stays what a twin stands for
+            judgement = Judgement(ensemble.models[Kind.OWN].outputs(held))
         else:
-            together = own.outputs(held)
-            self.evaluation = held.judge_outputs(together)
-        self.held_outputs = together, alone
-        self.is_held_lone = own is not None and self._is_lone(own)
+            judgement = answer_in_turn(ensemble, alone, held, history.held_order)
+        self.weights.replace_held(judgement.weights.of_experts)
+        self._teaches_twin = judgement.teaches_twin
+        self.held_outputs = judgement.outputs, alone
+        self.evaluation = held.judge_outputs(judgement.outputs)
+        self.is_held_lone = self._is_lone(ensemble.mix(judgement.weights))
 
     def _mix(self, history: History, shared: Vector, limit: float, now: Moment) -> OwnModel | None:
-        evidence = _evidence(self.weights, now)
+        evidence = attrs.evolve(_evidence(self.weights, now), teaches_twin=self._teaches_twin)
         self.ensemble = self._fit_ensemble(history, shared, limit, evidence, self.twin)
+        self._fitted_weights = self.weights.of_kinds
         if self.ensemble is None:
             return None
         return prune(self.ensemble.mix(self.weights), history, self._terms.recipe, self._drawn())

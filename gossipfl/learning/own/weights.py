@@ -1,4 +1,4 @@
-"""Weighs the candidates of a device by their errors on new rows.
+"""Weighs the candidates of a device by their errors on held-out rows, and then on new ones.
 
 The experts are each candidate and the mean of each pair, because a mean is often better than both.
 Their weights follow the fixed-share algorithm (Herbster and Warmuth 1998). It keeps a small weight
@@ -43,36 +43,56 @@ TAIL: Final = 4.0
 NEW_ODDS: Final = 0.02
 # Smaller weights are left out of the mix, because each candidate widens the model.
 NEGLIGIBLE: Final = 0.15
+# The least usual share of wrong classes. With less, one wrong label would decide the weights.
+WRONG_SHARE_MIN: Final = 0.02
+
+
+def shares_of_kinds(of_experts: Exact) -> Exact:
+    """f64[..., kinds] with sums of 1, for the weights f64[..., experts]."""
+    shares = of_experts @ EXPERTS
+    shares[shares < np.minimum(NEGLIGIBLE, shares.max(-1, keepdims=True))] = 0
+    return np.asarray(shares / shares.sum(-1, keepdims=True))
 
 
 @define(eq=False)
 class Weights:
-    """of_experts: f64[experts], with a sum of 1.  tried: the `Change.number` of the last trial."""
+    """of_experts: f64[experts], with a sum of 1.  tried: the `Change.number` of the last trial.
+
+    of_held: the weights that the held-out rows alone have given. `of_experts` contains them.
+    """
 
     of_experts: Exact = PRIOR
     tried: int = -1
+    of_held: Exact = PRIOR
 
     @property
     def of_kinds(self) -> Exact:
         """f64[kinds], with a sum of 1."""
-        shares = self.of_experts @ EXPERTS
-        shares[shares < min(NEGLIGIBLE, shares.max())] = 0
-        return np.asarray(shares / shares.sum())
+        return shares_of_kinds(self.of_experts)
 
-    def update(self, losses: Exact, worth: float) -> None:
-        """Count new rows, in the order of time.
+    def update(self, losses: Exact, worth: float) -> Exact:
+        """Count rows in the order of time. Returns f64[n, experts], the weights before each row.
 
         losses: f64[experts, n], as multiples of the usual loss.
-        worth: of one row, from 0 to 1. The rows of a fast log repeat each other.
+        worth: of one row, usually 1. The rows of a fast log repeat each other.
         """
         bounded = np.nan_to_num(losses, nan=np.finfo(float).max)
         likelihoods = (1 + bounded / TAIL) ** (-RATE * worth)
         weights = self.of_experts
-        for of_row in likelihoods.T:
+        earlier = np.empty(likelihoods.T.shape)
+        for row, of_row in enumerate(likelihoods.T):
+            earlier[row] = weights
             weights = weights * of_row
             weights /= weights.sum()
             weights += SHARE * worth * (PRIOR - weights)
         self.of_experts = weights
+        return earlier
+
+    def replace_held(self, of_held: Exact) -> None:
+        """Each fit judges the same held-out rows again, and they must count only once."""
+        weights = self.of_experts / self.of_held * of_held
+        self.of_experts = weights / weights.sum()
+        self.of_held = of_held
 
     def admit(self, number: int, likelihoods: Mapping[Kind, float]) -> None:
         """Replace the candidates for the former change by those for this one.
@@ -87,16 +107,24 @@ class Weights:
         self.of_experts = (1 - SHARE) * weights / weights.sum() + SHARE * PRIOR
         self.tried = number
 
-    def encode(self) -> tuple[bytes, int]:
+    def encode(self) -> tuple[bytes, int, bytes]:
         """Plain values, for the next start."""
-        return self.of_experts.astype("<f8").tobytes(), self.tried
+        of_experts = self.of_experts.astype("<f8").tobytes()
+        return of_experts, self.tried, self.of_held.astype("<f8").tobytes()
 
     @classmethod
     def decode(cls, stored: Any) -> Self:
-        """The reverse of `encode`. Anything else gives the prior."""
+        """The reverse of `encode`, also without its last value. Anything else gives the prior."""
         match stored:
-            case (bytes(packed), int(tried)) if len(packed) == PRIOR.nbytes:
-                weights = np.frombuffer(packed, "<f8")
-                if ((weights > 0) & (weights <= 1)).all():
-                    return cls(weights / weights.sum(), tried)
+            case (packed, int(tried), *more) if (weights := _unpack(packed)) is not None:
+                of_held = _unpack(next(iter(more), None))
+                return cls(weights, tried, PRIOR if of_held is None else of_held)
         return cls()
+
+
+def _unpack(packed: Any) -> Exact | None:
+    if not isinstance(packed, bytes) or len(packed) != PRIOR.nbytes:
+        return None
+    weights = np.frombuffer(packed, "<f8")
+    is_valid = ((weights >= np.finfo(float).tiny) & (weights <= 1)).all()
+    return weights / weights.sum() if is_valid else None
