@@ -23,6 +23,7 @@ from gossipfl.common.addresses import Addresses
 from gossipfl.common.json_records import to_json
 from gossipfl.common.machine_names import ONLY
 from gossipfl.common.options import keywords_in_errors, with_keywords
+from gossipfl.common.systems.forks import refuse_folder_of_parent
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
@@ -176,6 +177,8 @@ class Node:
             if self._on_event is not None:
                 self._notify(self._on_event, event)
 
+        if self._is_forked_copy:
+            refuse_folder_of_parent(self._config.state)
         if self._device is not None:
             raise StateError("this node runs already: stop it first")
         keep_kernels_in(self._config.state)
@@ -238,6 +241,10 @@ class Node:
     def _own_device(self) -> Device | None:
         """A forked child has a copy of the device, but not the thread that runs it."""
         return self._device if self._pid == os.getpid() else None
+
+    @property
+    def _is_forked_copy(self) -> bool:
+        return self._device is not None and self._own_device is None
 
     @property
     def _agent(self) -> Agent | None:
@@ -326,11 +333,17 @@ class Node:
 
         A value is a number, a switch, a word, or None for a failed sensor. It returns at once.
         Readings wait until the node runs.
-        Raises ConfigError and DataError, and StateError if an error has ended the node.
+        Raises ConfigError and DataError.
+        Raises StateError if an error has ended the node, and in a forked child.
         """
         if self._inbox is None:
             raise ConfigError(
                 'this node takes no readings: create it with data="python://", or use learn'
+            )
+        if self._is_forked_copy:
+            raise StateError(
+                "the readings of a forked child do not reach the node: call `put` in the process "
+                "that has started it, or use `learn`"
             )
         if self._thread is not None:  # after `stop`, readings wait for the next start
             self._failure.check()

@@ -14,6 +14,7 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.common.files import read_bytes, read_present, write_private
+from gossipfl.common.systems.forks import refuse_folder_of_parent
 from gossipfl.common.systems.memory import return_large_blocks, return_medium_blocks
 from gossipfl.config import NodeConfig
 from gossipfl.data.schema import Schema
@@ -135,6 +136,7 @@ class OpenedDevice:
         self.observer = Observer(self.log, *sinks)
         self.home.lock()
         try:
+            refuse_folder_of_parent(self.home.path)
             self._open()
         except BaseException:
             self._give_up()

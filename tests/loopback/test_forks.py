@@ -14,13 +14,17 @@ import pytest
 import trio
 
 import gossipfl
+from gossipfl.common.addresses import parse_source_address
 from gossipfl.common.systems import system
 from gossipfl.common.systems.forks import postponing_forks, withhold
-from gossipfl.errors import DataError, StateError
+from gossipfl.errors import DataError, GossipFLError, StateError
 from gossipfl.node.device import Device
+from gossipfl.sources.live.drivers import open_driver
+from gossipfl.sources.live.listener import Listener
 from gossipfl.transports.interfaces import Interface
 from gossipfl.transports.mdns_port import MdnsPort
 from tests.equipment.mosquitto import free_port
+from tests.simulation.cluster import until
 
 pytestmark = [
     pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc"),
@@ -67,7 +71,7 @@ def forked(*steps):
             theirs.recv()
             try:
                 theirs.send(step())
-            except StateError as error:
+            except GossipFLError as error:
                 theirs.send(str(error))
         threading.Event().wait()
 
@@ -85,6 +89,10 @@ def forked(*steps):
         child.join()
         ours.close()
         theirs.close()
+
+
+def listener_of(address):
+    return Listener([open_driver(parse_source_address(address), explores=True)])
 
 
 def all_sockets(pid):
@@ -126,6 +134,28 @@ def test_a_child_teaches_and_asks_while_the_node_defines_its_model(state):
             assert [take_step(), take_step()] == pytest.approx([21, 21], abs=0.5)
 
 
+def test_a_child_starts_no_node_in_its_parents_directory_and_puts_no_readings(state):
+    def start_another(folder):
+        with gossipfl.Node(folder, target="setpoint", **OFFLINE) as other:
+            return other.learn(ROOMS[0])
+
+    node = gossipfl.Node(state, data="python://", target="setpoint", **OFFLINE)
+    steps = (
+        lambda: node.put(COLD),
+        node.start,
+        lambda: start_another(state),
+        lambda: start_another(state.with_name("other")),
+    )
+    with node, forked(*steps) as (_, take_step):
+        assert take_step().startswith("the readings of a forked child do not reach the node")
+        node.stop()
+        assert take_step().endswith("start the node after the fork, or stop it before")
+        assert take_step().endswith("start the node after the fork, or stop it before")
+        assert take_step() == {"rows": 1}
+    with forked(lambda: node.start().stop()) as (_, take_step):
+        assert take_step() is None
+
+
 def test_a_child_holds_no_port_connection_or_lock(state):
     others = network_sockets(os.getpid())
     page = free_port()
@@ -157,6 +187,49 @@ async def test_a_child_holds_no_port_of_mdns():
             assert network_sockets(child) == others
     finally:
         port.close()
+
+
+@pytest.mark.parametrize("address", ["mqtt://{}", "modbus://{}", "opc.tcp://{}"])
+async def test_a_child_holds_no_connection_to_a_source(address):
+    if address.startswith("opc"):
+        pytest.importorskip("asyncua")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        others = network_sockets(os.getpid())
+        place = f"127.0.0.1:{server.getsockname()[1]}"
+        listener = listener_of(address.format(place))
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(listener.run)
+            await trio.lowlevel.wait_readable(server)
+            with server.accept()[0] as accepted:
+                others.add(os.fstat(accepted.fileno()).st_ino)
+                await trio.lowlevel.wait_readable(accepted)
+                assert len(network_sockets(os.getpid()) - others) == 1
+                with forked() as (child, _):
+                    assert network_sockets(child) == others
+            nursery.cancel_scope.cancel()
+
+
+@pytest.fixture
+def port():
+    ours, theirs = os.openpty()
+    with open(ours, "rb"), open(theirs, "rb"):
+        yield Path(os.ttyname(theirs))
+
+
+def is_locked(file):
+    status = file.stat()
+    place = f"{os.major(status.st_dev):02x}:{os.minor(status.st_dev):02x}:{status.st_ino}"
+    return place in Path("/proc/locks").read_text().split()
+
+
+@pytest.mark.parametrize("scheme", ["serial", "modbus"])
+async def test_a_child_does_not_hold_the_lock_of_a_serial_port(scheme, port):
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(listener_of(f"{scheme}://{port}").run)
+        await until(lambda: is_locked(port), within_s=PATIENCE_S)
+        with forked() as (child, _):
+            assert locks_of(child) == []
+        nursery.cancel_scope.cancel()
 
 
 def test_a_child_does_not_hold_the_lock_for_compiling(tmp_path):
@@ -219,6 +292,23 @@ def test_an_error_that_ends_the_node_is_logged_and_each_call_names_it(state, mon
     node.start().stop()
     with pytest.raises(StateError, match="does not run"):
         node.status()
+
+
+def test_put_names_the_error_that_has_ended_the_node(state, monkeypatch):
+    async def fail(*_):
+        await trio.to_thread.run_sync(may_fail.wait, abandon_on_cancel=True)
+        raise DataError("the card is worn")
+
+    may_fail = threading.Event()
+    monkeypatch.setattr(Listener, "run", fail)
+    node = gossipfl.Node(state, data="python://", **OFFLINE).start()
+    may_fail.set()
+    node.wait(timeout_s=PATIENCE_S)
+    with pytest.raises(StateError, match="the card is worn"):
+        node.put(COLD)
+    with pytest.raises(DataError):
+        node.stop()
+    node.put(COLD)
 
 
 def test_the_model_is_there_during_a_switch_of_definitions(state, monkeypatch):

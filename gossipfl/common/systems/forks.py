@@ -1,15 +1,21 @@
 """Keeps a node's sockets and locked files out of the children that its program forks.
 
 A child has no thread that would close them. It would keep ports in use and connections open, also
-after the node's end. SQLite's locks need nothing here, because no child inherits them.
+after the node's end.
+
+A child inherits none of SQLite's locks, but SQLite's memory of them. Other programs would not see
+that it uses those databases, and could delete the log with its writes. So it runs no node there.
 """
 
 import os
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Final, Protocol, TypeVar, runtime_checkable
 from weakref import WeakKeyDictionary
+
+from gossipfl.errors import StateError
 
 T = TypeVar("T")
 # Seconds for which `postponing_forks` can delay one. Its block may wait for a name server.
@@ -25,6 +31,21 @@ class _File(Protocol):
 _withheld: Final = WeakKeyDictionary[_File, tuple[int, os.stat_result]]()
 _postponing_threads: Final[list[int]] = []
 _changed = threading.Condition()
+_folders_of_parent: Final[set[Path]] = set()
+
+
+def note_folder_of_parent(folder: Path) -> None:
+    """folder: a resolved path, which was locked when this process was forked."""
+    _folders_of_parent.add(folder)
+
+
+def refuse_folder_of_parent(folder: Path) -> None:
+    """Raises StateError if this process was forked while a node ran in this state directory."""
+    if folder.resolve() in _folders_of_parent:
+        raise StateError(
+            f"this process was forked while a node ran in {folder}, so a node here could lose "
+            "data: start the node after the fork, or stop it before"
+        )
 
 
 def withhold(resource: T) -> T:

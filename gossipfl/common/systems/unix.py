@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
-from gossipfl.common.systems.forks import postponing_forks, withhold
+from gossipfl.common.systems.forks import note_folder_of_parent, postponing_forks, withhold
 
 if TYPE_CHECKING:
     import socket
@@ -153,6 +153,7 @@ class Lock:
 
     def __init__(self, path: Path, *, is_folder: bool) -> None:
         flags = os.O_RDONLY | os.O_DIRECTORY if is_folder else os.O_RDWR | os.O_CREAT
+        self.folder = path.resolve() if is_folder else None
         with postponing_forks():
             self._descriptor = open_private(path, flags)
             _held.add(self)
@@ -184,6 +185,8 @@ _held: set[Lock] = set()
 def _release_all() -> None:
     """A forked process can outlive the node, and would keep its locks."""
     for lock in tuple(_held):
+        if lock.folder is not None:
+            note_folder_of_parent(lock.folder)
         lock.release()
 
 

@@ -7,6 +7,7 @@ from typing import Any, Final, TypeVar
 
 from asyncua import Client, ua
 
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.sources.opcua.loop import Loop, Refused
 
@@ -49,11 +50,19 @@ class BoundedClient(Client):  # type: ignore[misc]
         self.session_timeout = SESSION_S * 1000
         self.max_messagesize = BYTES_MAX // 4
         self.received = 0
+        self._socket: Any = None
+
+    def fileno(self) -> int:
+        """That of its socket, for `withhold`. The sockets of asyncio allow no weak reference."""
+        return int(self._socket.fileno())
 
     async def connect_socket(self) -> None:
         await super().connect_socket()
         protocol = self.uaclient.protocol
         assert protocol is not None
+        if protocol.transport is not None and not protocol.transport.is_closing():
+            self._socket = protocol.transport.get_extra_info("socket")
+            withhold(self)
         receive = protocol.data_received
 
         def count(data: bytes) -> None:
