@@ -17,6 +17,7 @@ from gossipfl.node.unused_security import find_unused, find_unused_of_broker
 from gossipfl.runtime.mqtt.client import Client
 from gossipfl.sources.live import unused_security
 from gossipfl.sources.live.listener import Listener
+from gossipfl.sources.windows.live import StreamSource
 from gossipfl.transports.address import parse_address
 from tests.equipment.mosquitto import (
     NO_BROKER,
@@ -26,6 +27,7 @@ from tests.equipment.mosquitto import (
     mosquitto,
     tls,
 )
+from tests.sources.windows.signals import SOUND
 
 AUTHORITY = {"mqtt_authority": "ca.pem"}
 WEB = {"web_authority": "ca.pem"}
@@ -153,6 +155,13 @@ async def test_a_source_warns_before_it_connects():
         await trio.testing.wait_all_tasks_blocked()
         nursery.cancel_scope.cancel()
     assert listener.feeds[0].warnings[0].startswith("the password in the address has no effect")
+
+
+def test_the_stream_of_a_fast_signal_warns_too(tmp_path):
+    address = parse_source_address("serial:///dev/ttyUSB0?password=secret")
+    source = StreamSource(NodeConfig(state=tmp_path / "state"), SOUND, address, "")
+    (warning,) = source.warnings
+    assert warning.endswith("serial:// has no login, so a user or a password has no effect")
 
 
 def test_python_warns_with_its_keywords(tmp_path):

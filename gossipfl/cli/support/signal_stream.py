@@ -18,9 +18,10 @@ from gossipfl.data.recordings.wav import MARKS
 from gossipfl.data.records.samples import split_line
 from gossipfl.data.table import Column
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.sources.live.unused_security import find_unused
 from gossipfl.sources.serial.port import find_port
 from gossipfl.sources.windows import ports
-from gossipfl.sources.windows.address import parse_stream
+from gossipfl.sources.windows.address import StreamAddress, parse_stream
 from gossipfl.sources.windows.capture import LineCapture
 from gossipfl.sources.windows.outputs import WAV_ENDINGS, CsvRows, Rows, WavRows
 from gossipfl.sources.windows.problems import Problem, Problems
@@ -54,7 +55,7 @@ def predict_windows(
 ) -> None:
     """Until the input ends, Ctrl-C, or for these seconds. Raises ConfigError and DataError."""
     schema = model.manifest.schema
-    parsed = parse_stream(address, given)
+    parsed = _parse(address, given)
     told = list[str]()
 
     def tell(problem: Problem) -> None:
@@ -92,6 +93,13 @@ def predict_windows(
         raise DataError(f"{parsed.place} has brought no window that can be used; {reason}")
 
 
+def _parse(address: Address, given: FileFormat) -> StreamAddress:
+    parsed = parse_stream(address, given)
+    for sentence in find_unused(address):
+        print_note(f"{parsed.place}: {sentence}")
+    return parsed
+
+
 def _stop_after(seconds: float | None, stop: threading.Event) -> None:
     if seconds is not None:
         timer = threading.Timer(seconds, stop.set)
@@ -118,7 +126,7 @@ def record_lines(addresses: Addresses, output: Path | None, seconds: float | Non
             "--every 0 needs one address: serial:///dev/PORT, mqtt://HOST/TOPIC, alsa://, "
             "command://PROGRAM or -"
         )
-    address = parse_stream(addresses[0], PLAIN)
+    address = _parse(addresses[0], PLAIN)
     stop = threading.Event()
     output = None if str(output) in ("-", "/dev/stdout") else output
     if output is not None and output.exists():

@@ -20,6 +20,7 @@ from gossipfl.errors import ConfigError, DataError
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.runtime.state.home import Home
 from gossipfl.sources.folder import GROWN_SHARE
+from gossipfl.sources.live.unused_security import find_unused
 from gossipfl.sources.windows.address import parse_stream
 from gossipfl.sources.windows.kept import KeptWindows
 from gossipfl.sources.windows.problems import Problem
@@ -55,6 +56,7 @@ class StreamSource(WindowSource):
         """Raises ConfigError."""
         parsed = parse_stream(address, config.format)
         super().__init__(config.state, schema, config.format, parsed.place)
+        self.warnings += (f"{parsed.place}: {sentence}" for sentence in find_unused(address))
         # One program gives another stream with other arguments.
         self._identity = f"{parsed.place} {address.option('args') or ''}"
         self._stream = Stream(
