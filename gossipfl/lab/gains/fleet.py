@@ -1,13 +1,16 @@
 """Reads the devices of a comparison, and holds back the later rows of each."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
+from shlex import quote
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
 from attrs import evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import first_names
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.datasets.devices import (
     REMEDY,
     DeviceRows,
@@ -120,6 +123,8 @@ def read_whole_devices(
 
     def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
         notes.extend(proposal.notes)
+        if isinstance(proposal, Proposal):
+            notes.extend(_describe_constants(proposal, spec.choices().without))
         if isinstance(proposal, Proposal) and (files or device_files(whole)):
             read = proposal.examples.timeline.table.notes
             if partial := [note for note in read if PARTIAL in note]:
@@ -147,6 +152,19 @@ def read_whole_devices(
     for doubt, names in names_by_doubt.items():
         notes.append(doubt if len(names) == len(devices) else f"{first_names(names, 3)}: {doubt}")
     return manifest, devices, [*dict.fromkeys(notes)]
+
+
+def _describe_constants(proposal: Proposal, without: Collection[str]) -> Iterator[str]:
+    """A column such as a machine's size can explain why devices differ, but nodes leave it out."""
+    known = (*proposal.schema.row_columns, *proposal.schema.target, *without)
+    for finding in proposal.findings:
+        column = finding.column
+        is_left_out = finding.kind == "constant" and find_name(finding.name, known) is None
+        if is_left_out and column.kind == "numbers" and np.ptp(column.values[~column.missing]):
+            yield (
+                f"{finding.name} differs only between devices, so nodes leave it out; "
+                f"--use-column {quote(finding.name)} keeps it, here and in `cluster define`"
+            )
 
 
 def _check_count(devices: int) -> None:

@@ -13,10 +13,12 @@ from gossipfl.data.cleaning.survey import survey
 from gossipfl.data.schema_inference.outline import name_and_unit
 from gossipfl.data.windows import Windowing
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
+from gossipfl.lab.gains.fleet import read_whole_devices
 from gossipfl.lab.studies.devices import manifest_of_devices
 from gossipfl.node.offering import Offering
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.task_list import Task
+from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.reading import propose_schema
 from gossipfl.tasks.spec import ModelSpec
@@ -167,3 +169,12 @@ class TestFleets:
     def test_a_column_that_varies_on_one_device_stays(self, tmp_path, form):
         changing = [x.replace(",90,", f",{90 + row % 7},") for row, x in enumerate(pump(1))]
         assert inputs_of_fleet(tmp_path, form, [pump(0), changing]) == ("outdoor", "wind", "area")
+
+
+@pytest.mark.parametrize("options", [{}, {"column": ("area",)}, {"without": ("area",)}])
+def test_a_comparison_names_a_column_that_differs_only_between_devices(tmp_path, options):
+    for place in range(2):
+        write(tmp_path / f"{place}.csv", "\n".join([PUMP, *pump(place)]) + "\n")
+    *_, notes = read_whole_devices(tmp_path, None, TrainSpec(target=("power",), **options))
+    named = [note.partition(",")[0] for note in notes if "between devices" in note]
+    assert named == ([] if options else ["area differs only between devices"])
