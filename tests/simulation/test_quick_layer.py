@@ -6,9 +6,11 @@ from functools import partial
 import numpy as np
 import pytest
 import trio
+from attrs import evolve
 
 from gossipfl.jobs.answering.quick import keeper
 from gossipfl.jobs.rollouts.releases import Releases
+from gossipfl.learning.quick.correction import Correction
 from gossipfl.node.model_loading import answered_model, find_model
 from gossipfl.protocol.wire.definitions import DefinitionUpdate, JobFrame
 from gossipfl.standalone.model_files import decode_trained
@@ -128,6 +130,77 @@ async def test_rows_that_are_taught_again_or_older_undo_no_habit(
         older = [x | {"time": NOW_S - DAY_S + at} for at, x in enumerate(days(rng, 10))]
         await teach(hall, older)
         assert await evening(hall) == WARM
+
+
+async def test_a_loop_that_insists_takes_nothing_back(autojump_clock, cluster, later, rng):
+    async with thermostat(cluster, days(rng, 30)) as hall:
+        assert hall.status()["quick_layer"] is None
+        said = []
+        for _ in range(12):
+            await teach(hall, [{"value": 23.3, "readings": EVENING}])
+            said.append(await evening(hall))
+        assert said == [USUAL] + [WARM] * 11
+
+
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])
+async def test_weeks_of_one_setpoint_teach_also_after_a_restart(
+    autojump_clock, cluster, later, rng, settings
+):
+    async def stay_away(count):
+        for _ in range(count):
+            replies = await teach(hall, [lesson | {"value": 12} for lesson in days(rng, 1)])
+            assert replies == [{"rows": 1}] * 5
+            await trio.sleep(5)
+        return [(await ask(hall, EVENING | {"hour": hour}))["value"] for hour in HOURS]
+
+    async with thermostat(cluster, days(rng, 60), **settings) as hall:
+        await teach(hall, [x | {"value": 12} for x in days(rng, 1)[1:4]])
+        night = EVENING | {"hour": 3}
+        assert 12 <= (await ask(hall, night))["value"] < 17.5  # not 9 degrees less, as by day
+        assert await stay_away(4) == [pytest.approx(12.2, abs=0.5)] * 5
+        layer = hall.status()["quick_layer"]
+        assert layer["changed_share"] == 1
+        assert layer["mean_change"] == pytest.approx(7, abs=1)
+        assert f"for 100 % of the stored rows, by {layer['mean_change']:.2g} on" in layer["note"]
+        await stay_away(17)
+        await cluster.stop(hall)
+        cluster.start(hall)
+        await trio.sleep(30)
+        assert await stay_away(3) == [pytest.approx(12, abs=0.7)] * 5
+        assert hall.status()["problems"] == []
+
+
+async def test_the_reply_says_which_lessons_a_check_leaves_out(autojump_clock, cluster, later, rng):
+    def wild(count):
+        return [x | {"value": float(rng.integers(65535))} for x in days(rng, count)]
+
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        for lessons in wild(10), wild(1)[:1]:
+            for reply in await teach(hall, lessons):
+                assert "left out: the labels in setpoint do not follow" in reply["note"]
+        assert await teach(hall, days(rng, 10)) == [{"rows": 1}] * 50
+
+
+async def test_a_correction_of_the_former_release_is_computed_anew(
+    autojump_clock, cluster, later, rng, monkeypatch
+):
+    def as_then(correction):
+        return encode(evolve(correction, level=correction.level + 10, bounds=None))
+
+    encode = Correction.encode
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        monkeypatch.setattr(Correction, "encode", as_then)
+        await teach(hall, days(rng, 4, 2.5))
+        await cluster.stop(hall)
+        stored = await trio.to_thread.run_sync(find_model, None, hall.home.path)
+        assert value_of(stored) == pytest.approx(33.3, abs=0.6)
+        cluster.start(hall)
+        said = []
+        for _ in range(100):
+            await trio.sleep(0.05)
+            said.append((await ask(hall, EVENING)).get("value") or 0)
+        assert max(said) == WARM
+        assert said[-1] == WARM
 
 
 async def test_a_drift_narrows_the_intervals_and_fades_without_labels(

@@ -23,6 +23,7 @@ from gossipfl.kernels.reference.quick import (
     SUMS,
     SURE,
     TRICKLE,
+    UNLIKELY_NOISES,
 )
 from gossipfl.kernels.signatures import FIND_CHANGES, UNEQUAL
 from gossipfl.kernels.simd import lanes
@@ -63,7 +64,7 @@ def find_changes(lessons, hypotheses, searches, scratch, out):
             for column in range(len(counts)):
                 _update(places[row, column], column, search, hypotheses, searches, scratch)
                 _add_up(column * knots, knots, shifts, scratch, effects, search)
-            _normalise(search, ledger, effects, scratch)
+            _normalise(search, noises[row], shifts, ledger, effects, scratch)
         _rearrange(odds, ledger, effects)
         for knot in range(out.shape[1]):
             for output in range(outputs):
@@ -130,10 +131,15 @@ def _chance(error, scale, spread):
 def _value_ratios(error, noise, shifts, spread, scratch):
     spread = max(spread, 3 * noise)
     unshifted = _chance(error, noise, spread)
+    largest = 0.0
     for place in range(len(shifts)):
         scale = math.sqrt(noise * noise + (LOOSENESS * shifts[place]) ** 2)
         ratio = _chance(error - shifts[place], scale, spread) / unshifted
-        scratch[RATIOS, place] = min(ratio, RATIO_MAX)
+        scratch[RATIOS, place] = ratio
+        largest = max(largest, ratio)
+    added = largest / RATIO_MAX
+    for place in range(len(shifts)):
+        scratch[RATIOS, place] = (scratch[RATIOS, place] + added) / (1 + added)
 
 
 @register_jitable
@@ -217,25 +223,45 @@ def _add_to(sums, vector, count):
 @register_jitable
 def _add_up(first, knots, shifts, scratch, effects, search):
     """The shifts at the knots of one column, weighted by their odds."""
+    largest = 0.0
     for knot in range(knots):
+        largest = max(largest, _mass_at(knot, scratch))
+    for knot in range(knots):
+        reach = _mass_at(knot, scratch) / largest
+        factor = _sharpened(reach) / reach
         for output in range(effects.shape[2]):
             moment = 0.0
             for place in range(len(shifts)):
                 moment += scratch[MASSES + knot, output * len(shifts) + place] * shifts[place]
-            effects[search, first + knot, output] = moment
+            effects[search, first + knot, output] = factor * moment
 
 
 @register_jitable
-def _normalise(search, ledger, effects, scratch):
+def _mass_at(knot, scratch):
+    mass = 1e-300
+    for i in range(scratch.shape[1]):
+        mass += scratch[MASSES + knot, i]
+    return mass
+
+
+@register_jitable
+def _sharpened(chance):
+    return min(max((chance - LIKELY) / (CERTAIN - LIKELY), 0.0), 1.0)
+
+
+@register_jitable
+def _normalise(search, noise, shifts, ledger, effects, scratch):
     total = 0.0
+    moved = 0.0
     for i in range(scratch.shape[1]):
         total += scratch[TOTAL, i]
+        moved += scratch[TOTAL, i] * abs(shifts[i % len(shifts)])
     factor = ledger[FACTORS, search] = min(1.0, ODDS_MAX / total)
     ledger[SUMS, search] = factor * total
     size = effects.shape[1] * effects.shape[2]
     effect = at(effects, search * size)
     chance = factor * total / (1 + factor * total)
-    weight = min(max((chance - LIKELY) / (CERTAIN - LIKELY), 0.0), 1.0)
+    weight = max(min(chance, UNLIKELY_NOISES * noise * total / moved), _sharpened(chance))
     for i in range(size):
         effect[i] *= weight / total
 

@@ -70,8 +70,9 @@ def _find_errors(lessons, row, has_classes, state, number, errors):
         if has_classes:
             error *= LOGIT_STEP
         peak = peaks[number, output]
-        errors[output] = min(max(error, -SURPRISE * peak), SURPRISE * peak)
-        peaks[number, output] = max(PEAK_REMAINS * peak, abs(errors[output]))
+        limit = SURPRISE * peak
+        peaks[number, output] = max(PEAK_REMAINS * peak, min(abs(error), limit))
+        errors[output] = error * (limit / max(abs(error), limit)) ** 2
 
 
 @register_jitable

@@ -6,10 +6,13 @@ import numpy as np
 
 # The share of lessons that mean nothing.
 SLIPS = 0.03
-# One lesson multiplies the odds by at most this. A change begins to count at the first probability,
-# and counts fully at the second. So one slip moves little, whatever its size, and two are a habit.
+# One lesson multiplies the odds by at most this, which makes no change likely. Two lessons can.
 RATIO_MAX = 250.0
+# Below the first probability, a change moves a value by at most this many times its noise, and no
+# class. From the second on, it counts fully. So one slip moves little, whatever its size. The same
+# probabilities decide whether a change reaches a knot.
 LIKELY, CERTAIN = 0.3, 0.8
+UNLIKELY_NOISES = 1.5
 # A true change differs from the nearest of the shifts by about this share.
 LOOSENESS = 0.15
 # The largest ratio for a class that is right already. Otherwise a long run of the usual class would
@@ -27,7 +30,8 @@ SUMS, FACTORS = range(2)
 # Columns of a filter's settings: what remains of a weight after a lesson, the variance of the
 # noise, and the number of functions that it uses.
 REMAINS, NOISE, SIZE = range(3)
-# An error counts as at most this multiple of the peak of earlier ones. That fades with each lesson.
+# Beyond this multiple of the peak of earlier errors, an error counts the less the larger it is. It
+# still raises the peak to that multiple, so a jump is followed. The peak fades with each lesson.
 SURPRISE, PEAK_REMAINS = 2.0, 0.98
 # Turns the error of a probability into one of a logit: the inverse of the largest curvature.
 LOGIT_STEP = 4.0
@@ -57,8 +61,7 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
         inside = (tents @ covers.T).reshape(-1, 1).astype(np.float32)
         for search in range(1 + np.count_nonzero(ledger[SUMS, 1:])):
             others = answer + tents.ravel() @ (effects.sum(0) - effects[search])
-            ratios = _ratios(others, target, noise, shifts, spread)
-            ratios = np.minimum(ratios, RATIO_MAX).astype(np.float32)
+            ratios = _ratios(others, target, noise, shifts, spread).astype(np.float32)
             own = odds[search]
             own *= np.float32(ledger[FACTORS, search])
             own += prior.reshape(-1, 1) * np.float32(TRICKLE if search else 1)
@@ -71,10 +74,17 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
             masses = covers.T @ own.reshape(columns, knots * knots, -1)
             moments = masses.reshape(columns * knots, len(answer), -1) @ shifts
             chance = factor * total / (1 + factor * total)
-            weight = min(max((chance - LIKELY) / (CERTAIN - LIKELY), 0), 1)
-            effects[search] = moments * weight / total
+            size = own.sum(0).reshape(len(answer), -1).sum(0) @ np.abs(shifts) / total
+            weight = max(min(chance, UNLIKELY_NOISES * noise / size), _sharpened(chance))
+            reaches = masses.sum(2, dtype=np.float64) + 1e-300
+            reaches = (reaches / reaches.max(1, keepdims=True)).reshape(-1, 1)
+            effects[search] = moments * _sharpened(reaches) / reaches * weight / total
         _rearrange(odds, ledger, effects)
         out[row] = effects.sum(0)
+
+
+def _sharpened(chance: Any) -> Any:
+    return np.clip((chance - LIKELY) / (CERTAIN - LIKELY), 0, 1)
 
 
 def _ratios(answer: Any, target: Any, noise: float, shifts: Any, spread: float) -> Any:
@@ -84,6 +94,7 @@ def _ratios(answer: Any, target: Any, noise: float, shifts: Any, spread: float) 
         errors = target - answer - with_none
         meant = _student(errors, np.hypot(noise, LOOSENESS * with_none))
         chances = (1 - SLIPS) * meant + SLIPS * _student(errors, max(spread, 3 * noise))
+        chances += chances[:-1].max() / RATIO_MAX  # a cap would blur the size of the change
         return chances[:-1] / chances[-1]
     probabilities = softmax(answer)
     right = probabilities @ target
@@ -91,7 +102,7 @@ def _ratios(answer: Any, target: Any, noise: float, shifts: Any, spread: float) 
     moved = right * (1 + np.outer(target, gains)) / (1 + np.outer(probabilities, gains))
     slip = SLIPS / len(answer)
     ratios = ((1 - SLIPS) * moved.ravel() + slip) / ((1 - SLIPS) * right + slip)
-    return np.minimum(ratios, NEEDLESS) if right >= probabilities.max() else ratios
+    return np.minimum(ratios, NEEDLESS if right >= probabilities.max() else RATIO_MAX)
 
 
 def _student(errors: Any, scale: Any) -> Any:
@@ -135,8 +146,9 @@ def run_filters(lessons: Any, has_classes: bool, filters: Any, state: Any, out: 
     for row, (functions, answer, target) in enumerate(zip(*lessons, strict=True)):
         corrected = answer + weights @ functions
         errors = LOGIT_STEP * (target - softmax(corrected)) if has_classes else target - corrected
-        errors = np.clip(errors, -SURPRISE * peaks, SURPRISE * peaks)
-        peaks[:] = np.maximum(PEAK_REMAINS * peaks, np.abs(errors))
+        limits = SURPRISE * peaks
+        peaks[:] = np.maximum(PEAK_REMAINS * peaks, np.minimum(np.abs(errors), limits))
+        errors *= np.square(limits / np.maximum(np.abs(errors), limits))
         spreads = covariances @ functions
         gains = spreads / (spreads @ functions + settings[:, NOISE])[:, None]
         weights += errors[:, :, None] * gains[:, None]

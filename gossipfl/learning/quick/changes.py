@@ -71,7 +71,7 @@ class Changes:
     def of_classes(cls, grid: Grid, readings: Floats, logits: Exact) -> Self:
         """readings, logits: of a sample of all stored rows."""
         growths = _growths(tents(grid.places(readings)), softmax(logits))
-        return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.ones(1), 1.0))
+        return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.zeros(1), 1.0))
 
     def learn(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
         """The heights f64[n, knots of all columns, outputs] of the correction after each row."""

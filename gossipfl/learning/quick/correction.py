@@ -17,6 +17,8 @@ from gossipfl.learning.quick.grid import COLUMNS, KNOTS, Grid
 FLAT: Final = 0.02
 # The same for a knot at which the curve is nearly straight. Each knot takes a hidden unit.
 STRAIGHT: Final = 0.002
+# This share of the lowest and highest answers sets no bound, because the model takes them that far.
+EXTREME_SHARE: Final = 0.05
 UNBOUNDED: Final = np.array([[-1.0], [1.0]]) * UNLIMITED
 
 
@@ -70,13 +72,16 @@ class Correction:
         return outputs
 
     def within(self, ends: Exact, readings: Floats, answers: Exact, usual: Exact) -> Self:
-        """With a bound at each of these ends, if it takes one of these answers clearly beyond it.
+        """With a bound at each of these ends, if it takes one of these answers beyond it.
 
         A bound also holds a line that the model continues, so it is not set without need.
         """
         ends = np.array([np.minimum(ends[0], answers.min(0)), np.maximum(ends[1], answers.max(0))])
-        corrected = answers + self.outputs(readings)
-        excess = np.array([ends[0] - corrected.min(0), corrected.max(0) - ends[1]])
+        corrected = np.take_along_axis(answers + self.outputs(readings), answers.argsort(0), 0)
+        extreme = int(EXTREME_SHARE * len(answers))
+        lowest = corrected[extreme:].min(0)
+        highest = corrected[: len(answers) - extreme].max(0)
+        excess = np.array([ends[0] - lowest, highest - ends[1]])
         return attrs.evolve(self, bounds=np.where(excess > usual, ends, UNBOUNDED))
 
     def encode(self) -> bytes:

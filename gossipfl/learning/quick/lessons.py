@@ -70,7 +70,7 @@ def find_repeated(keys: Keys, moments: Exact) -> Flags:
         is_echo[distance:] |= keys[distance:] == keys[:-distance]
     is_quick = np.diff(moments, prepend=moments[:1]) <= REPEATED_S
     is_repeated = _find_known_runs(keys[~is_echo], is_quick[~is_echo])
-    return is_repeated[np.cumsum(~is_echo) - 1]
+    return np.asarray(is_repeated[np.cumsum(~is_echo) - 1])
 
 
 def _find_known_runs(keys: Keys, is_quick: Flags) -> Flags:

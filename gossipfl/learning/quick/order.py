@@ -21,6 +21,8 @@ FLAT_STEPS: Final = 4
 # Values rise or fall if Kendall's tau with the time reaches this, on a sample of this many rows.
 TREND: Final = 0.5
 TREND_ROWS: Final = 48
+# The last rows of a stretch that show its direction.
+TAIL_ROWS: Final = 12
 # The band of the usual errors has this share of the other rows, of which it needs this many.
 WITHIN: Final = 0.9
 OTHER_ROWS: Final = 10
@@ -39,12 +41,14 @@ def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
     for lane, least in enumerate(coarseness(targets).tolist()):
         values = targets[:, lane]
         for rows in _flat_stretches(values, errors[:, lane], least):
-            trend = _trend(values[rows])
-            if abs(trend) >= TREND:
-                is_ordered[_with_tails(rows, np.sign(trend) * values)] = True
-                continue
-            others = (part[:, lane] for part in stored())
-            is_ordered[rows] |= not _is_change(values[rows], errors[rows, lane], *others)
+            if abs(_trend(values[rows])) < TREND:
+                others = (part[:, lane] for part in stored())
+                if _is_change(values[rows], errors[rows, lane], *others):
+                    continue
+            end = _end_of_tail(values, rows)
+            reverse = slice(len(values) - rows.stop, len(values) - rows.start)
+            start = len(values) - _end_of_tail(values[::-1], reverse)
+            is_ordered[start:end] = True
     return is_ordered
 
 
@@ -66,16 +70,16 @@ def _trend(values: Exact) -> float:
     return float(np.triu(signs).sum() / (len(sample) * (len(sample) - 1) / 2))
 
 
-def _with_tails(rows: slice, rising: Exact) -> slice:
-    """The extremes of sorted values are far apart, so their steps are not flat."""
-    steps = np.diff(rising)
+def _end_of_tail(values: Exact, rows: slice) -> int:
+    """Sorted values go on beyond their flat steps, because the extreme ones are far apart."""
+    trend = _trend(values[rows][-TAIL_ROWS:])
+    if abs(trend) < TREND:
+        return int(rows.stop)
+    steps = np.sign(trend) * np.diff(values[rows.stop - 1 :])
     # A lesson that comes three times in a row is meant, even if it goes on in the same direction.
     is_insisted = np.zeros(len(steps), np.bool_)
     is_insisted[:-2] = (steps[:-2] > 0) & (steps[1:-1] == 0) & (steps[2:] == 0)
-    breaks = np.flatnonzero((steps < 0) | is_insisted)
-    start = breaks[breaks < rows.start].max(initial=-1) + 1
-    stop = breaks[breaks >= rows.stop - 1].min(initial=len(steps)) + 1
-    return slice(start, stop)
+    return int(rows.stop + np.flatnonzero((steps < 0) | is_insisted).min(initial=len(steps)))
 
 
 def _is_change(values: Exact, errors: Exact, stored_values: Exact, stored_errors: Exact) -> bool:

@@ -68,7 +68,8 @@ class Outlook:
         )
         if self.has_classes:
             return correction
-        return correction.within(self.ends, *self.stored, self.usual)
+        readings, answers = self.stored
+        return correction.within(self.ends, readings, answers, self.usual)
 
     def first_answers(self) -> dict[int, Exact]:
         """By the key of each lesson."""

@@ -52,7 +52,7 @@ class Present:
 def have_results(rows: Dataset) -> Flags:
     if rows.stamps is None:
         return np.zeros(len(rows), np.bool_)
-    return are_lessons(rows) | (files_of(rows) == file_number(RESULTS))
+    return np.asarray(are_lessons(rows) | (files_of(rows) == file_number(RESULTS)))
 
 
 def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Exact]:

@@ -73,8 +73,9 @@ class Folding:
     @cached_property
     def _known_answers(self) -> Floats:
         """f32[n, outputs] for usual rows with one input at an end of the cluster's readings."""
-        experience = self._model.experience
-        if experience is None or experience.extent is None or experience.background is None:
+        experience = self._model.experience or Experience()
+        # Under privacy, those ends are only assumed.
+        if experience.is_private or experience.extent is None or experience.background is None:
             return np.zeros((0, self._spec.outputs), np.float32)
         is_moved = np.eye(self._width, dtype=np.bool_)[:, None, None]
         rows = np.where(is_moved, experience.extent[:, None], experience.background)
