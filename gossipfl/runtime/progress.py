@@ -65,6 +65,7 @@ class Progress:
     is_data_lost: the file or folder cannot be read at all.
     oldest_row_s, newest_row_s: Unix time of the first and the newest row, or None if rows have no
         dates.
+    is_corrected: whether the quick layer changes many answers of the model.
     is_asked: whether a program has called for this model.
     arrived_s: Unix time at which the newest rows were read while the node ran.
     news: set when new rows were read. The next round replaces it.
@@ -129,6 +130,7 @@ class Progress:
     oldest_row_s: float | None = None
     newest_row_s: float | None = None
     arrived_s: float | None = None
+    is_corrected: bool = False
     is_asked: bool = False
     news: trio.Event = Factory(trio.Event)
     announced: str = ""

@@ -356,6 +356,7 @@ class AnsweringModel:
         if gives_way:
             self._former = None
         self._note_fixed()
+        self._progress.is_corrected = self.quick.effect() is not None
 
     def _note_fixed(self) -> None:
         self._progress.own = None if self.fixed is None else self.fixed.own

@@ -19,7 +19,7 @@ FLAT: Final = 0.02
 STRAIGHT: Final = 0.002
 # This share of the lowest and highest answers sets no bound, because the model takes them that far.
 EXTREME_SHARE: Final = 0.05
-UNBOUNDED: Final = np.array([[-1.0], [1.0]]) * UNLIMITED
+UNBOUNDED: Final = np.array([[-UNLIMITED], [UNLIMITED]], np.float64)
 
 
 @frozen(eq=False)

@@ -27,6 +27,8 @@ def find_troubles(context: JobContext, rounds: int) -> Trouble:
     has_rows = (progress.validation_rows or CLASS_ROWS_MIN) >= CLASS_ROWS_MIN
     has_high_loss = is_useless(progress.validation_loss, progress.constant_loss, rounds)
     is_at_chance = has_high_loss and not beats_largest_class(progress.hits)
+    # The loss is that without the quick layer. After a change, the answers are far better.
+    is_at_chance &= not progress.is_corrected
     found = {
         Trouble.TWIN: "" in progress.present_twins(),
         Trouble.SOURCE: bool(progress.source_problems),

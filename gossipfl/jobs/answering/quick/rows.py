@@ -54,8 +54,8 @@ class NewestRows:
         stored = Stored.of(reduce(Lessons.joined, parts))
         if self._has_classes:
             return stored
-        ends = [ends_of(rows.targets) for rows in self._inputs.kept_once()]
-        return evolve(stored, ends=ends_of(np.concatenate(ends, dtype=np.float64)))
+        ends = [ends_of(rows.target_matrix(self._outputs)) for rows in self._inputs.kept_once()]
+        return evolve(stored, ends=ends_of(np.concatenate(ends)))
 
     def _read_parts(
         self, choose: Callable[[Dataset], Indices], without: Dataset | None

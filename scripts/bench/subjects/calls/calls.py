@@ -5,6 +5,7 @@ cost     processor time of one `ask` and one `learn` in Python, beside river's a
 speed    single requests a second over HTTP while the node trains, beside FastAPI
 memory   what a node that is never asked needs more than before it had the calls
 lessons  the error after 30, 300 and 3,000 lessons, divided by that with the same rows in a file
+orders   the error after a history in three orders and three ways, divided by that with a file
 stream   the error of each next row on three devices that begin without rows, beside river
 habits   how much of a lasting change in a part of its conditions a node follows, beside river
 store    memory, restart and the cost of one `learn` with 100,000 lessons, or results for times
@@ -16,7 +17,17 @@ from functools import partial
 from pathlib import Path
 
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, measure_part
-from scripts.bench.subjects.calls import cost, habits, late, lessons, memory, speed, store, stream
+from scripts.bench.subjects.calls import (
+    cost,
+    habits,
+    late,
+    lessons,
+    memory,
+    orders,
+    speed,
+    store,
+    stream,
+)
 from scripts.bench.subjects.calls.taught import Log, read_logs
 from scripts.bench.subjects.fleets.sources import FLEETS, data_of
 from tests.equipment.dryer import write_log
@@ -24,6 +35,7 @@ from tests.equipment.dryer import write_log
 PARTS = {"late": late.measure, "speed": speed.measure, "memory": memory.measure}
 PARTS_OF_FLEETS = {
     "lessons": lessons.measure,
+    "orders": orders.measure,
     "stream": stream.measure,
     "habits": habits.measure,
     "cost": cost.measure,

@@ -84,17 +84,17 @@ def add_node(cluster: Drafted, target: str) -> Machine:
 
 async def ask(node: Machine, log: Log) -> Exact:
     """f64[n], NaN where the node has not even a provisional answer."""
-    replies = await _call(node, "predict", [{"readings": row} for row in log.named_readings()])
+    replies = await call(node, "predict", [{"readings": row} for row in log.named_readings()])
     values = [x.get("provisional") if x.get("value") is None else x["value"] for x in replies]
     return np.array(values, np.float64)
 
 
 async def teach(node: Machine, log: Log) -> None:
     pairs = zip(log.named_readings(), log.truth.tolist(), strict=True)
-    await _call(node, "learn", [{"readings": row, "value": value} for row, value in pairs])
+    await call(node, "learn", [{"readings": row, "value": value} for row, value in pairs])
 
 
-async def _call(node: Machine, name: str, requests: list[Any]) -> Any:
+async def call(node: Machine, name: str, requests: list[Any]) -> Any:
     replies: Any = await node.agent.call(name, json.dumps(requests).encode())
     if errors := [reply["error"] for reply in replies if "error" in reply]:
         progress(f"{node.name} has refused {len(errors)} of {name}: {errors[0]}")
