@@ -32,6 +32,7 @@ from gossipfl.data.readers.text.precedents import (
 )
 from gossipfl.data.readers.text.reader import plan, with_whole
 from gossipfl.data.readers.text.row_filter import find_filter
+from gossipfl.data.readers.text.unit_line import units_in, with_stated_units
 from gossipfl.data.schema import Schema
 from gossipfl.data.streaming.stream_header import Header, find_header
 from gossipfl.data.table import Table, joined
@@ -172,7 +173,10 @@ class _Rows:
         if self._given.where and not find_filter(names, self._given, self._name).keeps(cells):
             return None
         if self._wanted is None and self._has_numbers and not any(map(is_reading, cells)):
-            return None  # units below the header
+            if units := units_in(cells, names):
+                layout = attrs.evolve(self._header.layout, units=units)
+                self._header = attrs.evolve(self._header, layout=layout)
+            return None
         return cells
 
     def read(self, lines: Sequence[int], rows: Sequence[Cells]) -> Table | None:
@@ -192,6 +196,9 @@ class _Rows:
         self._report((*orders, *open_orders(read)))
         if not len(numbers):
             return None
+        places = (each.place for each in self._wanted)
+        read, overruled = with_stated_units(read, places, layout, given)
+        self._report(overruled)
         measured = with_units(read, given)
         self._report(remembered(read, measured, given))
         return Table(source=self._name, columns=measured, lines=numbers, header=layout.names)

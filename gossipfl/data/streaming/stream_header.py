@@ -15,6 +15,7 @@ from gossipfl.data.readers.text.header import TITLES_MAX, find_layout
 from gossipfl.data.readers.text.layout import HEAD_LINES, Cells, Layout, is_blank, split, split_line
 from gossipfl.data.readers.text.records import all_names, find_reader
 from gossipfl.data.readers.text.sections import names_in
+from gossipfl.data.readers.text.unit_line import units_below_header
 from gossipfl.data.records.cells import Reader
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.table import Table, missing_columns
@@ -46,9 +47,10 @@ class Header:
         names = names_in(split_line(line, layout.separator), layout.names)
         if not names:
             return None
-        return attrs.evolve(
-            self, layout=attrs.evolve(layout, names=names, least=len(names)), waiting=()
-        )
+        stated = dict(zip(layout.names, layout.units, strict=False))
+        units = tuple(stated.get(name, "") for name in names)
+        layout = attrs.evolve(layout, names=names, least=len(names), units=units)
+        return attrs.evolve(self, layout=layout, waiting=())
 
     def cells(self, line: str, number: int) -> Cells | None:
         """The cells of a line, or None if it is not a row."""
@@ -88,6 +90,7 @@ def find_header(
         return Header(Layout(",", tuple(wanted), 1), 0, tuple(waiting), reader, sure=True), lines
     layout = find_layout(waiting, name, (target, *wanted), given)
     _refuse_changes(name, layout.names, wanted)
+    layout = attrs.evolve(layout, units=units_below_header(waiting, layout))
     rows = tuple(waiting[layout.first - 1 :])
     return Header(layout, layout.first - 1, rows, sure=True), lines
 

@@ -23,6 +23,7 @@ from gossipfl.data.readers.text.collectors import Collector, Counts, Numbers, Ti
 from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_blanks, split_plainly
 from gossipfl.data.readers.text.remarks import is_remark
 from gossipfl.data.readers.text.sections import NAMES_MAX, HeaderChanged, names_in
+from gossipfl.data.readers.text.unit_line import units_in
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 
@@ -144,13 +145,19 @@ class Builder:
         self._count += len(numbers)
 
     def _check_headers(self, rows: Sequence[Cells]) -> None:
-        """Raises HeaderChanged if a line names the columns in another way."""
-        if all(map(self._titles.isdisjoint, rows)):
-            return
+        """Raises HeaderChanged if a line names the columns in another way, or has other units."""
         names = self._layout.names
-        for cells in rows:
-            if names_in(cells, names) not in ((), names):
+        units = self._layout.units
+        # A repeated header can have ended the previous block.
+        may_have_units = bool(units)
+        has_titles = not all(map(self._titles.isdisjoint, rows))
+        for cells in rows if has_titles else rows[:1]:
+            found = names_in(cells, names) if has_titles else ()
+            if found not in ((), names):
                 raise HeaderChanged
+            if may_have_units and not found and units_in(cells, names) not in ((), units):
+                raise HeaderChanged
+            may_have_units = bool(found)
 
     def _at_once(self, lines: list[str], quoted: bool) -> NDArray[Any] | None:
         """All cells of a block, or None if any cell needs special treatment."""

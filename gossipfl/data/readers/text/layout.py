@@ -42,6 +42,7 @@ class Layout:
     where: the rows to read.
     rate_hz: that the lines above the rows state, or 0.
     holds: what each column has in the first rows, or () if that is unknown.
+    units: what a line below the names states for each column, or () without such a line.
     """
 
     separator: str
@@ -57,6 +58,7 @@ class Layout:
     where: RowFilter = attrs.field(factory=RowFilter)
     rate_hz: float = 0.0
     holds: tuple[Content, ...] = ()
+    units: tuple[str, ...] = ()
 
     @property
     def width(self) -> int:

@@ -44,6 +44,7 @@ from gossipfl.data.readers.text.row_filter import find_filter
 from gossipfl.data.readers.text.sections import HeaderChanged, SectionReader, has_other_header
 from gossipfl.data.readers.text.siblings import find_siblings, note_sibling
 from gossipfl.data.readers.text.torn import IntactLines
+from gossipfl.data.readers.text.unit_line import units_below_header, with_stated_units
 from gossipfl.data.records.cells import CaptureReader, Numbered, Reader
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.resampling.scattered import HEADER
@@ -158,8 +159,10 @@ class LineReader:
         """The table of these columns, with what settings and earlier files add."""
         if self.written_s:
             read = [most_recent(column, self.written_s) for column in read]
+        places = (wanted.place for wanted in self.wanted)
+        read, overruled = with_stated_units(read, places, self.layout, self.given)
         columns = with_units(read, self.given)
-        assumed = remembered(read, columns, self.given)
+        assumed = (*overruled, *remembered(read, columns, self.given))
         names = self.layout.names if self.records is None else ()
         if isinstance(self.records, SectionReader):
             names = self.records.header
@@ -204,8 +207,9 @@ def begin_text(
     request = _request(selection, given, likely)
     for sibling in find_siblings(path, request):
         if sample := sibling.sample(head, given):
+            layout = attrs.evolve(sibling.layout, units=units_below_header(head, sibling.layout))
             with suppress(DataError):  # a new guess decides
-                table, reader = _begin(_Text(file, sibling.layout, sample), selection, given)
+                table, reader = _begin(_Text(file, layout, sample), selection, given)
                 if reader.wanted == sibling.wanted:
                     return table, reader
             break
@@ -320,6 +324,7 @@ def _open(
             return _of_monitor(file, head, monitor)
         layout = find_layout(head, str(path), likely, given, is_new=selection.is_new)
         layout = attrs.evolve(layout, rate_hz=stated_rate(head[: layout.first - 1]))
+        layout = attrs.evolve(layout, units=units_below_header(head, layout))
         if has_other_header(head, layout):
             return _in_sections(_Text(file, layout, ()))
         first = filter(
@@ -364,6 +369,7 @@ def _in_sections(text: _Text) -> _Text:
     records = _records(text.file, reader, HEAD_LINES)
     sample = [[record.get(name, "") for name in names] for _, record in records]
     layout = attrs.evolve(text.layout, names=names, first=1, least=0, edges=(), holds=())
+    layout = attrs.evolve(layout, units=tuple(map(reader.steady_unit, names)))
     return _Text(text.file, layout, sample, reader)
 
 

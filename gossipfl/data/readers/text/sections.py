@@ -12,6 +12,7 @@ from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import clean_text, without_unit
 from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_line
+from gossipfl.data.readers.text.unit_line import units_in
 from gossipfl.data.records.cells import Record
 
 # Comparing every row with the header would be slow in longer ones.
@@ -67,17 +68,27 @@ class SectionReader:
 
     header: in force at the next line, so that appended lines can be read.
     units: names of columns whose unit changes -> the first name of each.
+    stated: names -> the unit in force, from a line below a header.
+    all_stated: names -> all such units in the file.
+    titles: the first words of the lines above the first header, which are repeated with it.
     """
 
     layout: Layout
     header: tuple[str, ...] = ()
     units: dict[str, str] = field(factory=dict)
+    stated: dict[str, str] = field(factory=dict)
+    all_stated: dict[str, set[str]] = field(factory=dict)
+    titles: set[str] = field(factory=set)
+    is_below_header: bool = False
+    is_below_units: bool = False
+    is_merged: bool = False
 
     def merge(self, names: Sequence[str]) -> tuple[str, ...]:
         """The names of all headers, without those that only have another unit.
 
         From now on, cells of such columns have their unit.
         """
+        self.is_merged = True
         measured = [name for name in names if unit_of_name(name)]
         firsts = {without_unit(name): name for name in reversed(measured)}
         others = {without_unit(name) for name in measured if firsts[without_unit(name)] != name}
@@ -90,13 +101,22 @@ class SectionReader:
         }
         return tuple(dict.fromkeys(self.units.get(name, name) for name in names))
 
+    def steady_unit(self, name: str) -> str:
+        """The unit of a column if all lines of units agree on it, or ""."""
+        units = self.all_stated.get(name, ())
+        return min(units) if len(units) == 1 else ""
+
     def __call__(self, lines: Iterable[str], first: int) -> Iterator[tuple[int, Record]]:
         if first == 1:
             self.header = ()
+            self.stated = {}
         for number, cells in _split(lines, self.layout, first):
             names = names_in(cells, self.layout.names)
             if names:
                 self.header = names
+                self.is_below_header = True
+                continue
+            if self._take_heading(number, cells):
                 continue
             if number >= self.layout.first:
                 self.header = self.header or self.layout.names
@@ -106,9 +126,37 @@ class SectionReader:
             pairs = zip(self.header, cells, strict=False)
             yield number, dict(self._cell(*pair) for pair in pairs if pair[0]) if is_whole else {}
 
+    def _take_heading(self, number: int, cells: Cells) -> bool:
+        """Whether a line belongs to a header: a title, units, or the words below the units."""
+        units = units_in(cells, self.header) if self.is_below_header else ()
+        self.is_below_header = False
+        if units and (self.layout.separator != " " or len(cells) == len(units)):
+            self._note_units(units)
+            self.is_below_units = True
+            return True
+        self.is_below_units = self.is_below_units and not any(map(is_reading, cells))
+        is_title = not self.header and number < self.layout.header
+        if is_title and cells[0].strip() and not is_reading(cells[0]):
+            self.titles.add(cells[0])
+        # A row can begin with the name of a station that a title has too.
+        repeats_title = cells[0] in self.titles and any(self.layout.holds[:1])
+        return self.is_below_units or repeats_title
+
+    def _note_units(self, units: Sequence[str]) -> None:
+        """Raises HeaderChanged if appended lines have a new unit."""
+        for name, unit in zip(self.header, units, strict=True):
+            if not unit:
+                continue
+            if self.is_merged and unit not in self.all_stated.get(name, ()):
+                raise HeaderChanged
+            self.stated[name] = unit
+            self.all_stated.setdefault(name, set()).add(unit)
+
     def _cell(self, name: str, cell: str) -> tuple[str, str]:
         if name in self.units and cell.strip():
             return self.units[name], f"{cell} {unit_of_name(name)}"
+        if name in self.stated and not self.steady_unit(name) and is_reading(cell):
+            return name, f"{cell} {self.stated[name]}"
         return name, cell
 
 
