@@ -3,6 +3,7 @@
 Earlier releases accepted all of them, so they cause warnings and no errors.
 """
 
+import os
 from collections.abc import Iterator
 from typing import Final
 
@@ -11,12 +12,14 @@ from gossipfl.common.listing import join
 from gossipfl.common.options import flag_of
 from gossipfl.common.patterns import regex
 from gossipfl.config import NodeConfig
+from gossipfl.runtime.mqtt.broker import PORT_TLS, is_plain
 
 _LOGIN: Final = ("mqtt_user", "mqtt_password_file")
 _CERTIFICATES: Final = ("mqtt_authority", "mqtt_certificate", "mqtt_key")
 _OWN_SETTINGS: Final = (
     "An address of --data has its own: mqtts://USER@HOST?password_file=FILE&authority=FILE"
 )
+_PASSWORD_VARIABLE: Final = "GOSSIPFL_MQTT_PASSWORD"
 _SCHEME: Final = regex(r"[A-Za-z0-9]{1,32}://")
 _WITH_TLS: Final = ("https", "wss")
 _WITHOUT_TLS: Final = ("http", "ws")
@@ -60,6 +63,12 @@ def _of_own_broker(config: NodeConfig, addresses: tuple[Address, ...]) -> Iterat
         yield from (f"{each}. {_OWN_SETTINGS}" if sources else each for each in sentences)
         return
     yield from sentences
+    yield from _of_tls_port(config.mqtt, config)
+    if os.environ.get(_PASSWORD_VARIABLE) and not (config.mqtt_password_file or sources):
+        yield (
+            f"{_PASSWORD_VARIABLE} has no effect on --mqtt, only on an address of --data: "
+            "log in with --mqtt-user and --mqtt-password-file"
+        )
     if config.mqtt_plain:
         return
     for address in sources:
@@ -67,6 +76,18 @@ def _of_own_broker(config: NodeConfig, addresses: tuple[Address, ...]) -> Iterat
         is_same = f"{config.mqtt}:".lower().startswith(f"{host}:".lower())
         if is_same and config.mqtt_authority and not address.option("authority"):
             yield f"--mqtt-authority has no effect on {address.server}. {_OWN_SETTINGS}"
+
+
+def _of_tls_port(address: str, config: NodeConfig) -> Iterator[str]:
+    """The port suggests TLS, but a broker on this device gets none by default."""
+    is_unasked = config.mqtt_plain is None and is_plain(address, None, config.mqtt_authority)
+    if is_unasked and address.endswith(f":{PORT_TLS}"):
+        exposed = ", so its password is not encrypted" if config.mqtt_password_file else ""
+        yield (
+            f"port {PORT_TLS} is meant for TLS, but the node connects to a broker on this device "
+            f"without it{exposed}. Add --no-mqtt-plain or --mqtt-authority for TLS, or confirm "
+            "with --mqtt-plain"
+        )
 
 
 def _of_web_authority(config: NodeConfig, addresses: tuple[Address, ...]) -> Iterator[str]:

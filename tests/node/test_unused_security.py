@@ -183,3 +183,28 @@ def test_commands_warn_before_they_start(tmp_path, command):
     words = [sys.executable, "-m", "gossipfl", *command.split(), "--no-mdns", "--state", "state"]
     ended = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert "has no effect without --" in ended.stderr.splitlines()[0]
+
+
+def test_a_plain_connection_to_the_port_of_tls_is_reported(tmp_path):
+    (tmp_path / "p").write_text("secret")
+    config = NodeConfig(mqtt="localhost:8883", mqtt_user="pi", mqtt_password_file=tmp_path / "p")
+    (sentence,) = find_unused(config)
+    assert "without it, so its password is not encrypted. Add --no-mqtt-plain" in sentence
+    assert make_broker(config).plain
+    for settings in {"mqtt_plain": True}, {"mqtt_plain": False}, AUTHORITY:
+        assert find_unused(build_config({"mqtt": "localhost:8883"} | settings, "the test")) == []
+    (sentence,) = unused_security.find_unused(parse_source_address("mqtt://hall:8883"))
+    assert sentence.endswith("mqtt:// encrypts nothing; mqtts:// does")
+
+
+def test_a_password_in_the_environment_that_no_connection_uses_is_reported(monkeypatch):
+    monkeypatch.setenv("GOSSIPFL_MQTT_PASSWORD", "secret")
+    (sentence,) = find_unused(NodeConfig(mqtt="localhost"))
+    assert sentence.startswith("GOSSIPFL_MQTT_PASSWORD has no effect on --mqtt")
+    assert find_unused(build_config({"mqtt": "hall", "data": "mqtt://hall"}, "the test")) == []
+
+
+def test_the_advice_on_an_address_keeps_an_authority_in_effect(tmp_path):
+    config = NodeConfig(mqtt="mqtt://localhost", mqtt_authority=tmp_path / "ca.pem")
+    with pytest.raises(ConfigError, match=r"write --mqtt localhost --no-mqtt-plain$"):
+        make_broker(config).endpoint()

@@ -23,7 +23,7 @@ from gossipfl.monitoring.home_assistant.shown import ShownNode
 from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
 from gossipfl.protocol.devices.mqtt import Published, Will, publish
 from gossipfl.runtime.gate import WhenReady
-from gossipfl.runtime.mqtt.broker import Broker, is_on_this_device, read_password
+from gossipfl.runtime.mqtt.broker import Broker, is_plain, read_password
 from gossipfl.runtime.mqtt.client import Client
 from gossipfl.runtime.mqtt.session import BrokerSession
 from gossipfl.runtime.service import running
@@ -54,6 +54,10 @@ class HomeAssistant:
         self._advice = "Check the address, --mqtt-user and --mqtt-password-file."
         if not broker.plain:
             self._advice += " If the broker does not use TLS, add --mqtt-plain."
+        elif config.mqtt_plain:
+            self._advice += " If the broker uses TLS, leave out --mqtt-plain."
+        else:
+            self._advice += " If the broker uses TLS, add --no-mqtt-plain or --mqtt-authority."
         self._interval_s = min(INTERVAL_S, config.folder_interval_s)
         self._greeted = trio.Event()
         self._renamed = trio.Event()  # by an admission; the session's will and calls are outdated
@@ -236,13 +240,10 @@ def client_id(public_key: bytes) -> str:
 def make_broker(config: NodeConfig) -> Broker:
     """The broker in the node's settings. By default, only one on this device has no TLS."""
     assert config.mqtt is not None
-    plain = config.mqtt_plain
-    if plain is None:
-        plain = is_on_this_device(config.mqtt) and config.mqtt_authority is None
     return Broker(
         address=config.mqtt,
         user=config.mqtt_user,
         password=read_password(config.mqtt_password_file),
         authority=config.mqtt_authority,
-        plain=plain,
+        plain=is_plain(config.mqtt, config.mqtt_plain, config.mqtt_authority),
     )

@@ -27,6 +27,13 @@ def is_on_this_device(address: str) -> bool:
     return is_loopback(host.lower())
 
 
+def is_plain(address: str, chosen: bool | None, authority: Path | None) -> bool:
+    """Whether a node connects without TLS.  chosen: by --mqtt-plain, or None."""
+    if chosen is not None:
+        return chosen
+    return is_on_this_device(address) and authority is None
+
+
 def read_password(file: Path | None) -> str | None:
     """The password in a file, which can end with a line end. Raises StateError or ConfigError."""
     if file is None:
@@ -37,7 +44,7 @@ def read_password(file: Path | None) -> str | None:
         raise ConfigError(f"{file} is not a text file with a password") from None
 
 
-def _as_options(text: str) -> str:
+def _as_options(text: str, *, has_certificates: bool) -> str:
     """How to write an address in the form of --data. It never repeats a password."""
     try:
         address = parse_source_address(text if "://" in text else f"mqtts://{text}")
@@ -47,7 +54,9 @@ def _as_options(text: str) -> str:
     if address.scheme not in BROKERS or not address.host or "@" in address.path:
         return _GENERAL_FORM
     words = ["--mqtt", address.server.partition("://")[2]]
-    words.append("--mqtt-plain" if address.scheme == "mqtt" else "--no-mqtt-plain")
+    # Certificates ask for TLS, and --mqtt-plain would disable them.
+    wants_tls = address.scheme != "mqtt" or has_certificates or address.option("authority")
+    words.append("--no-mqtt-plain" if wants_tls else "--mqtt-plain")
     if address.user:
         words.append("--mqtt-user USER")
     if address.password or address.option("password_file"):
@@ -91,7 +100,9 @@ class Broker:
     def endpoint(self) -> tuple[str, int]:
         """(host, port). Raises ConfigError if the address is invalid."""
         if "/" in self.address or "@" in self.address:
-            raise ConfigError(f"--mqtt takes HOST or HOST:PORT: {_as_options(self.address)}")
+            has_certificates = bool(self.authority or self.certificate)
+            advice = _as_options(self.address, has_certificates=has_certificates)
+            raise ConfigError(f"--mqtt takes HOST or HOST:PORT: {advice}")
         port = PORT_PLAIN if self.plain else PORT_TLS
         bare = ":" not in self.address or self.address.endswith("]")
         host, port = parse_address(f"{self.address}:{port}" if bare else self.address)

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from gossipfl.common.addresses import NETWORK_CAMERAS, RTSP, STREAMS, Address
+from gossipfl.runtime.mqtt.broker import PORT_TLS
 
 _WITHOUT_LOGIN: Final = (*STREAMS, "python", "camera")
 
@@ -18,6 +19,8 @@ def find_unused(address: Address) -> Iterator[str]:
         yield f"the password in the address has no effect beside {files[0]}; remove one of them"
     if address.scheme in _WITHOUT_LOGIN and (address.password or address.user):
         yield f"{address.scheme}:// has no login, so a user or a password has no effect"
+    if address.scheme == "mqtt" and address.port == PORT_TLS:
+        yield f"port {PORT_TLS} is meant for TLS, but mqtt:// encrypts nothing; mqtts:// does"
     if address.scheme in NETWORK_CAMERAS:
         yield from _of_camera(address, has_secret=bool(files or address.password))
 
