@@ -6,7 +6,10 @@ import numpy as np
 import pytest
 
 import gossipfl
+from gossipfl.cluster.measured.experience import Experience
 from gossipfl.jobs.answering.quick.folding import Folding
+from gossipfl.jobs.answering.snapshot import Snapshot
+from gossipfl.learning.quick.correction import Correction, Curve
 from gossipfl.learning.quick.layer import QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.standalone.model_files import decode_trained
@@ -39,3 +42,26 @@ def test_curves_of_columns_and_of_a_clock_become_hidden_units(tmp_path) -> None:
     wanted = plain + correction.outputs(readings)
     assert np.abs(wanted - plain).max() > 1.5
     np.testing.assert_allclose(folded.outputs(readings), wanted, atol=0.01)
+
+
+def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_path) -> None:
+    lines = (f"{x / 7},{z},{2 * x / 7 + z}\n" for x in range(20) for z in (0.5, 1.7, 3.2))
+    (tmp_path / "line.csv").write_text("x,z,y\n" + "".join(lines))
+    gossipfl.train(tmp_path / "line.csv", target="y").save(tmp_path / "m")
+    model = decode_trained((tmp_path / "m").read_bytes())
+    knots = np.array([1.0, 2.0])
+    correction = Correction(
+        level=np.array([0.5]),
+        curves=(Curve(0, knots, np.array([[0.0], [1.0]])), Curve(1, knots, np.zeros((2, 1)))),
+        readings=np.full((2, 2), np.nan),
+        values=np.full((2, 1), np.nan),
+        bounds=None,
+    )
+    experience = Experience(correction=correction)
+    snapshot = Snapshot(parameters=model.parameters, scale=model.scale, experience=experience)
+    folded = snapshot.answering(model.manifest)
+    unit = model.manifest.model().inputs + 2
+    assert len(folded.parameters) == len(model.parameters) + 2 * unit
+    readings = np.float32([[0.5, 1], [1.5, 1], [2.5, 3]])
+    changes = folded.outputs(readings) - model.outputs(readings)
+    assert changes.ravel() == pytest.approx([0.5, 1, 1.5], abs=1e-3)

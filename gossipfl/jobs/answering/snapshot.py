@@ -109,7 +109,7 @@ class Snapshot:
             return model
         from gossipfl.jobs.answering.quick.folding import Folding  # most tasks have no layer
 
-        return Folding(model).corrected(correction)
+        return Folding(model, is_tight=True).corrected(correction)
 
     def chosen(self, agreement: Agreement) -> TrainedModel:
         """The same without the experience and the quick layer."""

@@ -17,14 +17,17 @@ from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.quick.clocks import as_bumps
 from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, as_units
 
-# The hidden units are a multiple of this, because each new width needs a new manifest.
+# While lessons arrive, the hidden units are a multiple of this,
+# because each new width needs a new manifest.
 WIDTH_STEP: Final = 32
 
 
 class Folding:
     """For one model of a table, with at most one hidden layer. Each lesson has a new correction."""
 
-    def __init__(self, model: TrainedModel) -> None:
+    def __init__(self, model: TrainedModel, *, is_tight: bool = False) -> None:
+        """is_tight: add no unit that changes nothing, since the result may go onto a chip."""
+        self._is_tight = is_tight
         spec = self._spec = model.manifest.model()
         self._model = model
         self._width = model.manifest.schema.inputs
@@ -87,9 +90,12 @@ class Folding:
         curves = [curve for curve in correction.curves if not curve.is_clock]
         added = [as_units(self._at_scale(curves), inputs, outputs)]
         added += [self._clock_units(curve) for curve in correction.curves if curve.is_clock]
+        if self._is_tight:
+            added = [_without_silent(*units) for units in added]
         new_weights, new_biases, new_heads = zip(*added, strict=True)
         weights, biases, heads = self._units
-        spare = -(len(biases) + sum(map(len, new_biases))) % WIDTH_STEP
+        width = len(biases) + sum(map(len, new_biases))
+        spare = 0 if self._is_tight else -width % WIDTH_STEP
         all_heads = heads, (self._factors * np.concatenate(new_heads)).T, np.zeros((outputs, spare))
         parts = (
             *(weights, *new_weights, np.zeros(spare * inputs, np.float32)),
@@ -129,6 +135,11 @@ class Folding:
         is_below = np.arange(most)[:, None] < inputs.argmin(0)
         knots = np.maximum.accumulate(np.where(is_below, inputs.min(0), inputs), dtype=np.float64)
         return [Curve(x.column, knots[: len(x.knots), x.column], x.heights) for x in curves]
+
+
+def _without_silent(weights: Floats, biases: Exact, heads: Exact) -> tuple[Floats, Exact, Exact]:
+    is_used = heads.any(1)
+    return weights[is_used], biases[is_used], heads[is_used]
 
 
 def _widened(experience: Experience, correction: Correction) -> Experience:
