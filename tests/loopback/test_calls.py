@@ -225,6 +225,14 @@ def test_label_takes_values_and_files_and_says_what_teaches_nothing(dryer):
     assert "no usable readings at" in done.stderr
 
 
+def test_an_import_counts_a_line_that_a_later_one_for_its_row_overrules(dryer):
+    truth = dryer.truths[312]
+    write_results(dryer.folder / "near.csv", {312: truth + 3, 312.1: truth, 312.2: truth})
+    command = sys.executable, "-m", "gossipfl", "label", "--import", "near.csv", "--state", "state"
+    done = subprocess.run(command, cwd=dryer.folder, capture_output=True, text=True, check=True)
+    assert done.stdout.startswith("The model learns 2 of 3 results. 1 line is overruled by a later")
+
+
 async def test_mqtt_answers_every_request_in_order(dryer, broker):
     async with subscribed(broker, "gossipfl/+/+/state") as session:
         prefix = (await session.receive()).topic.removesuffix("/state")

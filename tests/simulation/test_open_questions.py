@@ -5,6 +5,8 @@ import trio
 
 import gossipfl
 from gossipfl.api.model import Model
+from gossipfl.gossip.mixing.model import FETCHING_EXCHANGES
+from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.node.model_loading import answered_warnings
 from tests.simulation.cluster import until
 from tests.simulation.local_logs import call
@@ -69,6 +71,21 @@ async def test_random_first_weights_give_no_answer_in_place_of_the_own_model(
         await until(lambda: proposal(b), within_s=60)
         await trio.sleep(20)
         assert "learnt nothing yet" in (await ask(b))["error"]
+
+
+async def test_an_answer_before_the_first_round_of_a_joined_device_warns(
+    cluster, autojump_clock, monkeypatch
+):
+    found(cluster)
+    async with cluster.open():
+        await trio.sleep(60)
+        b = join(cluster, Device("b", names=IN_KW))
+        await until(lambda: b.agent and b.agent.mixer.applied >= FETCHING_EXCHANGES, within_s=120)
+        assert "warnings" not in await ask(b)
+        # Real exchanges come first while the kernels load, which takes no virtual time.
+        monkeypatch.setattr(AnsweringModel, "rounds", 0)
+        (warning,) = (await ask(b))["warnings"]
+        assert warning.startswith("this device has not trained yet")
 
 
 async def test_a_question_about_labels_keeps_the_clusters_classes(cluster, autojump_clock):

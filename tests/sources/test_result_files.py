@@ -360,3 +360,12 @@ def test_an_import_counts_the_lines_of_a_conflict(data, capsys):
     assert len(results) == 18
     count = "The model learns 18 of 20 results. 2 lines conflict, and teach nothing.\n"
     assert capsys.readouterr().out == count
+
+
+def test_an_import_counts_averaged_lines_as_its_summary_does(data, capsys):
+    repeats = {1: [14.2, 142, 142], 2: [7, 7]}
+    write_repeats(data / "lab.csv", repeats | {row: [row + 5] for row in range(10, 27)})
+    _, notes = by_import(data)
+    assert "took 19 of 22 lines" in notes
+    count = "The model learns 19 of 22 results. 3 lines conflict, and teach nothing.\n"
+    assert capsys.readouterr().out == count

@@ -38,10 +38,7 @@ def import_results(state: Path, path: Path, machine: str | None, models: list[An
     errors = [reply["error"] for reply in replies if "error" in reply]
     for error in [*dict.fromkeys(errors)][:10]:
         print_note(error)
-    disputed = sum(reading.disputed for _, reading in readings)
-    total = len(replies) + disputed
-    count = f"The model learns {len(replies) - len(errors):,} of {total:,} results."
-    click.echo(f"{count} {disputed:,} lines conflict, and teach nothing." if disputed else count)
+    click.echo(_count_lines([reading for _, reading in readings], replies))
     for reply in replies:
         if "dropped" in reply:
             print_note(reply["note"])
@@ -50,6 +47,22 @@ def import_results(state: Path, path: Path, machine: str | None, models: list[An
     if errors:
         raise DataError(f"{len(errors):,} results were refused: correct them, and import again")
     return True
+
+
+def _count_lines(readings: list[Reading], replies: list[Document]) -> str:
+    """Each line counts as one result, as in the summary, also if it is averaged with others."""
+    counts = [count for reading in readings for count in reading.lines]
+    pairs = [*zip(counts, replies, strict=True)]
+    accepted = sum(count for count, reply in pairs if "error" not in reply)
+    overruled = sum(count for count, reply in pairs if reply.get("overruled"))
+    disputed = sum(reading.disputed for reading in readings)
+    text = f"The model learns {accepted - overruled:,} of {sum(counts) + disputed:,} results."
+    if disputed:
+        text += f" {disputed:,} lines conflict, and teach nothing."
+    if overruled:
+        lines = "1 line is" if overruled == 1 else f"{overruled:,} lines are"
+        text += f" {lines} overruled by a later one for the same row of the log."
+    return text
 
 
 def withdraw_import(state: Path, path: Path, machine: str | None, models: list[Any]) -> None:

@@ -43,6 +43,7 @@ class Reading(NamedTuple):
     questions: about lines that teach nothing until the owner corrects them.
     conflict: the one among them that is about lines which contradict each other, if any.
     disputed: the number of those lines.
+    lines: the number of lines that each result is the mean of.
     """
 
     results: list[Result]
@@ -50,6 +51,7 @@ class Reading(NamedTuple):
     questions: list[str]
     conflict: str = ""
     disputed: int = 0
+    lines: Sequence[int] = ()
 
 
 def result_columns(header: Sequence[str], targets: Sequence[str]) -> list[str]:
@@ -175,7 +177,9 @@ class ResultFile:
             )
         if empty := int((is_used & is_empty).sum()):
             summary += f"; {count_rows(empty)} without a time or a value left out"
-        return Reading(results, summary, questions, conflict, len(disputed))
+        by_time = Counter(line.since_s for line in lines.values())
+        counts = [by_time[result.since_s] for result in results]
+        return Reading(results, summary, questions, conflict, len(disputed), counts)
 
     def _keep_valid(self, written: Table, is_own: Flags) -> tuple[Flags, str]:
         """These lines without the invalid ones, and the clauses of the summary about those."""

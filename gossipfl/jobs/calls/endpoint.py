@@ -62,6 +62,9 @@ from gossipfl.sources.source import Source
 FIRST_ROUNDS: Final = 30
 FIRST_ROUNDS_S: Final = 4.0
 UNTRAINED: Final = "the model has learnt nothing yet: ask again soon"
+UNFINISHED: Final = (
+    "this device has not trained yet, and may have only a part of the cluster's model"
+)
 LEFT_OUT: Final = "See `gossipfl status`, and withdraw the lessons that are wrong"
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 
@@ -226,7 +229,11 @@ class Endpoint:
             if concern.withholds and self._answering.withholds(self._context.machine):
                 reason = f"the node has a question. {concern.problem} {concern.advice}"
                 raise Refusal("", reason, UNAVAILABLE)
-        return warnings_of(concerns)
+        warnings = warnings_of(concerns)
+        # Exchanges can precede the first round, and the first ones bring only a part of the model.
+        if not self._answering.rounds and self._source.has_log:
+            warnings = [*warnings, UNFINISHED]
+        return warnings
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         """Returns when the results are on the disk."""
@@ -266,6 +273,8 @@ class Endpoint:
                 continue
             waiting.settle(lot[0])
             replies[place] = write_receipt(request, rows, *remarks[place])
+            if lot[0].key in joined.overruled:
+                replies[place]["overruled"] = True
             for result in lot:
                 if lack := joined.waiting.get(result.key):
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"

@@ -59,6 +59,7 @@ class Joined:
     waiting: the lessons that only a later definition can learn. Each counts as a row.
     overflows: what has left a full store for them.
     left_out: why a check leaves out examples, by their Unix times.
+    overruled: the results whose rows all have other values from later ones.
     """
 
     parts: list[tuple[Exact, Arrival | None]] = Factory(list)
@@ -69,6 +70,7 @@ class Joined:
     waiting: dict[Key, Lack] = Factory(dict)
     overflows: list[Overflow] = Factory(list)
     left_out: dict[float, str] = Factory(dict)
+    overruled: set[Key] = Factory(set)
 
     @property
     def is_one_lesson(self) -> bool:
@@ -83,6 +85,7 @@ class Joined:
         self.unfit |= other.unfit
         self.waiting |= other.waiting
         self.overflows += other.overflows
+        self.overruled |= other.overruled
 
 
 class Joiner:
@@ -184,6 +187,7 @@ class Joiner:
         owners = find_owners(times, present)
         table = self._labelled(timeline.table, present, owners, given)
         self._note_new_classes(changed, present, owners, joined)
+        joined.overruled.update(_find_overruled(times, changed, present, owners))
         arrival = None
         with suppress(TooFewRows):  # the only results were withdrawn
             examples = self._builder.examples(evolve(timeline, table=table), given)
@@ -286,6 +290,15 @@ class Joiner:
         step_s = step_of(times)
         self._spans[path] = stamp, times[0] - step_s, times[-1] + step_s
         yield timeline, times
+
+
+def _find_overruled(
+    times: Exact, changed: Sequence[Result], present: Sequence[Result], owners: Indices
+) -> Iterator[Key]:
+    for result, first, end in zip(changed, *find_rows(times, changed), strict=True):
+        values = (present[owner].values for owner in owners[first:end] if owner >= 0)
+        if end > first and result.values not in values:
+            yield result.key
 
 
 def _with_stated_times(arrival: Arrival, lessons: Sequence[Result]) -> Arrival:
