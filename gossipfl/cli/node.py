@@ -49,12 +49,21 @@ SECTIONS: Final = {
     "Seed nodes": ("prefer_seed", "fallback_below", "fallback_after_s", "fallback_return_s"),
 }
 REST: Final = "Timing and limits"
+# Options of `train` and `data show` that belong to the cluster's definition.
+ABSENT: Final = {
+    flag: f"start the node without it, and then run `gossipfl cluster define {flag} ...`"
+    for flag in (
+        *("--use-column", "--increase", "--kind", "--fill", "--clock", "--every", "--predict"),
+        *("--window", "--stride", "--horizon"),
+    )
+}
 
 
 @click.command(
     cls=SectionedCommand,
     sections=SECTIONS,
     rest=REST,
+    absent=ABSENT,
     short_help="Run a node, which trains on this device's readings.",
 )
 @CONFIG

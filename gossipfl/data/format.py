@@ -139,6 +139,12 @@ class FileFormat(FormatFields):
         known = Names((*schema.row_columns, *schema.target))
         return {known.find(name) or name: own for name, own in self.columns}
 
+    def left_out_features(self, schema: "Schema") -> tuple[str, ...]:
+        """Names of the features from the cluster's columns that this device does not read."""
+        own = self.own_names(schema)
+        rules = schema.named_rules.items()
+        return tuple(x for name, rule in rules if own.get(name) == "" for x in rule.names(name))
+
     def own(self, names: Iterable[str], schema: "Schema") -> list[str]:
         """The names in this device's files of columns of the cluster."""
         own = self.own_names(schema)

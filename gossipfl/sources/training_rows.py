@@ -433,7 +433,11 @@ def _report_first_rows(readings: Readings, source: Source, observer: Observer) -
         schema.classes,
         is_live=is_live,
         channels=schema.extractor_channels,
-        optional=(*schema.optional_names, *schema.text_names),
+        optional=(
+            *schema.optional_names,
+            *schema.text_names,
+            *source.format.left_out_features(schema),
+        ),
     )
     for warning in warnings:
         if NO_CLASS not in warning and warning not in reported:

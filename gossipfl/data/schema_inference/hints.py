@@ -1,7 +1,7 @@
 """Remarks on what a model can learn from a file, but what is probably not meant."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Final
 
@@ -14,6 +14,7 @@ from gossipfl.data.cleaning.survey import TOTAL, Finding
 from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
+from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
@@ -46,6 +47,19 @@ def rising_targets(timeline: Timeline, schema: Schema) -> Iterator[str]:
             yield (
                 f"{column.name} only rises, as totals do: --increase {quote(column.name)} predicts "
                 "what is added per row"
+            )
+
+
+def restarting_totals(
+    kinds: Mapping[str, ColumnKind], findings: Sequence[Finding], schema: Schema
+) -> Iterator[str]:
+    """A sentence for each total that stays an input, as the wear of a tool should."""
+    inputs = {finding.name for finding in findings if finding.is_input}
+    for name in schema.row_columns:
+        if name in inputs and kinds.get(name) == "total" and schema.kind_of(name) != "total":
+            yield (
+                f"{name} seems to be a total, and is an input as it is: --increase {quote(name)} "
+                f"uses what is added per row, and --without {quote(name)} leaves it out"
             )
 
 

@@ -49,6 +49,7 @@ from gossipfl.data.schema_inference.extractors import with_extractor
 from gossipfl.data.schema_inference.hints import (
     classes_without_windows,
     find_hints,
+    restarting_totals,
     rising_targets,
     zone_hints,
 )
@@ -275,6 +276,7 @@ class Proposer:
             if found.schema.named_rules.get(name, ColumnRule()).kind == "category":
                 yield f"--fill has no effect on {name}, because it has texts or stages"
         yield from rising_targets(timeline, found.schema)
+        yield from restarting_totals(found.kinds, found.findings, found.schema)
         yield from find_hints(timeline, found.findings, found.schema, is_one_source=self.is_series)
 
     def _load(self, path: Path) -> tuple[Table, Grid | None, list[str]]:

@@ -22,6 +22,7 @@ from gossipfl.data.known_format import doubts
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.schema_inference.fleet_table import PARTIAL
+from gossipfl.data.schema_inference.hints import restarting_totals
 from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
@@ -125,6 +126,7 @@ def read_whole_devices(
         notes.extend(proposal.notes)
         if isinstance(proposal, Proposal):
             notes.extend(_describe_constants(proposal, spec.choices().without))
+            notes.extend(restarting_totals(proposal.kinds, proposal.findings, proposal.schema))
         if isinstance(proposal, Proposal) and (files or device_files(whole)):
             read = proposal.examples.timeline.table.notes
             if partial := [note for note in read if PARTIAL in note]:

@@ -67,7 +67,7 @@ def _read(source: Source, manifest: Manifest) -> Iterator[Finding]:
             schema.classes,
             is_live=source.is_live,
             channels=schema.extractor_channels,
-            optional=schema.optional_names,
+            optional=(*schema.optional_names, *source.format.left_out_features(schema)),
         )
         # A recording always has one class.
         for doubt in (*doubts(notes), *remarks[len(notes) :]) if source.has_rows_in_files else ():

@@ -13,7 +13,9 @@ from gossipfl.data.cleaning.survey import is_flag, used_words
 from gossipfl.data.cursors.files import data_files
 from gossipfl.data.preprocessing.labels import label_key, meant_labels
 from gossipfl.data.schema_inference.columns import spelling, with_cluster_names
+from gossipfl.data.schema_inference.hints import restarting_totals
 from gossipfl.data.schema_inference.opening import open_file
+from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.operator.definitions.deriving import derive_from_file
@@ -29,15 +31,22 @@ ONE_VALUE: Final = "{target} is always {label} so far. Learning begins when it h
 
 
 def with_models(
-    name: str, tasks: Sequence[Task], config: NodeConfig, classes: Collection[str] = ()
+    name: str,
+    tasks: Sequence[Task],
+    config: NodeConfig,
+    classes: Collection[str] = (),
+    say: Callable[[str], None] = lambda _: None,
 ) -> list[Task]:
     """The tasks, with a manifest for each that needs a new one. It blocks.
 
     name: of the cluster.  classes: those of other machines and devices.
+    say: gets a sentence for each total among the inputs.
     Raises TooFewRows if waiting helps, and otherwise ConfigError or DataError.
     """
     machine = next(iter(config.machines.values()))
-    return _with_manifests(tasks, lambda options: _make_manifest(name, options, machine, classes))
+    return _with_manifests(
+        tasks, lambda options: _make_manifest(name, options, machine, classes, say)
+    )
 
 
 def make_manifests(name: str, tasks: Sequence[Options], like: Path, show: Show) -> list[Manifest]:
@@ -63,7 +72,11 @@ def _with_manifests(tasks: Sequence[Task], make: Callable[[Options], Manifest]) 
 
 
 def _make_manifest(
-    name: str, options: Options, machine: NodeConfig, classes: Collection[str]
+    name: str,
+    options: Options,
+    machine: NodeConfig,
+    classes: Collection[str],
+    say: Callable[[str], None],
 ) -> Manifest:
     path = machine.data
     assert isinstance(path, Path)
@@ -80,7 +93,14 @@ def _make_manifest(
             each for each in _text_columns(path, machine, target) if not find_name(each, [target])
         ]
         options = {**options, "without": (*options.get("without", ()), *texts)}
-    return derive_from_file(name, options, path, given=machine.format, classes=others)
+    show = partial(_say_totals, say)
+    return derive_from_file(name, options, path, show=show, given=machine.format, classes=others)
+
+
+def _say_totals(say: Callable[[str], None], found: object) -> None:
+    if isinstance(found, Proposal):
+        for hint in restarting_totals(found.kinds, found.findings, found.schema):
+            say(f"{hint}. These are options of `gossipfl cluster define`")
 
 
 def _read(path: Path, machine: NodeConfig, target: str) -> Table:

@@ -262,7 +262,7 @@ def _try_out(
     made = tasks
     if has_example(config):
         with suppress(TooFewRows):
-            made = with_models(draft.cluster, tasks, config)
+            made = with_models(draft.cluster, tasks, config, say=say)
     manifests = [each.manifest for each in made if each.manifest is not None]
     check_alarms(config, *(manifests or [draft]))
     if not draft.protection.measures:
