@@ -18,6 +18,9 @@ MEMORY: Final = 0.97
 # The lead of the changes alone over each other candidate, before any lesson. Without a
 # model to correct, they begin as far behind.
 HEAD_START: Final = 3.0
+# A candidate with less than this share of the best weight is left out. A trace of each filter would
+# add only noise and hidden units.
+NEGLIGIBLE: Final = 0.1
 # The newest rows that show the usual error of a value.
 USUAL_ROWS: Final = 40
 # Targets that come in steps count as no more exact than half a step, or this share of their range.
@@ -81,6 +84,7 @@ def _memories(rows: int) -> Exact:
 def _shares(scores: Exact, *, has_model: bool) -> Exact:
     scores[..., CHANGES, :] += HEAD_START if has_model else -HEAD_START
     powers = np.exp(scores - scores.max(-2, keepdims=True))
+    powers[powers < NEGLIGIBLE] = 0
     return np.asarray(powers / powers.sum(-2, keepdims=True))
 
 
