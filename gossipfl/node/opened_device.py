@@ -76,6 +76,7 @@ from gossipfl.runtime.state.unadmitted import (
 from gossipfl.runtime.state.volatile import warn_if_volatile
 from gossipfl.sources.calls.places import UNNAMED, has_early_stores
 from gossipfl.sources.registry import NO_RECORDERS, open_recorders
+from gossipfl.sources.stored_lessons import check_stores
 from gossipfl.tasks.conflicts import check
 from gossipfl.transports.tcp import refuse_used_port
 
@@ -253,6 +254,9 @@ class OpenedDevice:
         """Open the jobs of the newest definition, and their databases. It blocks."""
         self._note_promise(observer)
         self._assign_early()
+        if not any(self.definitions.manifests()):  # a model checks its stores itself
+            for warning in check_stores(self.home.path):
+                observer.emit("data.warning", warning=warning)
         self.job = self._jobs.open(observer, self._open_first)
         unadmitted = stored_draft(self.home)
         if not self.has_cluster:

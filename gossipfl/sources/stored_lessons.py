@@ -1,10 +1,14 @@
-"""Looks at a store of lessons, and loads its code only if there is one."""
+"""Looks at stores of lessons, and loads their code only if there is one."""
 
+import re
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import Final
 
 from gossipfl.errors import StateError
 from gossipfl.sources.calls.places import has_store
+
+_STORE_NAME: Final = re.compile(r"(lessons|results|early-results)-[0-9a-f]{8}(-.+)?\.db")
 
 
 def count_changes(path: Path) -> int:
@@ -16,3 +20,16 @@ def count_changes(path: Path) -> int:
     with suppress(StateError), closing(open_lessons(path, writes=False)) as store:
         return store.count_changes()
     return 1  # reading the lessons reports it
+
+
+def check_stores(state: Path) -> list[str]:
+    """Repairs the damaged stores of a state directory, and returns warnings. It blocks."""
+    warnings = []
+    for path in sorted(state.glob("*.db")):
+        if not _STORE_NAME.fullmatch(path.name):
+            continue
+        from gossipfl.sources.results.store import check_store  # most nodes have none
+
+        with suppress(StateError):  # reading the store reports it
+            warnings += check_store(path)
+    return warnings

@@ -17,8 +17,9 @@ from gossipfl.data.results.matching import Result
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.written import begin_inventory, delete_written
 from gossipfl.sources.results import connection, dropping, encoding, lot_index
-from gossipfl.sources.results.database import PAGE_BYTES
+from gossipfl.sources.results.pages import PAGE_BYTES
 from gossipfl.sources.results.store import open_lessons, open_timed
+from gossipfl.sources.store_problems import store_problems
 
 START_S = 1.8e9
 
@@ -174,7 +175,7 @@ def test_a_changed_bit_loses_one_lesson_and_is_reported(store):
     store.close()
     store.path.write_bytes(store.path.read_bytes().replace(b"barley", b"barlez"))
     assert read_all(store) == [lesson(1), lesson(3)]
-    assert "1 damaged results" in store.take_warnings()[0]
+    assert "kept 2 and lost 1." in store.take_warnings()[0]
     assert (store.count(), len(read_all(store)), store.take_warnings()) == (2, 2, [])
 
 
@@ -308,3 +309,35 @@ def test_a_full_disk_loses_no_stored_lesson(former, folder, store, monkeypatch, 
             store.append([lesson(9)])
     store.append([lesson(9)])
     assert sorted(read_stores(folder)[1]) == [*former[1], lesson(9)]
+
+
+def test_a_move_that_lacks_room_leaves_the_disk_as_it_was(folder, store, monkeypatch):
+    lessons = [*map(lesson, range(5000))]
+    write_lines(folder / "lessons", *lessons)
+    usage = shutil.disk_usage(folder)._replace(free=600_000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    assert read_all(store) == lessons
+    with pytest.raises(StateError, match=r"needs 2\.0 MB of free space .* has 0\.6 MB"):
+        store.append([lesson(5000)])
+    assert [path.name for path in folder.iterdir()] == ["lessons"]
+    ((problem, _),) = store_problems(folder)
+    usage = usage._replace(free=float(problem.split()[2]) * 1e6)
+    store.append([lesson(5000)])
+    assert 2 * store.path.stat().st_size < usage.free - 400_000
+    assert (read_all(store), [*store_problems(folder)]) == ([*lessons, lesson(5000)], [])
+    assert not (folder / "lessons").exists()
+
+
+def test_a_move_that_fails_unexpectedly_leaves_no_file(folder, store, monkeypatch):
+    open_file = connection.open_file
+
+    def open_small(path):
+        db = open_file(path)
+        db.execute("PRAGMA max_page_count=20")
+        return db
+
+    write_lines(folder / "lessons", *map(lesson, range(1000)))
+    monkeypatch.setattr(connection, "open_file", open_small)
+    assert store.count() == 1000
+    assert [path.name for path in folder.iterdir()] == ["lessons"]
+    assert "MB of free space" in next(store_problems(folder))[0]

@@ -37,6 +37,7 @@ from gossipfl.jobs.calls.requests import Question, Truth, is_withdrawal, read_qu
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.running import RunningJob
+from gossipfl.sources.calls.copies import remove_from_copies
 from gossipfl.sources.calls.places import UNNAMED, lessons_path
 from gossipfl.sources.calls.spelling import write_spelling
 from gossipfl.sources.results.store import Overflow, open_lessons
@@ -256,6 +257,8 @@ class EarlyEndpoint:
         store.keeps_rare = has_classes and not self._is_private
         count = store.tally.kept
         overflow = store.append(lessons)
+        if withdrawn := [lesson.since_s for lesson in lessons if not lesson.values]:
+            remove_from_copies(store.path, withdrawn)
         if store.tally.kept == count + len(lessons):
             self._labels = [*dict.fromkeys([*labels, *(x.values[0] for x in lessons)])][:2]
         else:  # some were corrected or removed

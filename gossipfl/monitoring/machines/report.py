@@ -28,6 +28,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.troubles import find_troubles
+from gossipfl.sources.store_problems import store_problems
 
 if TYPE_CHECKING:
     from gossipfl.sources.live.recorder import Recorder
@@ -40,6 +41,7 @@ def report_machines(context: JobContext, machines: Machines, rounds: int) -> Mac
     if context.definitions is not None:
         common += context.definitions.problems
     common += [State(Condition.TROUBLED, *each) for each in context.observer.outages.values()]
+    common += [State(Condition.TROUBLED, *each) for each in store_problems(context.config.state)]
     named = [(None if is_only else name, machine) for name, machine in machines.items()]
     problems = [(None, each) for each in common] + [
         (name, each)

@@ -1,6 +1,7 @@
 """Recognises disks that are full, read-only or broken. A node continues in memory meanwhile."""
 
 import errno
+import os
 import tempfile
 from pathlib import Path
 from typing import Final
@@ -12,6 +13,7 @@ REFUSALS: Final = {
     errno.EROFS: "mount it writable",
     errno.EIO: "replace the disk or card",
 }
+FULL: Final = f"{os.strerror(errno.ENOSPC)}: {REFUSALS[errno.ENOSPC]}"
 # A full disk can still take a few bytes.
 PROBE_BYTES: Final = 64 * 1024
 

@@ -24,10 +24,15 @@ from gossipfl.runtime.state.saved import (
 )
 
 KEPT_PREFIX: Final = "kept-"
+LOCK_ADVICE: Final = "close the other program that has it open, and try again"
 
 
 class Damaged(StateError):
     """The content of the database is damaged."""
+
+
+class NoRoom(StateError):
+    """The disk lacks room for a change, although it may still take smaller ones."""
 
 
 class OtherCluster(StateError):
@@ -75,11 +80,25 @@ def _reading(path: Path) -> Iterator[None]:
 @contextlib.contextmanager
 def connecting(path: Path, target: str | Path, **options: Any) -> Iterator[sqlite3.Connection]:
     """A connection to `target`, which stays open unless the block fails. Raises StateError."""
+    try:
+        db = sqlite3.connect(target, **options)
+    except sqlite3.Error as error:
+        raise translated(path, error) from None
+    with closed_on_error(db, path):
+        yield db
+
+
+@contextlib.contextmanager
+def closed_on_error(db: sqlite3.Connection, path: Path) -> Iterator[None]:
+    """Turns the errors of SQLite into StateError."""
     with contextlib.ExitStack() as failure:
+        failure.callback(db.close)
         try:
-            yield failure.enter_context(contextlib.closing(sqlite3.connect(target, **options)))
+            yield
         except sqlite3.Error as error:
             raise translated(path, error) from None
+        except UnicodeDecodeError:  # SQLite's message quotes damaged bytes
+            raise Damaged(f"{path} is damaged") from None
         failure.pop_all()
 
 
@@ -103,8 +122,8 @@ def open_for_reading(path: Path) -> Iterator[sqlite3.Connection]:
     """The database, or a copy in memory if the disk refuses writes. Raises StateError."""
     try:
         db = _connect_for_reading(path)
-    except StateError:
-        if not path.exists() or not refusal(path.parent):
+    except StateError as error:
+        if not path.exists() or not (isinstance(error, NoRoom) or refusal(path.parent)):
             raise
         db = copy_in_memory(path)
     with contextlib.closing(db):
@@ -213,6 +232,15 @@ def translated(path: Path, error: sqlite3.Error) -> StateError:
     A plain OperationalError means that the names in the tables' definitions are damaged.
     """
     code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR)
+    if is_locked(error):
+        return StateError(f"cannot use {path}: {error}; {LOCK_ADVICE}")
     if isinstance(error, sqlite3.OperationalError) and code != sqlite3.SQLITE_ERROR:
-        return StateError(f"cannot use {path}: {error}; check its permissions and free space")
+        is_full = code in (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE)
+        kind = NoRoom if is_full else StateError
+        return kind(f"cannot use {path}: {error}; check its permissions and free space")
     return Damaged(f"{path}: {error}")
+
+
+def is_locked(error: Exception) -> bool:
+    """Whether another connection has kept its lock for too long."""
+    return getattr(error, "sqlite_errorcode", 0) & 0xFF == sqlite3.SQLITE_BUSY

@@ -26,15 +26,18 @@ from gossipfl.common.inventory import note_written
 from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.audit_table import TABLE, note_rounds
-from gossipfl.runtime.state.disk import refusal
+from gossipfl.runtime.state.disk import FULL, refusal
 from gossipfl.runtime.state.memory_folder import remove_folder
 from gossipfl.runtime.state.reading import (
     KEPT_PREFIX,
+    LOCK_ADVICE,
     Damaged,
+    NoRoom,
     check,
     check_owner,
     connecting,
     copy_in_memory,
+    is_locked,
     links_position,
     load,
     translated,
@@ -93,8 +96,11 @@ class Store:
             self._db = self._open()
         except Damaged:
             raise
-        except StateError:
+        except StateError as error:
             self.refused = refusal(path.parent)
+            # The failed attempt can have deleted the log, which frees enough for the probe.
+            if not self.refused and isinstance(error, NoRoom):
+                self.refused = FULL
             if not self.refused:
                 raise
             self._db = self._prepared(copy_in_memory(path))
@@ -295,4 +301,5 @@ def writing(path: Path) -> Iterator[None]:
     try:
         yield
     except (sqlite3.Error, *UNREADABLE) as error:
-        raise StateError(f"cannot write {path}: {error}; free some space") from None
+        advice = LOCK_ADVICE if is_locked(error) else "free some space"
+        raise StateError(f"cannot write {path}: {error}; {advice}") from None

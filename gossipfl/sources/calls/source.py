@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 from typing import ClassVar
@@ -18,6 +17,7 @@ from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
+from gossipfl.sources.calls.copies import CHANGING, LOCAL_ENDING, SHARED_ENDING, write_time
 from gossipfl.sources.calls.places import lessons_path
 from gossipfl.sources.calls.rows import ROWS_MAX, LessonRows, as_csv, heading_of
 from gossipfl.sources.source import ReadNewest, Source
@@ -37,7 +37,7 @@ class CallSource(Source):
     ) -> None:
         assert isinstance(config.data, Path)
         path = lessons_path(config.data, machine, schema.target, schema.windowing.horizon)
-        ending = ".local.csv" if is_local else ".csv"
+        ending = LOCAL_ENDING if is_local else SHARED_ENDING
         super().__init__(path.with_name(path.name + ending), schema)
         self._given = config.format
         self.follow_format(config.format)
@@ -75,7 +75,7 @@ class CallSource(Source):
 
     def note_lessons(self, changed: Sequence[Result], read_newest: ReadNewest) -> None:
         is_withdrawal = not all(lesson.values for lesson in changed)
-        with suppress(OSError, StateError):  # each start makes the copy again
+        with CHANGING, suppress(OSError, StateError):  # each start makes the copy again
             if is_withdrawal or not 0 < len(self._copied) < 2 * ROWS_MAX:
                 self._copied = set()
                 self._span = None
@@ -91,8 +91,7 @@ class CallSource(Source):
         for lessons in parts:
             new = [each for each in lessons if each.readings and each.since_s not in self._copied]
             for lesson, row in zip(new, self._rows.convert(new), strict=True):
-                moment = datetime.fromtimestamp(lesson.since_s, UTC)
-                time = moment.isoformat(timespec="microseconds")
+                time = write_time(lesson.since_s)
                 lines[lesson.since_s] = as_csv([[time, *map(row.get, self._headings)]])
         self._copied.update(lines)
         if lines:

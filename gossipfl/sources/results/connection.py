@@ -1,32 +1,34 @@
 """Opens the database of a store when it is needed: migrated, repaired, or as a copy in memory."""
 
+import math
+import shutil
 import sqlite3
-import threading
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.disk import refusal
-from gossipfl.runtime.state.reading import Damaged, check, translated
-from gossipfl.sources.results.database import open_copy, open_file, salvage
+from gossipfl.runtime.state.reading import Damaged, NoRoom, closed_on_error
+from gossipfl.sources.results.checking import check_content, check_files
+from gossipfl.sources.results.database import empty_log, open_copy, open_file, protect
 from gossipfl.sources.results.encoding import Codec
+from gossipfl.sources.results.log_file import log_path
 from gossipfl.sources.results.migration import LineFile, delete_files, import_files
+from gossipfl.sources.results.repair import finish_repair, repair, repair_in_memory
+from gossipfl.sources.results.scrubbing import scrub_and_close
+from gossipfl.sources.results.shared_file import shared_file
+from gossipfl.sources.store_problems import note_lack_of_room
 
-DAMAGED: Final = (
-    "{path} was damaged, and has lost the results that could not be read. Give those again if you "
-    "can, and delete {copy}"
-)
-# The threads that define a model open the same files.
-_OPENING: Final = threading.Lock()
+# Bytes that a move or a repair leaves for the other files of the node.
+RESERVE_BYTES: Final = 500_000
+# A move never needs more than this multiple of the former files. With less, it is measured first.
+GROWTH_MAX: Final = 8
 
 
 class Connection:
-    """All methods block, and raise StateError. Threads take turns.
-
-    codec: valid within `reading` and `writing`.  warnings: for the owner, until they are taken.
-    """
+    """All methods block, and raise StateError. Threads take turns."""
 
     def __init__(
         self,
@@ -38,111 +40,257 @@ class Connection:
     ) -> None:
         """former: the files of earlier releases that can exist, the oldest first.
 
-        repairs: whether it may replace a damaged file. Only the one that writes does.
+        repairs: whether it checks the file, and replaces a damaged one. Only writers do.
         """
         self.path = path
-        self.codec = Codec()
-        self.warnings: list[str] = []
         self._former = former
+        self._former_paths = {file.path for file in former}
         self._repairs = repairs
         self._before_migration = before_migration
-        self._is_checked = not repairs
-        self._db: sqlite3.Connection | None = None
-        self._is_copy = False
-        self._lock = threading.RLock()
+        self._file = shared_file(path)
+        self.is_suspect = False
+
+    @property
+    def codec(self) -> Codec:
+        """Valid within `reading` and `writing`."""
+        return self._file.codec
+
+    @property
+    def has_traces(self) -> bool:
+        """Whether the last `scrub` could not finish."""
+        return self._file.has_traces
 
     @property
     def exists(self) -> bool:
-        return self._db is not None or self.path.exists() or bool(self._find_former())
+        is_open = self._file.db is not None and self in self._file.users
+        return is_open or self.path.exists() or bool(self._find_former())
 
     def _find_former(self) -> list[LineFile]:
         return [file for file in self._former if file.path.exists()]
 
+    def count_repairs(self) -> int:
+        return self._file.repairs
+
+    def take_warnings(self) -> list[str]:
+        """For the owner."""
+        with self._file.lock:
+            warnings = self._file.warnings
+            self._file.warnings = []
+        return warnings
+
+    def suspect(self) -> None:
+        """A row is damaged. The next transaction of a writer checks the file."""
+        self.is_suspect = True
+        self._file.is_checked = False
+
     @contextmanager
     def reading(self) -> Iterator[sqlite3.Connection]:
         """One transaction. It also works if the disk refuses writes."""
-        with self._lock:
-            if self._db is None:
+        with self._file.lock:
+            if not self._is_ready():
                 try:
                     self._open()
-                except StateError:
-                    if not refusal(self.path.parent):
+                except Damaged:
+                    raise
+                except StateError as error:
+                    if not (isinstance(error, NoRoom) or refusal(self.path.parent)):
                         raise
                     self._open_copy()
-            with self._transaction("BEGIN") as db:
+                    self._report_room()
+            with self._file.transaction("BEGIN") as db:
                 yield db
 
     @contextmanager
     def writing(self) -> Iterator[sqlite3.Connection]:
         """One transaction, which is on the disk when the block has ended."""
-        with self._lock:
-            if self._db is None or self._is_copy:
+        with self._file.lock:
+            if not self._is_ready() or self._file.is_copy:
                 self._open()
-            with self._transaction("BEGIN IMMEDIATE") as db:
+            with self._file.transaction("BEGIN IMMEDIATE") as db:
                 yield db
 
-    @contextmanager
-    def _transaction(self, begin: str) -> Iterator[sqlite3.Connection]:
-        db = self._db
-        assert db is not None
-        is_done = False
-        try:
-            db.execute(begin)
-            self.codec.follow(db)
-            yield db
-            db.execute("COMMIT")
-            is_done = True
-        except sqlite3.Error as error:
-            problem = translated(self.path, error)
-            if self._repairs and isinstance(problem, Damaged):
-                self._is_checked = False
-            raise problem from None
-        finally:
-            if not is_done:  # that also undoes the transaction
-                self.close()
+    def empty_log(self) -> None:
+        """It raises nothing."""
+        with self._file.lock:
+            if self._file.db is not None:
+                empty_log(self._file.db)
 
-    def _open(self) -> None:
-        if self._before_migration is not None and self._find_former():
-            self._before_migration()
-        with _OPENING:
-            try:
-                db = self._open_checked()
-            except Damaged:
-                if not self._repairs:
-                    raise
-                self.warnings.append(DAMAGED.format(path=self.path, copy=salvage(self.path)))
-                db = open_file(self.path)
-            self._is_checked = True
-            former = self._find_former()
-            self._take(db, former, is_copy=False)
-            delete_files(former)
-
-    def _open_checked(self) -> sqlite3.Connection:
-        db = open_file(self.path)
-        try:
-            if not self._is_checked:
-                check(db, self.path)
-        except StateError:
-            db.close()
-            raise
-        return db
-
-    def _open_copy(self) -> None:
-        self._take(open_copy(self.path), self._find_former(), is_copy=True)
-
-    def _take(self, db: sqlite3.Connection, former: Sequence[LineFile], *, is_copy: bool) -> None:
-        self.close()
-        self._db = db
-        self._is_copy = is_copy
-        if former:
-            with self._transaction("BEGIN IMMEDIATE"):
-                warnings = import_files(db, self.codec, former)
-            self.warnings += warnings
+    def scrub(self, *, is_verified: bool = False) -> None:
+        """Overwrites what withdrawn results have left. If it cannot, `close` tries again."""
+        file = self._file
+        with file.lock:
+            file.has_traces = True
+            if file.db is not None and not file.is_copy:
+                file.has_traces = not scrub_and_close(file.db, self.path, is_verified=is_verified)
+                file.disconnect()
 
     def close(self) -> None:
         """The next transaction opens it again."""
-        with self._lock:
-            if self._db is not None:
-                self._db.close()
-            self._db = None
-            self.codec = Codec()
+        file = self._file
+        with file.lock:
+            file.users.discard(self)
+            if file.users:
+                return
+            if file.has_traces:
+                with suppress(StateError):
+                    self._connect()
+                    self.scrub()
+            file.disconnect()
+            file.is_checked = False
+
+    def _is_ready(self) -> bool:
+        file = self._file
+        file.join(self)
+        needs_check = self._repairs and not file.is_checked
+        return file.db is not None and not needs_check and self._former_paths <= file.taken
+
+    def _open(self) -> None:
+        file = self._file
+        former = self._find_former()
+        if self._before_migration is not None and former:
+            self._before_migration()
+        self._require_room(former)
+        is_new = not self.path.exists()
+        try:
+            if self._repairs and not file.is_checked:
+                self._check()
+            self._connect()
+            self._take(former)
+        except StateError as error:
+            if is_new and (isinstance(error, NoRoom) or refusal(self.path.parent)):
+                with suppress(OSError):
+                    for ending in "-wal", "-shm", "":
+                        self.path.with_name(self.path.name + ending).unlink(missing_ok=True)
+            raise
+        if former:
+            self.empty_log()
+            delete_files(former)
+        file.room_needed = 0
+        note_lack_of_room(file.path, "")
+
+    def _connect(self) -> sqlite3.Connection:
+        file = self._file
+        if file.db is None or file.is_copy:
+            if not file.is_checked:
+                finish_repair(self.path)
+                check_files(self.path)
+            file.use(open_file(self.path), is_copy=False)
+        assert file.db is not None
+        return file.db
+
+    def _check(self) -> None:
+        file = self._file
+        file.disconnect()
+        self.is_suspect = False
+        try:
+            check_content(self._connect(), self.path)
+        except StateError as error:
+            file.disconnect()
+            if not isinstance(error, Damaged):
+                raise
+            file.warnings.append(repair(self.path))
+            file.repairs += 1
+        self._connect()
+        self._protect()
+        # A kill can have come between a withdrawal and its scrubbing.
+        self.scrub(is_verified=True)
+        file.is_checked = True
+
+    def _protect(self) -> None:
+        db = self._file.db
+        assert db is not None
+        try:
+            with closed_on_error(db, self.path):
+                protect(db)
+        except StateError:
+            self._file.disconnect()
+            raise
+
+    def _require_room(self, former: Sequence[LineFile]) -> None:
+        """A move that fails would fill the disk until then, and other programs would fail too."""
+        file = self._file
+        if not (former or file.is_copy):
+            return
+        free = _free_bytes(self.path)
+        if former and free < GROWTH_MAX * _size(*(x.path for x in former)) + RESERVE_BYTES:
+            self._open_copy()
+        if file.is_copy and free < file.room_needed:
+            raise NoRoom(f"{self._describe_room()}, and the disk has {free / 1e6:.1f} MB")
+        if file.is_copy:
+            if reason := refusal(self.path.parent):
+                raise NoRoom(f"cannot write {self.path}: {reason}")
+            file.is_checked = False
+
+    def _open_copy(self) -> None:
+        file = self._file
+        if not file.is_copy or (self._repairs and not file.is_checked):
+            file.disconnect()
+            file.room_needed = 0
+            file.damage = ""
+            file.use(self._read_copy(), is_copy=True)
+            file.is_checked = self._repairs
+            self.is_suspect = False
+            self._protect()
+        if not self._former_paths <= file.taken:
+            before = self._copy_bytes()
+            self._take(self._find_former())
+            if growth := self._copy_bytes() - before:
+                # The new rows are in the log first, and then in the file too.
+                needed = math.ceil(2.05 * growth)
+                file.room_needed = max(file.room_needed, RESERVE_BYTES) + needed
+
+    def _read_copy(self) -> sqlite3.Connection:
+        file = self._file
+        try:
+            check_files(self.path)
+            db = open_copy(self.path)
+            if self._repairs:
+                with closed_on_error(db, self.path):
+                    check_content(db, self.path)
+        except Damaged:
+            if not self._repairs:
+                raise
+            db, file.damage = repair_in_memory(self.path)
+            file.room_needed = _size(self.path, log_path(self.path)) + RESERVE_BYTES
+            file.repairs += 1
+        return db
+
+    def _copy_bytes(self) -> int:
+        with self._file.transaction("BEGIN") as db:
+            (count,) = db.execute("PRAGMA page_count").fetchone()
+            (size,) = db.execute("PRAGMA page_size").fetchone()
+        return int(count * size)
+
+    def _describe_room(self) -> str:
+        purpose = "its repair" if self._file.damage else "what an earlier release has stored"
+        needed_mb = math.ceil(self._file.room_needed / 1e5) / 10
+        return f"{self.path.name} needs {needed_mb:.1f} MB of free space for {purpose}"
+
+    def _report_room(self) -> None:
+        file = self._file
+        if file.room_needed:
+            note_lack_of_room(file.path, f"{file.damage} {self._describe_room()}.".lstrip())
+
+    def _take(self, former: Sequence[LineFile]) -> None:
+        file = self._file
+        if former:
+            self._protect()
+            with file.transaction("BEGIN IMMEDIATE") as db:
+                warnings = import_files(db, file.codec, former)
+            file.warnings += [each for each in warnings if each not in file.warnings]
+        file.taken |= self._former_paths
+
+
+def _size(*paths: Path) -> int:
+    total = 0
+    for path in paths:
+        with suppress(OSError):
+            total += path.stat().st_size
+    return total
+
+
+def _free_bytes(path: Path) -> float:
+    try:
+        return shutil.disk_usage(path.parent).free
+    except OSError:  # the attempt tells
+        return math.inf

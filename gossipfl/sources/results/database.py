@@ -1,29 +1,31 @@
-"""The SQLite file of a store: its tables, and what can be saved from a damaged one.
+"""The SQLite file of a store: its tables and its settings.
 
 results   The lessons, or the results for times. A withdrawn one stays for a while, without a body.
 requests  The readings that were asked with an id, and wait for their result.
-names     See `Codec`.
+names     See `Codec`. The table spare_names has copies.
 dropped   What the store has dropped at its limit, for each class.
 imported  The files of earlier releases that the tables contain.
+
+The check for damage compares the text of each table's definition, so that text must not change.
 """
 
 import sqlite3
-from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from gossipfl.common.files import write_private
 from gossipfl.common.systems import system
 from gossipfl.errors import StateError
-from gossipfl.runtime.state.reading import connecting, copy_in_memory
+from gossipfl.runtime.state.reading import Damaged, closed_on_error, connecting, copy_in_memory
+from gossipfl.sources.results.names import add_missing_copies
+from gossipfl.sources.results.pages import PAGE_BYTES
 
 VERSION: Final = 1
-# A lesson changes two pages, and has about 400 bytes. Larger pages would wear a card for nothing.
-PAGE_BYTES: Final = 2048
 CACHE_KB: Final = 512
+# Milliseconds for which a call waits for another program's lock.
+BUSY_MS: Final = 5000
 _TABLES: Final = f"""
-BEGIN IMMEDIATE;
 CREATE TABLE IF NOT EXISTS results(
     number INTEGER PRIMARY KEY,     -- of its latest change. All changes of a store are counted.
     arrival INTEGER NOT NULL,       -- the number that it had when it was first stored
@@ -42,10 +44,13 @@ CREATE TABLE IF NOT EXISTS names(number INTEGER PRIMARY KEY, name BLOB, checksum
 CREATE TABLE IF NOT EXISTS dropped(label BLOB UNIQUE, count INTEGER, until_s REAL);
 CREATE TABLE IF NOT EXISTS imported(name TEXT, checksum INTEGER);
 PRAGMA user_version={VERSION};
-COMMIT;
 """
-_NAMES_OF_TABLES: Final = ("names", "results", "requests", "dropped", "imported")
-_NUMBER_MAX: Final = 2**60
+# Release 0.10 lacks these, and opens a file that has them. The index tells lost withdrawals from
+# lost results.
+_PROTECTION: Final = """
+CREATE TABLE IF NOT EXISTS spare_names(number INTEGER, name BLOB, checksum INTEGER, filler BLOB);
+CREATE INDEX IF NOT EXISTS withdrawn ON results(number) WHERE body IS NULL;
+"""
 
 
 def open_file(path: Path) -> sqlite3.Connection:
@@ -53,13 +58,13 @@ def open_file(path: Path) -> sqlite3.Connection:
     if not path.exists():  # SQLite would let all users read it
         write_private(path, b"", replace=False)
     # Calls come from worker threads, but only one at a time.
-    with connecting(path, path, check_same_thread=False) as db:
+    with connecting(path, path, check_same_thread=False, timeout=BUSY_MS / 1000) as db:
         db.execute(f"PRAGMA page_size={PAGE_BYTES}")
         # A write-ahead log needs memory that all its users share, so it fails over a network.
         db.execute(f"PRAGMA journal_mode={'TRUNCATE' if system.is_remote(path.parent) else 'WAL'}")
         db.execute("PRAGMA synchronous=FULL")
         db.execute(f"PRAGMA cache_size=-{CACHE_KB}")
-        db.execute("PRAGMA secure_delete=FAST")
+        db.execute("PRAGMA secure_delete=ON")
         _prepare(db, path)
     return db
 
@@ -67,55 +72,36 @@ def open_file(path: Path) -> sqlite3.Connection:
 def open_copy(path: Path) -> sqlite3.Connection:
     """A copy in memory, for a disk that refuses writes. Raises StateError."""
     db = copy_in_memory(path)
-    _prepare(db, path)
+    with closed_on_error(db, path):
+        _prepare(db, path)
     return db
 
 
 def _prepare(db: sqlite3.Connection, path: Path) -> None:
     (version,) = db.execute("PRAGMA user_version").fetchone()
-    if not version:
-        db.executescript(_TABLES)
+    if not version and db.execute("SELECT 1 FROM sqlite_master").fetchone() is None:
+        create_tables(db)
+    elif ((version ^ VERSION) & 0xFFFFFFFF).bit_count() == 1:  # later versions avoid such numbers
+        raise Damaged(f"the header of {path} is damaged")
     elif version != VERSION:
         raise StateError(f"{path} was written by a later version of gossipfl: install that one")
 
 
-def salvage(path: Path) -> Path:
-    """Replace a damaged file by its readable rows. Returns its copy. Raises StateError."""
-    copy = path.with_name(f"{path.name}.damaged")
-    with closing(sqlite3.connect(":memory:")) as fresh:
-        fresh.execute(f"PRAGMA page_size={PAGE_BYTES}")
-        fresh.executescript(_TABLES)
-        with closing(sqlite3.connect(path)) as damaged, fresh:
-            with suppress(sqlite3.Error, ValueError):  # it tolerates a file that is cut short
-                damaged.execute("PRAGMA writable_schema=ON")
-            for table in _NAMES_OF_TABLES:
-                for row in _readable_rows(damaged, table):
-                    with suppress(sqlite3.Error):
-                        fresh.execute(
-                            f"REPLACE INTO {table} VALUES({','.join('?' * len(row))})", row
-                        )
-        try:
-            write_private(copy, path.read_bytes())
-            path.with_name(f"{path.name}-wal").unlink(missing_ok=True)
-        except OSError as error:
-            raise StateError(f"cannot repair {path}: {error.strerror}") from None
-        write_private(path, fresh.serialize())
-    return copy
+def create_tables(db: sqlite3.Connection) -> None:
+    db.execute(f"PRAGMA page_size={PAGE_BYTES}")
+    db.executescript(f"BEGIN IMMEDIATE; {_TABLES} {_PROTECTION} COMMIT;")
 
 
-def _readable_rows(db: sqlite3.Connection, table: str) -> Iterator[tuple[Any, ...]]:
-    """After an error, it looks for the next readable page in growing steps."""
-    query = f"SELECT rowid, * FROM {table} WHERE rowid > ? ORDER BY rowid"
-    last = 0
-    skipped = 0
-    while last + skipped < _NUMBER_MAX:
-        try:
-            for number, *row in db.execute(query, (last + skipped,)):
-                if number > last:
-                    last = number
-                    skipped = 0
-                    yield tuple(row)
-        except (sqlite3.Error, ValueError):
-            skipped += 1 + skipped // 16
-        else:
-            return
+def protect(db: sqlite3.Connection) -> None:
+    """Adds what a file of release 0.10 lacks. It writes nothing to others."""
+    db.executescript(f"BEGIN; {_PROTECTION} COMMIT;")
+    with db:
+        add_missing_copies(db)
+
+
+def empty_log(db: sqlite3.Connection) -> None:
+    """Moves the write-ahead log into the file, unless another program uses it or room is short."""
+    with suppress(sqlite3.Error):
+        db.execute("PRAGMA busy_timeout=0")
+        db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+    db.execute(f"PRAGMA busy_timeout={BUSY_MS}")

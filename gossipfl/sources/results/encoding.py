@@ -12,6 +12,7 @@ import msgpack
 
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.results.matching import Cell, Result
+from gossipfl.sources.results.names import add_name
 
 # Further names are written into each row that has them.
 NAMES_MAX: Final = 10_000
@@ -63,6 +64,7 @@ class Codec:
     def __init__(self) -> None:
         self._names = _Names()
         self._numbers: dict[str, int] = {}
+        self._name_numbers: set[int] = set()
         self._last = 0
 
     def follow(self, db: sqlite3.Connection) -> None:
@@ -76,13 +78,13 @@ class Codec:
     def _note(self, number: int, name: str) -> None:
         self._names[number] = name
         self._numbers[name] = number
+        self._name_numbers.add(number)
 
     def _number(self, name: str, db: sqlite3.Connection) -> int | str:
         if self._last >= NAMES_MAX:
             return name
         self._last += 1
-        content = encode_text(name)
-        db.execute("INSERT INTO names VALUES(?, ?, ?)", (self._last, content, zlib.crc32(content)))
+        add_name(db, self._last, encode_text(name))
         self._note(self._last, name)
         return self._last
 
@@ -97,6 +99,24 @@ class Codec:
         name = encode_text(result.id)
         checksum = _checksum(name, result.until_s, result.since_s, body)
         return name, result.until_s, result.since_s, body, checksum
+
+    def summarise(self, row: Sequence[Any]) -> tuple[float, bytes | None, int] | None:
+        """The columns given_s, label and readings, or None if `decode` would give None."""
+        name, until_s, since_s, body, checksum = row
+        try:
+            if _checksum(name, until_s, since_s, body) != checksum:
+                return None
+        except (TypeError, struct.error):
+            return None
+        values, given_s, _, rows, numbers, *_ = unpack(body)
+        used = {*numbers}
+        count = 0
+        for keys, _ in rows:
+            used.update(keys)
+            count += len(keys)
+        if any(isinstance(key, int) for key in used.difference(self._name_numbers)):
+            return None
+        return given_s, pack(values[0]) if values else None, count
 
     def decode(self, row: Sequence[Any]) -> Result | None:
         """None if the row is damaged."""

@@ -6,6 +6,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.data.results.matching import Key, Result
+from gossipfl.sources.calls.copies import remove_from_copies
 from gossipfl.sources.calls.spelling import has_other_units
 from gossipfl.sources.results.joining import Joined, Joiner
 from gossipfl.sources.results.store import ResultStore
@@ -82,4 +83,5 @@ class Lessons:
             self._source.taught.marks.pop(lesson.since_s, None)
         self._source.taught.note_waiting((lesson.key for lesson in lessons), {})
         self._source.note_lessons(withdrawals, self._store.read_parts)
+        remove_from_copies(self._store.path, (lesson.since_s for lesson in lessons))
         return Joined(parts=[(np.array([lesson.since_s for lesson in lessons]), None)])

@@ -18,8 +18,10 @@ from gossipfl.common.files import read_present, sync_directory
 from gossipfl.data.results.matching import Result
 from gossipfl.sources.results.encoding import Codec
 from gossipfl.sources.results.line_files import BYTES_MAX, read_lines
+from gossipfl.sources.results.names import spread_copies
 from gossipfl.sources.results.tables import (
     HAS_KEY,
+    count_changes,
     encode_key,
     put_requests,
     put_result,
@@ -58,6 +60,7 @@ def import_files(db: sqlite3.Connection, codec: Codec, files: Sequence[LineFile]
         db.execute("INSERT INTO imported VALUES(?, ?)", mark)
         if damaged and not file.is_shared:
             warnings.append(f"{file.path}: {damaged} damaged results are left out")
+    spread_copies(db, changes, count_changes(db))
     return warnings
 
 

@@ -17,11 +17,15 @@ from gossipfl.sources.results.dropping import Dropped, Tally
 from gossipfl.sources.results.encoding import COLUMNS, decode_label, decode_text, encode_text
 from gossipfl.sources.results.lot_index import LotIndex
 from gossipfl.sources.results.migration import LineFile
+from gossipfl.sources.results.names import spread_copies
 
 # Begins the id of a lesson that came without one.
 NAMELESS: Final = "\t"
 # Results that are in memory together while all are read.
 PART: Final = 1000
+# Damage to the end of the log looks like a power cut, and undoes the last call. So a correction,
+# or a list of this length, does not stay there.
+LOGGED_MAX: Final = 100
 _PRESENT: Final = "body IS NOT NULL"
 
 
@@ -55,7 +59,7 @@ class ResultStore:
         self.tally = Tally()
         self.dropped = Dropped(0, 0.0, {})
         self._connection = connection
-        self._damaged: set[int] = set()
+        self._repairs = 0  # those that the tally has seen
 
     def close(self) -> None:
         """The next call opens the file again."""
@@ -74,7 +78,9 @@ class ResultStore:
         return self.tally.kept
 
     def _follow(self, db: sqlite3.Connection) -> None:
-        if tables.count_changes(db) != self.tally.changes:
+        repairs = self._connection.count_repairs()
+        if tables.count_changes(db) != self.tally.changes or repairs != self._repairs:
+            self._repairs = repairs
             self.tally = tables.read_tally(db)
             self.dropped = tables.read_dropped(db)
 
@@ -88,7 +94,10 @@ class ResultStore:
         return int(rows[0][0]) if rows else 0
 
     def append(self, results: Sequence[Result]) -> Overflow | None:
-        """Returns when they are on the disk. One without values withdraws the one with its key."""
+        """Returns when they are on the disk. One without values withdraws the one with its key.
+
+        The files of the store then have no trace of that.
+        """
         overflow = None
         with self._connection.writing() as db:
             self._follow(db)
@@ -96,6 +105,8 @@ class ResultStore:
             dropped = self.dropped
             for result in results:
                 tally = tables.put_result(db, self._connection.codec, result, tally)
+            are_new = tally.kept == self.tally.kept + len(results)
+            spread_copies(db, self.tally.changes, tally.changes)
             tally = tables.forget_withdrawals(db, tally)
             if tally.overflows:
                 keys, newly = tables.drop_results(db, tally, keeps_rare=self.keeps_rare)
@@ -104,24 +115,17 @@ class ResultStore:
                 overflow = Overflow(keys, newly.describe(self.kind, tally.kept))
         self.tally = tally
         self.dropped = dropped
+        if self._connection.has_traces or not all(result.values for result in results):
+            self._connection.scrub()
+        elif not are_new or len(results) >= LOGGED_MAX:
+            self._connection.empty_log()
         return overflow
 
     def take_warnings(self) -> list[str]:
-        """Of damage that was found since the last call. It deletes the damaged results."""
-        connection = self._connection
-        if self._damaged:
-            connection.warnings.append(
-                f"{self.path}: {len(self._damaged)} damaged results are left out"
-            )
-            numbers = [(number,) for number in self._damaged]
-            self._damaged = set()
-            with connection.writing() as db:
-                withdraw = "label = NULL, readings = 0, body = NULL"
-                db.executemany(f"UPDATE results SET {withdraw} WHERE number = ?", numbers)
-                self.tally = tables.read_tally(db)
-        warnings = connection.warnings
-        connection.warnings = []
-        return warnings
+        """Of damage that was found since the last call. It repairs that first."""
+        if self._connection.is_suspect:
+            self.count()
+        return self._connection.take_warnings()
 
     def read_parts(self, newest: int | None = None) -> Iterator[list[Result]]:
         """All results, or this number of the newest. The newest come last."""
@@ -156,6 +160,8 @@ class ResultStore:
         name, until_s, since_s, body, _ = row
         result = None if body is None else self._connection.codec.decode(row)
         withdrawal = Result(since_s, until_s, (), 0.0, id=_as_name(name))
+        if body is not None and result is None:
+            self._connection.suspect()
         return Change(number, result or withdrawal, number == arrival)
 
     def find(self, keys: Iterable[Key]) -> dict[Key, Result]:
@@ -232,7 +238,7 @@ class ResultStore:
         for row in rows:
             result = decode(row[1:])
             if result is None:
-                self._damaged.add(row[0])
+                self._connection.suspect()
             else:
                 results.append(result)
         return results
@@ -281,3 +287,9 @@ def read_lessons(path: Path, count: int | None) -> tuple[list[Result], int]:
     """The newest ones, the newest last, and the number of all. It blocks, and raises StateError."""
     with closing(open_lessons(path, writes=False)) as store:
         return [lesson for part in store.read_parts(count) for lesson in part], store.count()
+
+
+def check_store(path: Path) -> list[str]:
+    """Repairs the file if it is damaged. Returns warnings, or raises StateError."""
+    with closing(Connection(path, [], repairs=True)) as connection, connection.reading():
+        return connection.take_warnings()

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -91,6 +92,20 @@ def test_a_store_on_a_full_disk_is_read_and_written_later(path, tmp_path):
     store.write([row_at(3)])
     store.close()
     assert loaded(crashed) == comparable(expected([*items, row_at(3)]))
+
+
+def test_a_start_runs_if_its_failed_attempt_has_freed_room_for_the_probe(path, monkeypatch):
+    def refuse(*_: object) -> None:
+        error = sqlite3.OperationalError("database or disk is full")
+        error.sqlite_errorcode = sqlite3.SQLITE_FULL
+        raise reading.translated(path, error)
+
+    write_all(path, [model_at(1), links_at(1)])
+    monkeypatch.setattr(store_module, "_connect", refuse)
+    store, saved, _ = open_store(path, MANIFEST_ID)
+    store.close()
+    assert store.refused == "No space left on device: free some space"
+    assert comparable(saved.model) == comparable(model_at(1))
 
 
 def test_a_full_disk_without_a_file_gives_an_empty_store_or_the_backup(path):

@@ -1,0 +1,104 @@
+"""The one SQLite connection that all users of a store in this process share.
+
+A repair replaces the file, and checking and scrubbing open it without SQLite. Both are safe only if
+no other connection of the process is open.
+"""
+
+import os
+import sqlite3
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+from weakref import WeakSet, WeakValueDictionary
+
+from gossipfl.runtime.state.reading import Damaged, translated
+from gossipfl.sources.results.encoding import Codec
+
+
+class SharedFile:
+    """Its users hold `lock`.
+
+    is_copy: whether `db` is in memory, because the disk lacks room.
+    room_needed: the free bytes with which the file is worth another try.
+    damage: what the copy has kept and lost of a damaged file, as sentences.
+    is_checked: whether all rows were read, and nothing has failed since.
+    has_traces: whether the files can still have withdrawn results.
+    taken: the files of earlier releases that `db` has taken, or that do not exist.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.lock = threading.RLock()
+        self.users = WeakSet[object]()
+        self.db: sqlite3.Connection | None = None
+        self.codec = Codec()
+        self.is_copy = False
+        self.room_needed = 0
+        self.damage = ""
+        self.is_checked = False
+        self.has_traces = False
+        self.taken: set[Path] = set()
+        self.repairs = 0
+        self.warnings: list[str] = []
+        self._inode = 0
+
+    def use(self, db: sqlite3.Connection, *, is_copy: bool) -> None:
+        self.disconnect()
+        self.db = db
+        self.is_copy = is_copy
+        self._inode = self._find_inode()
+
+    def _find_inode(self) -> int:
+        try:
+            return self.path.stat().st_ino
+        except OSError:
+            return 0
+
+    def join(self, user: object) -> None:
+        if user not in self.users:
+            self.users.add(user)
+            if self.db is not None and self._inode != self._find_inode():  # deleted or replaced
+                self.disconnect()
+                self.is_checked = False
+
+    def disconnect(self) -> None:
+        if self.db is not None:
+            self.db.close()
+        self.db = None
+        self.codec = Codec()
+        self.is_copy = False
+        self.taken = set()
+
+    @contextmanager
+    def transaction(self, begin: str) -> Iterator[sqlite3.Connection]:
+        """Raises StateError."""
+        db = self.db
+        assert db is not None
+        is_done = False
+        try:
+            db.execute(begin)
+            self.codec.follow(db)
+            yield db
+            db.execute("COMMIT")
+            is_done = True
+        except sqlite3.Error as error:
+            problem = translated(self.path, error)
+            if isinstance(problem, Damaged):
+                self.is_checked = False
+            raise problem from None
+        finally:
+            if not is_done:  # that also undoes the transaction
+                self.disconnect()
+
+
+# By process too, because a forked child must not use the connection of its parent.
+_FILES: Final = WeakValueDictionary[tuple[int, Path], SharedFile]()
+_FINDING: Final = threading.Lock()
+
+
+def shared_file(path: Path) -> SharedFile:
+    resolved = path.parent.resolve() / path.name
+    with _FINDING:
+        return _FILES.setdefault((os.getpid(), resolved), SharedFile(resolved))
