@@ -50,9 +50,10 @@ def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_pa
     gossipfl.train(tmp_path / "line.csv", target="y").save(tmp_path / "m")
     model = decode_trained((tmp_path / "m").read_bytes())
     knots = np.array([1.0, 2.0])
+    rise = np.array([[0.0], [1.0]])
     correction = Correction(
         level=np.array([0.5]),
-        curves=(Curve(0, knots, np.array([[0.0], [1.0]])), Curve(1, knots, np.zeros((2, 1)))),
+        curves=(Curve(0, knots, rise), Curve(1, knots, 1e-18 * rise)),
         readings=np.full((2, 2), np.nan),
         values=np.full((2, 1), np.nan),
         bounds=None,

@@ -20,6 +20,8 @@ from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, as_
 # While lessons arrive, the hidden units are a multiple of this,
 # because each new width needs a new manifest.
 WIDTH_STEP: Final = 32
+# A smaller head is a rounding error, as for a law without noise. It changes no float32 answer.
+SILENT: Final = 1e-12
 
 
 class Folding:
@@ -138,7 +140,7 @@ class Folding:
 
 
 def _without_silent(weights: Floats, biases: Exact, heads: Exact) -> tuple[Floats, Exact, Exact]:
-    is_used = heads.any(1)
+    is_used = (np.abs(heads) > SILENT).any(1)
     return weights[is_used], biases[is_used], heads[is_used]
 
 
