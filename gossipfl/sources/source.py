@@ -221,7 +221,9 @@ class Source(Folder):
         from gossipfl.data.streaming.signals import SignalReader
 
         columns = SignalReader(self._builder, names, **kinds)
-        return Tail(self.recording, columns, lambda: self.format, stored)
+        tail = Tail(self.recording, columns, lambda: self.format, stored)
+        tail.stores_rows = self.has_log  # a withdrawn lesson must not stay in the node's database
+        return tail
 
     def measures(self) -> dict[str, "Measure"]:
         """The columns that can have an alarm, also those that the model does not read."""

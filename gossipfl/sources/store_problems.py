@@ -34,7 +34,7 @@ def store_problems(state: Path) -> Iterator[tuple[str, str]]:
     for path, problem in [*_WAITING.items()]:
         if path.parent == state.resolve():
             yield problem, ROOM_ADVICE
-    for note in sorted(state.glob(f"*.db.damaged*{_NOTE_ENDING}")):
+    for note in sorted(state.glob(f"*.damaged*{_NOTE_ENDING}")):
         copy = note.with_suffix("")
         with suppress(OSError), note.open("rb") as file:
             problem = file.read(_NOTE_BYTES_MAX).decode(errors="replace").strip()

@@ -288,8 +288,11 @@ def test_the_lessons_of_both_releases_count_whichever_is_read_first(former, fold
 
 def test_a_torn_line_is_reported(folder, store):
     write_lines(folder / "lessons", lesson(1), lesson(2))
-    (folder / "lessons").write_bytes((folder / "lessons").read_bytes()[:-5])
+    content = (folder / "lessons").read_bytes()[:-5]
+    (folder / "lessons").write_bytes(content)
     assert read_all(store) == [lesson(1)]
+    assert (folder / "lessons.damaged").read_bytes() == content
+    assert next(store_problems(folder))[0].endswith("kept 1 and lost 1.")
     assert "1 damaged results" in store.take_warnings()[0]
 
 

@@ -80,7 +80,14 @@ class Mark:
     def fits(self, path: Path) -> bool:
         """Whether the file at this path still begins with the read part. Raises OSError."""
         found = Mark.of(path, self.size)
+        if self.tail == b"\n" and len(found.tail) == min(self.size, MARK_BYTES):
+            return found.head.startswith(self.head) and found.tail.endswith(self.tail)
         return (found.head, found.tail) == (self.head, self.tail)
+
+    def without_readings(self) -> "Mark":
+        """Of a CSV file whose rows begin with a time. It keeps the header and the first time."""
+        header, end, rows = self.head.partition(b"\n")
+        return Mark(self.size, self.inode, header + end + rows.partition(b",")[0], b"\n")
 
     def is_at(self, path: Path) -> bool:
         """The same, and False for a file that cannot be read."""

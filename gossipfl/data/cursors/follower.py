@@ -19,7 +19,12 @@ FOLLOWED_MAX: Final = 32
 
 
 class Follower:
-    """written: Unix times at which the newest files were last changed, in ascending order."""
+    """written: Unix times at which the newest files were last changed, in ascending order.
+
+    stores_rows: whether `encode` may have the first and the last rows of each file.
+    """
+
+    stores_rows = True
 
     def __init__(self, data: Path, stored: Any = None) -> None:
         """data: a file or a folder.  stored: what `encode` returned in an earlier run."""
@@ -35,7 +40,10 @@ class Follower:
 
     def encode(self) -> tuple[Any, ...]:
         """Plain values, for the next start."""
-        return self._read_ns, [(name, x.mark.encode()) for name, x in self._cursors.items()]
+        marks = {name: cursor.mark for name, cursor in self._cursors.items()}
+        if not self.stores_rows:
+            marks = {name: mark.without_readings() for name, mark in marks.items()}
+        return self._read_ns, [(name, mark.encode()) for name, mark in marks.items()]
 
     def due(self, first_s: Callable[[Path], float]) -> Iterator[Cursor]:
         """The cursors of files that have changed. Read each before asking for the next.

@@ -172,7 +172,6 @@ class Connection:
         file = self._file
         if file.db is None or file.is_copy:
             if not file.is_checked:
-                finish_repair(self.path)
                 check_files(self.path)
             file.use(open_file(self.path), is_copy=False)
         assert file.db is not None
@@ -182,6 +181,7 @@ class Connection:
         file = self._file
         file.disconnect()
         self.is_suspect = False
+        finish_repair(self.path)
         try:
             check_content(self._connect(), self.path)
         except StateError as error:

@@ -79,7 +79,7 @@ def open_copy(path: Path) -> sqlite3.Connection:
 
 def _prepare(db: sqlite3.Connection, path: Path) -> None:
     (version,) = db.execute("PRAGMA user_version").fetchone()
-    if not version and db.execute("SELECT 1 FROM sqlite_master").fetchone() is None:
+    if not version:
         create_tables(db)
     elif ((version ^ VERSION) & 0xFFFFFFFF).bit_count() == 1:  # later versions avoid such numbers
         raise Damaged(f"the header of {path} is damaged")

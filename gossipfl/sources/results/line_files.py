@@ -31,6 +31,13 @@ def read_lines(content: bytes) -> tuple[list[Result], int]:
     return [*results.values()], damaged
 
 
+def count_lines(content: bytes) -> tuple[int, int]:
+    """The numbers of sound and of damaged lines."""
+    lines = [*filter(None, content.split(b"\n"))]
+    sound = sum(_decode(line) is not None for line in lines)
+    return sound, len(lines) - sound
+
+
 def _decode(line: bytes) -> Result | None:
     checksum, _, body = line.partition(b" ")
     with suppress(ValueError, TypeError):

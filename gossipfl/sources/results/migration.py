@@ -16,9 +16,11 @@ from typing import NamedTuple
 
 from gossipfl.common.files import read_present, sync_directory
 from gossipfl.data.results.matching import Result
+from gossipfl.errors import StateError
 from gossipfl.sources.results.encoding import Codec
-from gossipfl.sources.results.line_files import BYTES_MAX, read_lines
+from gossipfl.sources.results.line_files import BYTES_MAX, count_lines, read_lines
 from gossipfl.sources.results.names import spread_copies
+from gossipfl.sources.results.repair import keep_line_file
 from gossipfl.sources.results.tables import (
     HAS_KEY,
     count_changes,
@@ -81,9 +83,13 @@ def _put_entries(db: sqlite3.Connection, codec: Codec, entries: Sequence[Result]
 
 
 def delete_files(files: Sequence[LineFile]) -> None:
-    """After the commit."""
+    """After the commit. A file with damaged lines is kept under another name."""
     for file in files:
         if not file.is_shared:
-            with suppress(OSError):  # the next start tries again
-                file.path.unlink()
+            with suppress(OSError, StateError):  # the next start tries again
+                sound, damaged = count_lines(read_present(file.path, BYTES_MAX))
+                if damaged:
+                    keep_line_file(file.path, sound, damaged)
+                else:
+                    file.path.unlink()
             sync_directory(file.path.parent)

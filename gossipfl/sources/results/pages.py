@@ -46,10 +46,13 @@ def number_at(page: bytes, place: int, size: int = 4) -> int:
 def has_sound_header(page: bytes) -> bool:
     """SQLite accepts other values in these fields, and then refuses or misplaces writes."""
     versions = page[18:20] in (b"\1\1", b"\2\2")
-    fractions = page[20:24] == bytes([0, 64, 32, 32])
-    vacuums = number_at(page, 52) or number_at(page, 64)
-    formats = number_at(page, 44) in (0, 4) and number_at(page, 56) in (0, 1)
-    return page.startswith(MAGIC) and versions and fractions and formats and not vacuums
+    is_utf8 = number_at(page, 56) in (0, 1)
+    return page.startswith(MAGIC) and versions and is_utf8
+
+
+def usable_bytes(header: bytes) -> int:
+    """Of each page. Apple's build of SQLite reserves the last 12, and others none."""
+    return PAGE_BYTES - 12 if number_at(header, 20, 1) == 12 else PAGE_BYTES
 
 
 def cell_places(page: bytes) -> list[int]:

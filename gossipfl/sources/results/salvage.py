@@ -51,8 +51,12 @@ class _Image:
         self._logged = log.pages | {-1 - place: x for place, x in enumerate(log.doubtful)}
         count = -(-file.seek(0, 2) // PAGE_BYTES)
         self.numbers = sorted({*range(2, count + 1), *self._logged} - {1})
+        self._usable_bytes = pages.usable_bytes(self._read_whole(1))
 
     def read(self, number: int) -> bytes:
+        return self._read_whole(number)[: self._usable_bytes]
+
+    def _read_whole(self, number: int) -> bytes:
         if number in self._logged or number < 1:
             return self._logged.get(number, b"")
         try:
