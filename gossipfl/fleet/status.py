@@ -237,6 +237,7 @@ class BatchStatus:
     paused_rows: the waiting ones whose batch has begun, in a group that makes no steps now.
     first_day: the date, with `per` "day", before which further rows have no budget.
     earlier_rows: the used ones that count as spent on a former device, or in a lost ledger.
+    repeated_lessons: with `per` "day", those that are left out because they can repeat others.
     """
 
     task: str
@@ -251,6 +252,7 @@ class BatchStatus:
     earlier_rows: int = 0
     paused_rows: int = 0
     first_day: str | None = None
+    repeated_lessons: int = 0
 
     def describe(self) -> str:
         learning = f", {self.learning_rows:,} are being learnt" if self.learning_rows else ""
@@ -271,6 +273,8 @@ class BatchStatus:
                 f"; {self.blank_rows:,} count as blank, because they repeat others and have no "
                 "budget, or have no usable label"
             )
+        if self.repeated_lessons:
+            text += f"; {self.repeated_lessons:,} lessons can repeat others, and have no budget"
         if self.skipped_rows:
             text += (
                 f"; {self.skipped_rows:,} were skipped, because they could be changed old rows: "

@@ -30,6 +30,7 @@ from gossipfl.node.settings import with_answer
 from gossipfl.protocol.gossip.scheme import Scheme
 from gossipfl.protocol.security.identity import peer_id
 from gossipfl.protocol.security.signed import SIGNED_MAX
+from gossipfl.runtime.clock import NodeStart
 from gossipfl.runtime.context import NO_LINKS
 from gossipfl.runtime.environment import (
     Environment,
@@ -125,6 +126,7 @@ class Device(OpenedDevice):
         self._links_max = links_max
         self._listen = config.listen
         self._has_started = False
+        self._start = NodeStart()
         self.listeners = listeners or Listeners(config)
         super().__init__(
             config,
@@ -180,6 +182,7 @@ class Device(OpenedDevice):
         agent: None if the device is pending. Then it can raise the errors of a start.
         """
         refusal = None
+        self._start.running_s()
         async with self._living():
             try:
                 self.agent = agent or await self._open_agent()
@@ -357,6 +360,7 @@ class Device(OpenedDevice):
             moved=wait_for_change,
             answer_knock=None if self.custody is None else self.custody.answer,
             own_knocks=self.own_knocks,
+            start=self._start,
             inviter_address=noted_inviter(self.home, self.credentials.cluster_id),
             lasting_work=self.listeners.work,
         )

@@ -31,6 +31,7 @@ class TimedResults:
     """Those of one machine. Its methods block.
 
     has_labelled: whether the last `label` has written any.
+    gives_all_labels: whether the log had no label of its own for these.
     gives_values: whether it has made a first target from numbers. Those of calls are no classes.
     """
 
@@ -43,6 +44,7 @@ class TimedResults:
     ) -> None:
         """taught, schemas: see `Offering`."""
         self.has_labelled = False
+        self.gives_all_labels = False
         self.gives_values = False
         self._config = config
         self._machine = machine
@@ -72,6 +74,7 @@ class TimedResults:
         is_private: whether noised counts decide if they suffice.
         """
         self.has_labelled = False
+        self.gives_all_labels = False
         self.gives_values = False
         for path, targets in self._paths():
             with suppress(DataError, StateError):  # training reports it
@@ -90,7 +93,8 @@ class TimedResults:
             return table
         names = [dict(given.columns).get(name) or name for name in targets]
         own = table.find(names[0])
-        if (own is None or own.missing.all()) and not self._schemas():
+        self.gives_all_labels = own is None or bool(own.missing.all())
+        if self.gives_all_labels and not self._schemas():
             cells = [results[owner].values[0] for owner in owners[owners >= 0]]
             texts = sum(isinstance(cell, str) for cell in cells)
             is_class = texts > (len(cells) / 2 if is_private else 0)

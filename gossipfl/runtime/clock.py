@@ -121,5 +121,29 @@ class DeviceClock:
             os.utime(self._file, (now_s, now_s))
 
 
+class NodeStart:
+    """When a node has started. Call its methods in the event loop, first when that begins."""
+
+    def __init__(self) -> None:
+        self._clock_s = time.time()
+        self._began_s: float | None = None
+
+    def running_s(self) -> float:
+        """The seconds since then. No setting of the clock changes them."""
+        if self._began_s is None:
+            self._began_s = trio.current_time()
+        return trio.current_time() - self._began_s
+
+    def find_jump(self, now_s: float) -> tuple[int, int]:
+        """The Unix time of the start by the system's clock of then, and by the present one.
+
+        Both are 0 unless the clock was behind.
+        """
+        true_s = now_s - self.running_s()
+        if true_s - self._clock_s <= DRIFT_S:
+            return 0, 0
+        return max(0, int(self._clock_s)), int(true_s)
+
+
 def _date(seconds: float) -> str:
     return f"{datetime.datetime.fromtimestamp(seconds, datetime.UTC):%Y-%m-%d %H:%M}"

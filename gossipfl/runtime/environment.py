@@ -12,6 +12,7 @@ from attrs import Factory
 from gossipfl.cluster.privacy.noise import RandomBytes
 from gossipfl.common.conditions.values import DeviceValues
 from gossipfl.common.records import frozen
+from gossipfl.runtime.clock import NodeStart
 from gossipfl.runtime.conditions.device import DeviceSensors
 from gossipfl.runtime.lasting_work import LastingWork
 from gossipfl.runtime.observer import Observer
@@ -43,6 +44,7 @@ class Environment:
         start. It outlives the agent.
     answer_knock: serves the link of an invited device, after its first frame.
     own_knocks: those that `answer_knock` knows.
+    start: that of the node. It outlives the agent.
     inviter_address: of the node that has admitted this device by an invitation.
     lasting_work: runs the tasks that outlive the agent. None if no agent can follow this one.
     """
@@ -62,6 +64,7 @@ class Environment:
     read_device: ReadDevice = Factory(lambda: DeviceSensors().read)
     answer_knock: Callable[[Link, bytes], Awaitable[None]] | None = None
     own_knocks: OwnKnocks = Factory(OwnKnocks)
+    start: NodeStart = Factory(NodeStart)
     inviter_address: str | None = None
     lasting_work: LastingWork | None = None
 

@@ -3,7 +3,7 @@
 import shlex
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import reduce
 from pathlib import Path
@@ -146,13 +146,18 @@ class TrainingRows:
         """Those of the late results, once they are open."""
         return [store for each in self._results for store in (each.lessons, each.timed)]
 
-    def lesson_history(self, records: PrivacyRecords) -> "LessonHistory":
-        """records: those that all jobs share. `privacy` can be an older copy."""
+    def lesson_history(
+        self, records: PrivacyRecords, neighbours: Collection[str]
+    ) -> "LessonHistory":
+        """records: those that all jobs share. `privacy` can be an older copy.
+
+        neighbours: the device's other machines.
+        """
         from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 
         store = self.lessons_path.name if self.lessons_path else ""
         marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
-        return LessonHistory.read(records, store, marks)
+        return LessonHistory.read(records, store, marks, neighbours)
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.

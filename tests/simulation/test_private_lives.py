@@ -41,9 +41,11 @@ class Losses:
         self.calls = Counter()
         self._per = per
         self._monkeypatch = monkeypatch
+        self._batches = {}  # by their learners
         self._batch = []
         self._unassigned = 0.0  # of counts, which read the rows of the next mechanism
         self._watch(learner.PrivateLearner, "begin_batch", self._begin)
+        self._watch(learner.PrivateLearner, "fit", self._fit)
         self._watch(learner, "blurred", lambda _, sigma, *__: self._add(self._batch, sigma**-2))
         self._watch(learner, "distil", lambda *_: None)
         self._watch(NoisedMemory, "add", lambda _, rows, cost, *__: self._add(values(rows), cost))
@@ -62,8 +64,11 @@ class Losses:
 
         self._monkeypatch.setattr(owner, name, watched)
 
-    def _begin(self, _learner, _budget, _noise, rows, *_):
-        self._batch = values(rows)
+    def _begin(self, owner, _budget, _noise, rows, *_):
+        self._batches[owner] = values(rows)
+
+    def _fit(self, owner, *_):
+        self._batch = self._batches.get(owner, [])
 
     def _count(self, _rows, _units, cost, *_):
         self._unassigned += cost

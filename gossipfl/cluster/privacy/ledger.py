@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 # The course of reports on releases. Only validation rows pay for them.
 REPORTS: Final = "reports"
+# The course of the lines of a first definition, and their reader if rows are the unit.
+SCALES: Final = "scales"
 # These begin the courses of a batch: of its steps, and of its noised sums.
 BATCH: Final = "batch-"
 SUMS: Final = "sums-"

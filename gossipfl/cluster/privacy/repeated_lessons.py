@@ -1,98 +1,118 @@
 """Finds the lessons that repeat earlier ones. They have no budget of their own.
 
-A lesson is a repetition in each of these cases, whatever its value:
+Times and readings count as they are stored, and as they came in. A lesson is a repetition in each
+of these cases, whatever its value:
 
 1. It has the stated time of an earlier call's lesson, or the time and the readings of any other.
-2. It has the readings of an earlier lesson, one of both states no time, and
+2. It has the fine readings of an earlier lesson, whose time differs like those of two zones.
+3. It has the readings of an earlier lesson, one of both states no time, and
    - these readings are fine, or
    - the ids are equal too, or
    - it is one of several in a later call, or
    - it is in a quick run of lessons that repeats an earlier run.
-3. Earlier rows count as spent, and it states an earlier time, or arrives without one at that start.
+4. Earlier rows count as spent, and it states an earlier time or a future one, or arrives without
+   one at that start.
 
 So a single lesson with coarse readings is new, because such readings truly recur.
+See twin_lessons.py for the lessons of other tasks.
 """
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 import numpy as np
 
+from gossipfl.cluster.privacy import twin_lessons
 from gossipfl.cluster.privacy.batches.present import have_results
 from gossipfl.cluster.privacy.earlier_rows import start_of
 from gossipfl.cluster.privacy.ledger import Entry
+from gossipfl.cluster.privacy.lesson_marks import CALL_MAX as CALL_MAX
+from gossipfl.cluster.privacy.lesson_marks import LESSONS, RUN, Marks, find_first, find_places, only
+from gossipfl.cluster.privacy.spending import Traces, spent_by
+from gossipfl.cluster.privacy.twin_lessons import ORDERED, find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import Mark
+from gossipfl.data.sampling.days import days_of_times
 from gossipfl.data.sampling.stamps import moments_of_rows
 
-# The lessons of one call arrive closer together than this. Clients divide longer lists than
-# CALL_MAX into calls, which follow each other within PARTS_S.
-IN_CALL_S: Final = 2e-5
-CALL_MAX: Final = 1000
-PARTS_S: Final = 10.0
-# A run has this many lessons within this time.
-RUN: Final = 16
-RUN_S: Final = 60.0
 # A program teaches its stored rows within this time after a start.
 START_S: Final = 60.0
+# A caller's clock can be ahead by this.
+AHEAD_S: Final = 60.0
+BAGS: Final = ("bag", "given_bag")
 
 
 @frozen(eq=False)
 class LessonHistory:
-    """All n lessons of a machine, also used ones that have left its store.
+    """All lessons of a machine.
 
-    name: under which `privacy.rows` keeps them.
-    arrivals: f64[n], ascending. They are the moments of the lessons' rows.  marks: u64[n, 4].
-    start_s: see `start_of`.
+    marks: of those for one target.  others: the kept ones for each other target.
+    start_s: see `start_of`. It follows a clock that was set after that start.
     """
 
-    name: str
-    arrivals: Exact
-    marks: Keys
+    marks: Marks
+    others: Sequence[Marks]
     start_s: float
+    _records: PrivacyRecords
 
     @classmethod
     def read(
-        cls, records: PrivacyRecords, store: str, present: Mapping[float, Mark]
+        cls,
+        records: PrivacyRecords,
+        store: str,
+        present: Mapping[float, Mark],
+        neighbours: Collection[str] = (),
     ) -> "LessonHistory":
-        """store: the name of its file.  present: the marks of its lessons, by their arrival."""
-        name = f"lessons {store}"
-        width = len(Mark._fields)
-        present = dict(present)  # another thread can add one
-        arrivals = np.array([*present], np.float64)
-        marks = np.array([*present.values()], np.uint64).reshape(-1, width)
-        if (kept := records.rows.rows_of(name)) is not None:
-            table = kept.reshape(-1, 1 + width)
-            arrivals = np.concatenate([arrivals, table[:, 0].copy().view(np.float64)])
-            marks = np.concatenate([marks, table[:, 1:]])
-        arrivals, places = np.unique(arrivals, return_index=True)
-        return cls(name, arrivals, marks[places], start_of(records.book.account))
+        """See `Marks.read`.
+
+        neighbours: the device's other machines. Any further one can be this one by a former name.
+        """
+        used = records.rows
+        stores = (name.removeprefix(LESSONS) for name in used.names(LESSONS))
+        stores = (name for name in stores if name != store and _machine_of(name) not in neighbours)
+        others = [Marks.read(used, name, {}) for name in stores]
+        marks = Marks.read(used, store, present)
+        start_s = start_of(records.book.account)
+        true_starts = (
+            each["true_start"][each["clock_at_start"] <= start_s + START_S]
+            for each in (marks, *others)
+        )
+        true_s = max((float(each.max()) for each in true_starts if each.size), default=start_s)
+        return cls(marks, others, max(start_s, true_s), records)
 
     def keep(self, used: UsedRows) -> None:
         """Call it before a mechanism reads any of them. Raises StateError."""
-        table = np.column_stack([self.arrivals.view(np.uint64), self.marks]).ravel()
-        kept = used.rows_of(self.name)
-        if len(table) > (0 if kept is None else len(kept)):
-            used.update({self.name: table})
+        self.marks.keep(used)
 
     def find_originals(self) -> Indices:
         """i64[n]: the place of the lesson that each one repeats, or else its own."""
-        readings, named, times, is_fine = self.marks.T
-        places = np.arange(len(readings))
-        calls = self._number_calls()
-        is_timed = times > 0
-        equal = _first_equal(readings)
-        equal = np.where(is_timed, _first_equal(readings, among=~is_timed), equal)
-        is_in_list = (np.bincount(calls)[calls] > 1) & (calls[equal] < calls)
-        has_same_id = _first_equal(named) < places
-        is_doubtful = (is_fine > 0) | has_same_id | is_in_list | self._are_in_runs(equal < places)
-        of_time = _first_equal(times)
-        of_time = np.where(calls[of_time] < calls, of_time, _first_equal(mixed(times) ^ readings))
-        return np.minimum(np.where(is_doubtful, equal, places), np.where(is_timed, of_time, places))
+        marks = self.marks
+        places = np.arange(len(marks))
+        calls = marks.number_calls()
+        found = [
+            _first_equal(mixed(marks["time"]) ^ marks["readings"], marks.is_timed),
+            find_first(*twin_lessons.by_any_zone(marks, marks)),
+            find_first(*twin_lessons.by_former_zone(marks, marks)),
+            places,
+        ]
+        for field in "time", "written":
+            equal = _first_equal(marks[field])
+            found.append(np.where(calls[equal] < calls, equal, places))
+        is_in_list = np.bincount(calls)[calls] > 1
+        has_same_id = _first_equal(marks["named"]) < places
+        for field in *ORDERED, *BAGS:
+            equal = _find_equal(marks, field)
+            is_doubtful = marks.are_fine(field) | has_same_id
+            is_doubtful |= find_first([marks.with_ids(field)], _pool_of_ids(marks, field)) < places
+            is_doubtful |= is_in_list & (calls[equal] < calls)
+            is_doubtful |= self._are_in_runs(field, equal < places)
+            found.append(np.where(is_doubtful, equal, places))
+        return np.asarray(np.min(found, axis=0))
 
     def are_repeated(self, rows: Dataset) -> Flags:
         """bool[m] for any rows of the machine. It includes late results for earlier rows."""
@@ -104,52 +124,84 @@ class LessonHistory:
 
     def find_repeated(self) -> Exact:
         """The arrivals of all repetitions."""
-        _, _, times, _ = self.marks.T
-        is_repeated = self.find_originals() < np.arange(len(self.arrivals))
-        is_repeated |= np.where(times > 0, times / 1000, self.arrivals - START_S) < self.start_s
-        return self.arrivals[is_repeated]
+        is_repeated = self.find_originals() < np.arange(len(self.marks))
+        return self.marks.arrivals[is_repeated | self._are_earlier()]
+
+    def find_twins(self, rows: Dataset, reader: str, *, by_time: bool = False) -> Exact:
+        """f64[m, others]: for any rows, the arrival of the twin that has spent most, or NaN.
+
+        reader: that of this task's lines in the ledger.
+        by_time: whether only stated times count, which are public.
+        """
+        own = self.marks
+        twins = np.full((len(own) + 1, len(self.others)), np.nan)
+        entries = [x for x in self._records.book.account.entries if x.reader != reader]
+        for column, other in enumerate(self.others):
+            searches = twin_lessons.by_times(own, other)
+            if not by_time:
+                searches += [
+                    twin_lessons.by_former_zone(own, other),
+                    twin_lessons.by_any_zone(own, other),
+                    *twin_lessons.by_fine_readings(own, other),
+                    *twin_lessons.by_coarse_readings(own, other),
+                ]
+            traces = Traces(np.tile(other.arrivals[:, None], 2))
+            costs = spent_by(entries, self._records.rows, reader, traces)
+            twins[:-1, column] = np.append(other.arrivals, np.nan)[find_worst(searches, costs)]
+        if rows.stamps is None or not self.others:
+            return np.zeros((len(rows), 0))
+        return twins[find_places(own.arrivals, moments_of_rows(rows))]
 
     def find_copies(self) -> Exact:
-        """The arrivals of the lessons that repeat fine readings, while one of both has no time.
+        """The arrivals of the lessons that would bring a row into a second day, or a spent one.
 
         Privacy per day takes only these. A doubt would let one day change many others.
         """
-        readings, _, times, is_fine = self.marks.T
-        of_untimed = _first_equal(readings, among=times == 0)
-        equal = np.where(times > 0, of_untimed, _first_equal(readings))
-        return np.extract((is_fine > 0) & (equal < np.arange(len(equal))), self.arrivals)
+        own = self.marks
+        is_copy = _are_copies(own) | self._are_earlier()
+        for other in self.others:
+            is_original = ~_are_copies(other)
+            searches = twin_lessons.by_times(own, other) + twin_lessons.by_fine_readings(own, other)
+            searches.append(twin_lessons.by_former_zone(own, other))
+            firsts = [
+                find_first(asked, [only(keys, is_original) for keys in known])
+                for asked, known in searches
+            ]
+            is_copy |= _are_of_other_days(own, other, np.min(firsts, axis=0))
+        return own.arrivals[is_copy]
 
     def most_spent(self, entries: Sequence[Entry], read: Dataset) -> float:
         """The largest mu squared of a lesson, if these lines have read its repetitions too.
 
         read: the training rows. k copies in one mechanism have k times its mu.
         """
+        arrivals = self.marks.arrivals
         originals = self.find_originals()
-        is_read = np.isin(self.arrivals, moments_of_rows(read))
+        is_read = np.isin(arrivals, moments_of_rows(read))
         spent = np.zeros(len(originals))
         for entry in entries:
             first_s, last_s = entry.span
-            is_inside = is_read & (self.arrivals >= first_s) & (self.arrivals <= last_s)
+            is_inside = is_read & (arrivals >= first_s) & (arrivals <= last_s)
             spent += entry.spent * np.bincount(originals[is_inside], minlength=len(spent)) ** 2
         is_repeated = np.bincount(originals, minlength=len(spent)) > 1
         return float(spent[is_repeated].max(initial=0))
 
-    def _number_calls(self) -> Indices:
-        pauses = np.diff(self.arrivals, prepend=-np.inf)
-        begins = pauses > IN_CALL_S
-        starts = np.flatnonzero(begins)
-        after_full = starts[1:][np.diff(starts) % CALL_MAX == 0]
-        begins[after_full] = pauses[after_full] > PARTS_S
-        return np.cumsum(begins)
+    def _are_earlier(self) -> Flags:
+        """A time in the future shows that the clock is behind, so it can be before that start."""
+        marks = self.marks
+        is_ahead = (marks.times > marks.arrivals + AHEAD_S) & math.isfinite(self.start_s)
+        is_before = np.where(marks.is_timed, marks.times, marks.arrivals - START_S) < self.start_s
+        return np.asarray(is_ahead | is_before)
 
-    def _are_in_runs(self, is_known: Flags) -> Flags:
+    def _are_in_runs(self, field: str, is_known: Flags) -> Flags:
         """is_known: whether an earlier lesson has the same readings."""
-        readings = self.marks[:, 0]
-        count = max(0, len(readings) - RUN + 1)
-        runs = np.zeros(count, np.uint64)
+        marks = self.marks
+        readings = find_first([marks[field]], _pool(marks, field)).astype(np.uint64)
+        is_quick = marks.begin_runs()
+        count = len(is_quick)
+        runs = np.ones(count, np.uint64)
         for step in range(RUN):
             runs = mixed(runs) ^ readings[step : step + count]
-        is_quick = self.arrivals[RUN - 1 :] - self.arrivals[:count] < RUN_S
         starts = np.flatnonzero(is_quick & (_first_equal(runs) < np.arange(count)))
         found = np.zeros(len(readings), np.bool_)
         found[starts[:, None] + np.arange(RUN)] = True
@@ -159,11 +211,50 @@ class LessonHistory:
         return found
 
 
+def _machine_of(store: str) -> str:
+    """See `lessons_path`."""
+    return "".join(store.split("-", 2)[2:])
+
+
+def _pool(marks: Marks, field: str) -> list[Keys]:
+    """The hashes that are made like this one."""
+    return [marks[each] for each in (BAGS if field in BAGS else ORDERED)]
+
+
+def _pool_of_ids(marks: Marks, field: str) -> list[Keys]:
+    return [*map(marks.with_ids, BAGS if field in BAGS else ORDERED)]
+
+
+def _find_equal(marks: Marks, field: str) -> Indices:
+    """i64[n]: the first lesson with these readings, if one of both states no time."""
+    places = np.arange(len(marks))
+    pool = _pool(marks, field)
+    of_untimed = find_first([marks[field]], [only(keys, ~marks.is_timed) for keys in pool])
+    equal = np.where(marks.is_timed, of_untimed, find_first([marks[field]], pool))
+    equal = np.minimum(equal, places)
+    if field in BAGS:  # under the same names, another order is another row
+        return np.where(marks["names"][equal] == marks["names"], places, equal)
+    return np.asarray(equal)
+
+
+def _are_copies(marks: Marks) -> Flags:
+    """Those that repeat fine readings without a time, or that a zone has moved to another day."""
+    places = np.arange(len(marks))
+    is_copy = np.zeros(len(marks), np.bool_)
+    for field in *ORDERED, *BAGS:
+        is_copy |= marks.are_fine(field) & (_find_equal(marks, field) < places)
+    of_former = find_first(*twin_lessons.by_former_zone(marks, marks))
+    firsts = np.minimum(_first_equal(marks["written"]), of_former)
+    return np.asarray(is_copy | _are_of_other_days(marks, marks, firsts))
+
+
+def _are_of_other_days(own: Marks, other: Marks, places: Indices) -> Flags:
+    """places: of one lesson among the others for each own one, or their number for none."""
+    days = np.append(days_of_times(other.times), 0)[places]
+    return np.asarray((places < len(other)) & (days != days_of_times(own.times)))
+
+
 def _first_equal(keys: Keys, among: Flags | None = None) -> Indices:
     """i64[n]: the first place with each key, but no later one than its own."""
-    places = np.arange(len(keys))
-    _, groups = np.unique(keys, return_inverse=True)
-    candidates = places if among is None else places[among]
-    firsts = np.full(len(keys), len(keys))
-    np.minimum.at(firsts, groups[candidates], candidates)
-    return np.asarray(np.minimum(firsts[groups], places))
+    keys = keys if among is None else only(keys, among)
+    return np.asarray(np.minimum(find_first([keys], [keys]), np.arange(len(keys))))

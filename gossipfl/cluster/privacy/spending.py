@@ -9,12 +9,12 @@ A row pays for every step in the ledger, unless it is known that the step has no
 import hashlib
 import math
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 import msgpack
 import numpy as np
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.earlier_rows import span_for
@@ -60,11 +60,13 @@ class Traces:
     """What identifies n rows.  spans: see `Dataset`.  keys: u64[n], only in courses.
 
     repeated: bool[n], the lessons without a budget of their own.
+    twins: f64[n, k], the times of the same rows in other tasks, or NaN. See twin_lessons.py.
     """
 
     spans: Exact
     keys: Keys | None = None
     repeated: Flags | None = None
+    twins: Exact | None = None
 
     @classmethod
     def of(
@@ -73,6 +75,14 @@ class Traces:
         if rows is None or rows.spans is None:
             return cls(np.tile(ALWAYS, (len(rows or ()), 1)), keys)
         return cls(rows.spans, keys, repeated)
+
+    def are_within(self, span: Span) -> Flags:
+        """bool[n]: whether a line with this span can have read each row, or a twin of it."""
+        first, last = span
+        found = (self.spans[:, 0] <= last) & (self.spans[:, 1] >= first)
+        if self.twins is not None:
+            found |= ((self.twins >= first) & (self.twins <= last)).any(axis=1)
+        return np.asarray(found)
 
     def span_of(self, chosen: Flags) -> Span:
         """From the oldest to the newest of these rows."""
@@ -97,7 +107,7 @@ def spent_by(entries: Sequence[Entry], used: UsedRows, reader: str, rows: Traces
         if keys is not None and rows.keys is not None:
             total += cost * np.isin(rows.keys, keys)
         elif first <= last:
-            total += cost * ((rows.spans[:, 0] <= last) & (rows.spans[:, 1] >= first))
+            total += cost * rows.are_within((first, last))
     return total
 
 
@@ -131,9 +141,14 @@ class RowBudget(Budget):
         self._is_live = is_live
         self.use(Traces.of(None))
 
-    def use(self, rows: Traces) -> None:
-        """Make the next steps on these rows. Not during `take`."""
-        self._rows = rows
+    def use(self, rows: Traces, find_twins: Callable[[], Exact | None] = lambda: None) -> None:
+        """Make the next steps on these rows. Not during `take`.
+
+        find_twins: see `Traces`. Another task can keep its lessons between two steps.
+        """
+        self._find_twins = find_twins
+        self._changes = self._used.changes
+        rows = self._rows = evolve(rows, twins=find_twins())
         # The rows, a number of the ledger's lines, and what these cost. Any thread can replace it.
         self._counted = rows, 0, np.zeros(len(rows.spans))
 
@@ -189,6 +204,8 @@ class RowBudget(Budget):
 
     def take(self, rows_min: int = 0) -> int | None:
         with self.book.lock:
+            if self._changes != self._used.changes:
+                self.use(self._rows, self._find_twins)
             rows, left = self._payable()
             chosen = left > 0
             if self.is_spent or self.waits or np.count_nonzero(chosen) < rows_min:

@@ -43,18 +43,22 @@ def hash_cells(cells: Floats) -> Keys:
 
 
 class UsedRows:
-    """The keys of the rows of each course."""
+    """The keys of the rows of each course.  changes: their number since it was read."""
 
     def __init__(
         self, keep: Callable[[bytes], None], courses: dict[str, Keys] | None = None
     ) -> None:
         """keep: stores the file's content durably. It can raise StateError."""
+        self.changes = 0
         self._keep = keep
         self._courses = courses or {}
 
     def rows_of(self, course: str) -> Keys | None:
         """The sorted keys of a course's rows, or None if it is not known."""
         return self._courses.get(course)
+
+    def names(self, prefix: str) -> list[str]:
+        return [name for name in self._courses if name.startswith(prefix)]
 
     def enter(self, course: str, keys: Keys) -> None:
         """Store the rows of a course. Call it before the first step. Raises StateError.
@@ -68,6 +72,7 @@ class UsedRows:
         courses = {**self._courses, **arrays}
         self._keep(encode_courses(courses))
         self._courses = courses
+        self.changes += 1
 
 
 def encode_courses(courses: dict[str, Keys]) -> bytes:

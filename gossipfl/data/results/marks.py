@@ -1,43 +1,113 @@
-"""What a private node notes of each lesson, to recognise it when it is taught again."""
+"""What a private node notes of each lesson, to recognise it when it is taught again.
+
+Settings change the stored form of a lesson. So each lesson also keeps hashes of its readings as
+they came in. A cluster can become private later, so all nodes store these.
+"""
 
 import hashlib
 import math
+import struct
+from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
 from gossipfl.data.preprocessing.named_rows import MOMENT
-from gossipfl.data.results.matching import Result
+from gossipfl.data.results.matching import Cell, Result
 
 # The usual steps of readings within one unit. Tenths of a degree Fahrenheit are 18ths in Celsius.
 GRIDS: Final = (1, 2, 4, 10, 16, 18, 100, 1000)
 # Readings with more steps than this together, or more than three decimals, hardly recur by chance.
 COARSE_MAX: Final = 1000
+# The first fields of a mark are those of release 0.10, which reads them from `privacy.rows`.
+FORMER_FIELDS: Final = 4
+_HASHES: Final = 2**64
+_SWITCHES: Final = {"true": 1.0, "false": 0.0}
 
 
-class Mark(NamedTuple):
-    """readings, named: hashes of the readings, and of these with the id.
+class AsGiven(NamedTuple):
+    """A lesson before any setting applies. 0 stands for an unknown value.
 
-    time: the stated one in Unix milliseconds, or 0.
+    given, given_bag: hashes of the readings in the order of their names, and in any order.
+    names: a hash of these names.
+    written: the stated time in Unix milliseconds. One without an offset is read as UTC.
+    clock_at_start, true_start: see `NodeStart.find_jump`.
     """
 
-    readings: int
-    named: int
-    time: int
-    is_fine: int
+    given: int
+    given_bag: int
+    names: int
+    is_given_fine: int
+    written: int = 0
+    clock_at_start: int = 0
+    true_start: int = 0
+
+
+# readings, bag: like `given` and `given_bag`, of the stored readings.  named: with the id.
+# time: the stated one in Unix milliseconds.  whole: like `given_bag`, with the lesson's values.
+FIELDS: Final = ("readings", "named", "time", "is_fine", "bag", "whole", "id", *AsGiven._fields)
+# One u64 for each of FIELDS. A tuple would take three times the memory.
+Mark = bytes
+_MARK: Final = struct.Struct(f"={len(FIELDS)}Q")
+
+
+def mark_given(
+    row: Mapping[str, Cell], written_s: float | None = None, jump: tuple[int, int] = (0, 0)
+) -> AsGiven:
+    """row: without its targets and its time."""
+    names = sorted((name for name in row if name != MOMENT), key=str.casefold)
+    cells = [row[name] for name in names]
+    numbers = [cell for cell in cells if isinstance(cell, int | float) and math.isfinite(cell)]
+    texts = [cell for cell in cells if isinstance(cell, str)]
+    return AsGiven(
+        _hash(f"{[f'{number + 0.0:.7g}' for number in numbers]} {texts}"),
+        _hash_bag([*numbers, *texts]),
+        _hash(" ".join(names)),
+        int(_are_fine(numbers)),
+        _milliseconds(written_s),
+        *jump,
+    )
 
 
 def mark_of(lesson: Result) -> Mark:
-    """It does not depend on the lesson's value, or on the model."""
-    row = lesson.readings[-1]
-    cells = [row[name] for name in sorted(row, key=str.casefold) if name != MOMENT]
-    numbers = [cell for cell in cells if isinstance(cell, int | float) and math.isfinite(cell)]
-    texts = [cell for cell in cells if isinstance(cell, str)]
-    readings = _hash(f"{[f'{number + 0.0:.7g}' for number in numbers]} {texts}")
-    return Mark(
-        readings=readings,
-        named=_hash(f"{readings} {lesson.id}"),
-        time=0 if lesson.time_s is None else max(1, round(1000 * lesson.time_s)),
-        is_fine=math.prod(map(_steps_of, numbers)) > COARSE_MAX,
+    """It does not depend on the model. Only `whole` depends on the lesson's values."""
+    stored = mark_given(lesson.readings[-1])
+    given = AsGiven(*lesson.as_given[: len(AsGiven._fields)]) if lesson.as_given else stored
+    return _MARK.pack(
+        stored.given,
+        _hash(f"{stored.given} {lesson.id}"),
+        _milliseconds(lesson.time_s),
+        stored.is_given_fine,
+        stored.given_bag,
+        (given.given_bag + _hash_bag(lesson.values)) % _HASHES,
+        _hash(lesson.id),
+        *given,
     )
+
+
+def _milliseconds(time_s: float | None) -> int:
+    return 0 if time_s is None else max(1, round(1000 * time_s))
+
+
+def _hash_bag(cells: Iterable[Cell]) -> int:
+    """The hash of two bags together is the sum of theirs."""
+    return sum(_hash(_spell(cell)) for cell in cells if cell is not None) % _HASHES
+
+
+def _spell(cell: float | str) -> str:
+    """A number can come as a text, and a switch is a text where it is the target."""
+    try:
+        number = float(_SWITCHES.get(cell, cell) if isinstance(cell, str) else cell)
+    except ValueError:
+        return str(cell)
+    return f"{number + 0.0:.7g}"
+
+
+def _are_fine(numbers: Iterable[float]) -> bool:
+    steps = 1
+    for number in numbers:
+        steps *= _steps_of(number)
+        if steps > COARSE_MAX:
+            return True
+    return False
 
 
 def _steps_of(number: float) -> int:

@@ -28,6 +28,7 @@ class Result(NamedTuple):
     id, readings: of the request. Its time is then `since_s`.
     spellings: the names and units of its readings, and of its values; see `write_spelling`.
     time_s: the Unix time that the caller has stated for the readings. None if it has stated none.
+    as_given: the fields of `AsGiven`. Empty for the lessons of release 0.10 and earlier.
     """
 
     since_s: float
@@ -39,6 +40,7 @@ class Result(NamedTuple):
     readings: Sequence[Mapping[str, Cell]] = ()
     spellings: tuple[str, ...] = ()
     time_s: float | None = None
+    as_given: tuple[int, ...] = ()
 
     @property
     def key(self) -> Key:

@@ -21,6 +21,7 @@ from gossipfl.jobs.calls.lessons import (
     find_time,
     give_values,
     has_readings,
+    mark_question,
     name_values,
     note_overflows,
     read_cell,
@@ -296,7 +297,9 @@ class EarlyEndpoint:
                 inputs = self.answerer().reader.check(question, now_s)[-1]
         row = all_readings(question, self._targets, self._given, inputs)
         time_s, _ = find_time(question, self._given.zone)
-        return Asked([row], now_s, write_spelling(self._given), time_s)
+        jump = self._context.environment.start.find_jump(now_s)
+        as_given = mark_question(question, self._targets, self._given.zone, jump)
+        return Asked([row], now_s, write_spelling(self._given), time_s, as_given)
 
     async def _open(self) -> None:
         if self._labels is not None:

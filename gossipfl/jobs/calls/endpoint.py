@@ -29,6 +29,7 @@ from gossipfl.jobs.calls.lessons import (
     find_time,
     give_values,
     has_readings,
+    mark_question,
     name_values,
     note_overflows,
     read_cell,
@@ -216,12 +217,14 @@ class Endpoint:
 
     def _to_keep(self, question: Question, rows: list[Row], reader: Reader, now_s: float) -> Asked:
         """With the readings that the model lacks, unless a file says which columns there are."""
+        targets = self._naming.own_targets
         if self._source.is_live and len(rows) == 1:
             with suppress(Refusal):  # the model's own inputs are valid
-                targets = self._naming.own_targets
                 rows = [all_readings(question, targets, self._reader.given, inputs=rows[0])]
         time_s, _ = find_time(question, reader.zone)
-        return Asked(rows, now_s, reader.spelling, time_s)
+        jump = self._context.environment.start.find_jump(now_s)
+        as_given = mark_question(question, targets, reader.zone, jump)
+        return Asked(rows, now_s, reader.spelling, time_s, as_given)
 
     def _check_concerns(self) -> list[str]:
         concerns = self._context.concerns.of(self._context.machine)

@@ -13,11 +13,18 @@ from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.records.documents.layouts import time_key
+from gossipfl.data.results.marks import AsGiven, mark_given
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.reading import NUMBER_MAX, PLANS_MAX, UNFIT, Reader
-from gossipfl.jobs.calls.requests import Question, Truth, read_question, read_time
+from gossipfl.jobs.calls.requests import (
+    Question,
+    Truth,
+    read_question,
+    read_time,
+    read_written_time,
+)
 from gossipfl.sources.calls.rows import is_date
 from gossipfl.sources.results.store import Overflow
 
@@ -92,6 +99,20 @@ def all_readings(
     if all(cell is None for cell in row.values()):
         raise Refusal("readings", "none is a number, a switch or a short text", UNFIT)
     return row if time_s is None else {**row, MOMENT: time_s}
+
+
+def mark_question(
+    question: Question, targets: Sequence[str], zone: tzinfo | None, jump: tuple[int, int]
+) -> AsGiven:
+    """Its newest row before any setting applies.  jump: see `NodeStart.find_jump`."""
+    readings = question.rows[-1]
+    _, clock = find_time(question, zone)
+    written_s = question.written_s
+    if written_s is None and clock is not None:
+        written_s = read_written_time(readings, clock)
+    names = _choose_names((*readings,), (*targets,))
+    row = {key: _reading(readings[key]) for key in names if key != clock}
+    return mark_given(row, written_s, jump)
 
 
 def _without_attachments(row: Row, parts: set[str], inputs: Collection[str]) -> Row:

@@ -3,7 +3,7 @@
 import json
 import math
 from collections.abc import Collection
-from datetime import datetime, tzinfo
+from datetime import UTC, datetime, tzinfo
 from http import HTTPStatus
 from typing import Any, Final, NamedTuple
 
@@ -35,7 +35,7 @@ _TOO_LARGE: Final = HTTPStatus.REQUEST_ENTITY_TOO_LARGE
 class Question(NamedTuple):
     """rows: readings by name, the newest last.  level: of the interval, in percent.
 
-    opened, parts, left_out: see `FlatRow`.
+    opened, parts, left_out: see `FlatRow`.  written_s: `time_s`, if the zone were UTC.
     """
 
     rows: list[Document]
@@ -46,6 +46,7 @@ class Question(NamedTuple):
     opened: tuple[str, ...] = ()
     parts: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
+    written_s: float | None = None
 
     def name_ignored(self, unused: list[str]) -> list[str]:
         """These readings and the members that are none. Wholly unused objects go by their keys."""
@@ -116,10 +117,12 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
     if type(level) not in (int, float) or not 50 <= level <= 99:
         raise Refusal("range", "must be a percentage from 50 to 99")
     time_s = read_time(fields, "time", zone) if "time" in fields else None
+    written_s = read_written_time(fields, "time") if "time" in fields else None
     flat = [*map(flatten_row, rows)]
     _, opened, parts, left_out = flat[-1]
     rows = [row.readings for row in flat]
-    return Question(rows, _read_id(fields), explains, level, time_s, opened, parts, left_out)
+    name = _read_id(fields)
+    return Question(rows, name, explains, level, time_s, opened, parts, left_out, written_s)
 
 
 def is_withdrawal(request: object) -> bool:
@@ -169,6 +172,14 @@ def read_time(fields: Document, key: str, zone: tzinfo | None) -> float:
     if not DATED_FROM_S <= time_s < _SECONDS_MAX:
         raise Refusal(key, "write a time such as 2027-01-12T21:17+01:00, or seconds since 1970")
     return time_s
+
+
+def read_written_time(fields: Document, key: str) -> float:
+    """Like `read_time`, which has accepted it, but no setting changes the result."""
+    value = fields[key]
+    if isinstance(value, str):
+        return timestamp(datetime.fromisoformat(value), UTC)
+    return read_time(fields, key, UTC)
 
 
 def _read_id(fields: Document) -> str | int | None:

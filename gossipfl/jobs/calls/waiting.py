@@ -23,12 +23,13 @@ Learnt = Mapping[str, Lot]
 
 
 class Asked(NamedTuple):
-    """The checked readings of a call.  time_s: see `Result`."""
+    """The checked readings of a call.  time_s, as_given: see `Result`."""
 
     rows: Sequence[Row]
     now_s: float
     spelling: str = ""
     time_s: float | None = None
+    as_given: tuple[int, ...] = ()
 
 
 class Reuse(NamedTuple):
@@ -112,6 +113,7 @@ class WaitingIds:
             readings=tuple(asked.rows),
             spellings=(asked.spelling,) if asked.spelling else (),
             time_s=asked.time_s,
+            as_given=asked.as_given,
         )
 
     def begin_call(self) -> None:
@@ -121,8 +123,9 @@ class WaitingIds:
 
     def take(self, name: str | int | None, asked: Asked, learnt: Learnt) -> Result:
         """The request of a lesson with its own readings. With an id, a repeated one counts once."""
-        # A private node recognises the lessons of one call by their times.
-        self._call_s = self._call_s or asked.now_s
+        # A private node recognises the lessons of one call by their times. So a pause precedes
+        # each call, also if the clock is behind.
+        self._call_s = self._call_s or max(asked.now_s, self._last_s + 2 * APART_S)
         request = self._make_request(asked._replace(now_s=self._call_s))
         if name is None:
             return request

@@ -20,7 +20,7 @@ from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.cluster.privacy.learner import OwnNoise
 from gossipfl.cluster.privacy.ledger import ALWAYS, LINES_MAX, REPORTS, ROUNDING
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.preprocessing.blanks import blanked
 from gossipfl.data.transforms.pipeline import prepare
@@ -267,14 +267,15 @@ class RowBatches(Batches):
 
     def _look(self, *, may_begin: bool) -> None:
         """Count the new rows, and begin or resume a batch. It blocks."""
-        machines, present = self._read_rows()
-        with self._records.book.lock:
+        with self._records.book.lock:  # another task can keep and spend the twins of lessons
+            machines, present = self._read_rows()
             if self._removed is None:
                 self._resume(machines, present)
             is_edited = self._removed != self._inputs.removed
             batch = self._new_rows.plan(present, may_be_edited=is_edited)
             self._note_look(present, int(batch.counted.sum()))
-            self._blank = int(np.count_nonzero(present.is_blank | (batch.counted & ~batch.chosen)))
+            is_left_out = batch.is_drained | (batch.counted & ~batch.chosen)
+            self._blank = int(np.count_nonzero(present.is_blank | is_left_out))
             self._earlier = self._new_rows.count_earlier(present)
             if not may_begin or self._is_learning or self._unused < rows_needed(self._used):
                 return
@@ -290,15 +291,19 @@ class RowBatches(Batches):
         """The training rows of each machine, among which repeated lessons are blank too."""
         machines = {}
         held = {}
+        twins = []
+        public_twins = []
         for name, source in self._inputs.machines.items():
             train, held_back = source.readings.with_blanks()
             if train is not None:
-                machines[name] = blanked(
-                    train, source.lesson_history(self._records).are_repeated(train)
-                )
+                history = self._inputs.lesson_history(name)
+                machines[name] = blanked(train, history.are_repeated(train))
+                twins.append(history.find_twins(train, self._reader))
+                public_twins.append(history.find_twins(train, self._reader, by_time=True))
             if held_back is not None:
                 held[name] = held_back
-        return machines, Present.of(machines, held)
+        present = Present.of(machines, held)
+        return machines, evolve(present, twins=_stack(twins), public_twins=_stack(public_twins))
 
     def _enter(self, present: Present, batch: Batch) -> tuple[int, float]:
         """Returns the line of its steps, and what it has paid for summaries."""
@@ -342,10 +347,10 @@ class RowBatches(Batches):
             return 0.0
         # The scales are from the rows of the first batch.
         lines = [evolve(x, span=first.span) if x.span == ALWAYS else x for x in entries]
-        sources = [(each, each.readings.train) for each in self._inputs.machines.values()]
+        sources = [(name, each.readings.train) for name, each in self._inputs.machines.items()]
         return max(
-            each.lesson_history(self._records).most_spent(lines, rows)
-            for each, rows in sources
+            self._inputs.lesson_history(name).most_spent(lines, rows)
+            for name, rows in sources
             if rows
         )
 
@@ -376,6 +381,14 @@ class RowBatches(Batches):
             skipped_rows=self._new_rows.skipped,
             until=until or "the next round",
         )
+
+
+def _stack(twins: list[Exact]) -> Exact:
+    """Machines can have different numbers of other stores."""
+    width = max(part.shape[1] for part in twins)
+    padding = (((0, 0), (0, width - part.shape[1])) for part in twins)
+    pairs = zip(twins, padding, strict=True)
+    return np.concatenate([np.pad(part, more, constant_values=np.nan) for part, more in pairs])
 
 
 def _chosen_rows(machines: dict[str, Dataset], chosen: Flags) -> Dataset | None:

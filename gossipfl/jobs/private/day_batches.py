@@ -7,7 +7,13 @@ import numpy as np
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.batches.budget import BatchBudget
-from gossipfl.cluster.privacy.batches.days import DAYS_MIN, NewDays, OpenDays, ended_days
+from gossipfl.cluster.privacy.batches.days import (
+    DAYS_MIN,
+    TEACHING_S,
+    NewDays,
+    OpenDays,
+    ended_days,
+)
 from gossipfl.cluster.privacy.ledger import ROUNDING
 from gossipfl.cluster.privacy.spending import reader_of
 from gossipfl.cluster.privacy.units import Units
@@ -49,7 +55,23 @@ class DayBatches(Batches):
         self._form = int(file_number(reader_of(schema, is_defined=False)))
         self._has_looked = False
         self._open: OpenDays | None = None  # until the first batch may begin
+        sources = context.job.sources.values()
+        has_file = all(each.has_rows_in_files and not each.is_live for each in sources)
+        self._awaits_history = not (has_file or self._days.used)
+        self._copies = 0
         self._weigh()
+
+    async def _attend(self) -> None:
+        if self._awaits_history:
+            self._awaits_history = self._context.environment.start.running_s() < TEACHING_S
+            self._context.progress.announce_public("the first batch waits for a history")
+        await super()._attend()
+
+    def _why_held(self) -> str:
+        reason = super()._why_held()
+        if self._awaits_history and not reason:
+            return "the node's first minute is over, in which a history can arrive"
+        return reason
 
     def _clock(self) -> float:
         return self._context.environment.wall_clock()
@@ -65,11 +87,15 @@ class DayBatches(Batches):
 
     def _read_rows(self) -> Dataset | None:
         parts = []
-        for source in self._inputs.machines.values():
+        count = 0
+        for name, source in self._inputs.machines.items():
             samples = source.readings.days
             assert samples is not None
-            samples.remove_moments(source.lesson_history(self._records).find_copies())
+            copies = self._inputs.lesson_history(name).find_copies()
+            samples.remove_moments(copies)
             parts += samples.parts()
+            count += len(copies)
+        self._copies = count
         return mixed_rows(parts)
 
     @property
@@ -84,9 +110,9 @@ class DayBatches(Batches):
         return not self._has_looked or (may_begin and is_due)
 
     def _look(self, *, may_begin: bool) -> None:
-        rows = self._read_rows()
         now_s = self._clock()
         if not self._has_looked:
+            rows = self._read_rows()
             with self._records.book.lock:
                 self._days.note_foreign_lines(days_of_rows(rows), now_s)
                 if self._days.used:
@@ -94,11 +120,12 @@ class DayBatches(Batches):
             self._resume(rows)
             self._has_looked = True
         if may_begin and not self._is_learning:
-            self._begin_if_due(rows, now_s)
+            self._begin_if_due(now_s)
 
-    def _begin_if_due(self, present: Dataset | None, now_s: float) -> None:
-        days = days_of_rows(present)
-        with self._records.book.lock:
+    def _begin_if_due(self, now_s: float) -> None:
+        with self._records.book.lock:  # another task can keep and spend the twins of lessons
+            present = self._read_rows()
+            days = days_of_rows(present)
             self._inputs.keep_lessons()
             self._open = self._days.find_open(days, now_s)
             if self._open.count < DAYS_MIN:
@@ -161,6 +188,7 @@ class DayBatches(Batches):
             until=until or "the next round",
             per=self._manifest.privacy.per,
             missing_days=missing,
+            repeated_lessons=self._copies,
             first_day=_date(self._open.first) if self._open and self._open.first else None,
         )
 

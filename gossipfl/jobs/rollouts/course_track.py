@@ -149,7 +149,8 @@ class CourseTrack(Track[Course]):
             each=course.cost,
             steps_max=course.steps,
         )
-        budget.use(Traces.of(rows, keys, inputs.find_repeated(rows)))
+        traces = Traces.of(rows, keys, inputs.find_repeated(rows))
+        budget.use(traces, partial(inputs.find_twins, rows, reader))
         count = used.rows_of(f"{name} count")  # earlier releases have stored none
         learner.begin_course(budget, noise, rows, 0 if count is None else int(count[0]))
 

@@ -121,12 +121,16 @@ def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData)
         is_live=is_live and is_promised and context.begins_early,
     )
 
+    def use(train: Dataset | None) -> None:
+        traces = Traces.of(train, repeated=inputs.find_repeated(train))
+        budget.use(traces, lambda: inputs.find_twins(train, reader))
+
     def replace_rows(train: Dataset | None, validation: Dataset | None) -> None:
         learner.replace_rows(train, validation)
         note_rows(train)
-        budget.use(Traces.of(train, repeated=inputs.find_repeated(train)))
+        use(train)
 
     inputs.replace_rows = replace_rows
-    budget.use(Traces.of(inputs.train, repeated=inputs.find_repeated(inputs.train)))
+    use(inputs.train)
     learner.begin(budget, OwnNoise(terms.sigma, context.environment.random_bytes))
     return learner

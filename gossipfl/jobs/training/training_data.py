@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
-from typing import Final, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import numpy as np
 import trio
@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import keys_of
-from gossipfl.common.arrays import Flags, Floats, Indices, Vector
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices, Vector
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
 from gossipfl.data.known_rows import Keys
@@ -28,6 +28,9 @@ from gossipfl.jobs.training.screening import Screening
 from gossipfl.learning.quality import ROWS_MIN
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.training_rows import TrainingRows
+
+if TYPE_CHECKING:
+    from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 
 # The validation rows are renewed once as many have arrived as this share of them. Losses on
 # different rows do not compare, so the search for the best model starts again each time.
@@ -144,17 +147,25 @@ class TrainingData(Inputs):
         """See `LessonHistory.are_repeated`, for rows of any machines."""
         if rows is None:
             return None
-        assert self._records is not None
-        flags = [
-            each.lesson_history(self._records).are_repeated(rows) for each in self.machines.values()
-        ]
+        flags = [self.lesson_history(name).are_repeated(rows) for name in self.machines]
         return np.asarray(np.any(flags, axis=0))
+
+    def find_twins(self, rows: Dataset | None, reader: str) -> Exact | None:
+        """See `LessonHistory.find_twins`, for rows of any machines."""
+        if rows is None:
+            return None
+        return np.hstack([self.lesson_history(x).find_twins(rows, reader) for x in self.machines])
+
+    def lesson_history(self, machine: str) -> "LessonHistory":
+        assert self._records is not None
+        neighbours = self.machines.keys() - {machine}
+        return self.machines[machine].lesson_history(self._records, neighbours)
 
     def keep_lessons(self) -> None:
         """See `LessonHistory.keep`. Call it under the lock of the ledger."""
         assert self._records is not None
-        for rows in self.machines.values():
-            rows.lesson_history(self._records).keep(self._records.rows)
+        for name in self.machines:
+            self.lesson_history(name).keep(self._records.rows)
 
     @property
     def removed(self) -> int:

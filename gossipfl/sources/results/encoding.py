@@ -95,7 +95,8 @@ class Codec:
         """It can add names. So if the transaction fails, this codec must not be used again."""
         rows = [(self._shorten(row, db), [*row.values()]) for row in result.readings]
         spellings = self._shorten(result.spellings, db)
-        body = pack((result.values, result.given_s, result.units, rows, spellings, result.time_s))
+        fields = result.values, result.given_s, result.units, rows, spellings, result.time_s
+        body = pack((*fields, result.as_given) if result.as_given else fields)
         name = encode_text(result.id)
         checksum = _checksum(name, result.until_s, result.since_s, body)
         return name, result.until_s, result.since_s, body, checksum
@@ -125,7 +126,7 @@ class Codec:
         try:
             if _checksum(name, until_s, since_s, body) != checksum:
                 return None
-            values, given_s, units, rows, numbers, time_s, *_ = unpack(body)
+            values, given_s, units, rows, numbers, time_s, *further = unpack(body)
             readings = [dict(zip(map(name_of, keys), cells, strict=True)) for keys, cells in rows]
             spellings = tuple(map(name_of, numbers))
         except (KeyError, TypeError, struct.error):
@@ -140,6 +141,7 @@ class Codec:
             (*readings,),
             spellings,
             time_s,
+            *further[:1],
         )
 
 

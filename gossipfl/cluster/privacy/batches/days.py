@@ -36,6 +36,9 @@ CLEAR_COUNT: Final = 2.0
 LAST_ZONE_S: Final = 12 * 3600
 FIRST_ZONE_S: Final = 14 * 3600
 COUNT: Final = "count"
+# Without a file, a node counts its days this long after its start. A count at the first lesson
+# would reveal it.
+TEACHING_S: Final = 60.0
 
 
 def ended_days(now_s: float) -> int:

@@ -23,9 +23,12 @@ from gossipfl.cluster.privacy.ledger import (
     BLANK,
     DEFINED,
     REPORTS,
+    ROUNDING,
+    SCALES,
     Entry,
     earlier_lines,
 )
+from gossipfl.cluster.privacy.measured_rows import are_measured
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Exact, Flags
@@ -55,10 +58,12 @@ class Batch:
     """counted: bool[n], the rows that make its public size.  chosen: bool[n], those that it reads.
 
     cost, elsewhere: what each row pays, and the most that one has paid before, as mu squared.
+    is_drained: bool[n], the lessons whose twins have left them too little.
     """
 
     counted: Flags
     chosen: Flags
+    is_drained: Flags
     cost: float
     elsewhere: float
 
@@ -107,13 +112,18 @@ class NewRows:
         left = np.minimum(self.share, self._budget - of_others)
         # Readings may decide which rows are read, but neither the count nor the noise.
         public = np.where(self._repeat_held(rows), self.share, left)
-        can_pay = public >= LEFT_SHARE_MIN * self.share
-        counted = can_pay & ~np.isin(rows.places, self._read("counted"))
+        least = LEFT_SHARE_MIN * self.share
+        counted = (public >= least) & ~np.isin(rows.places, self._read("counted"))
+        beside_twins = self._budget - self._spent_with(rows, rows.public_twins)
+        public = np.where(beside_twins >= least, np.minimum(public, beside_twins), public)
         cost = float(public[counted].min(initial=self.share))
         # With other rows, the span of the batch would change the counts of other tasks.
         may_join = left >= cost if self._is_only_task else counted
-        chosen = may_join & self._are_unused(rows) & ~rows.is_blank
-        return Batch(counted, chosen, cost, float(of_others[chosen].max(initial=0)))
+        with_twins = self._spent_with(rows, rows.twins)
+        can_pay = with_twins + cost <= self._budget * (1 + ROUNDING)
+        chosen = may_join & can_pay & self._are_unused(rows) & ~rows.is_blank
+        elsewhere = float(np.maximum(of_others, with_twins)[chosen].max(initial=0))
+        return Batch(counted, chosen, self._budget - with_twins < least, cost, elsewhere)
 
     def enter(self, rows: Present, batch: Batch, of_sums: float, size: int) -> int:
         """Like `pay_for_batch`. A crash in between leaves a paid batch without rows.
@@ -305,15 +315,28 @@ class NewRows:
 
     def _spent_elsewhere(self, rows: Present) -> Exact:
         """f64[n], in all other lines than the batches of this task."""
-        entries = self._records.book.account.entries
-        first = self._number("first") or 0
-        others = entries[:first] + [x for x in entries[first:] if x.reader != self._reader]
+        others = self._other_lines()
         of_early = self._cost(others, rows)
         if not self._is_only_task:  # another task can read a row sooner
             return of_early
         dated = [entry for entry in others if entry.span != ALWAYS]
         of_later = rows.is_dated * self._cost(dated, rows)
+        of_scales = [entry for entry in others if entry.span == ALWAYS and entry.course == SCALES]
+        of_later += are_measured(self._records.rows, rows.spans) * self._cost(of_scales, rows)
         return np.where(np.isin(rows.keys, self._read("early")), of_early, of_later)
+
+    def _spent_with(self, rows: Present, twins: Exact | None) -> Exact:
+        """Like `_spent_elsewhere`, for lessons together with these twins. 0 for all other rows."""
+        if twins is None or not twins.size:
+            return np.zeros(len(rows.keys))
+        traces = Traces(rows.spans, twins=twins)
+        spent = spent_by(self._other_lines(), self._records.rows, self._reader, traces)
+        return np.asarray(spent * np.isfinite(twins).any(axis=1))
+
+    def _other_lines(self) -> list[Entry]:
+        entries = self._records.book.account.entries
+        first = self._number("first") or 0
+        return entries[:first] + [x for x in entries[first:] if x.reader != self._reader]
 
     def _cost(self, entries: list[Entry], rows: Present) -> Exact:
         return spent_by(entries, self._records.rows, self._reader, Traces(rows.spans))

@@ -25,6 +25,7 @@ class Present:
     places: u64[n], by which rows are counted. A row gets another one with a late result.
     is_blank: bool[n]. Nothing public may depend on it.
     held: the keys of the validation rows. An edit can make them training rows.
+    twins, public_twins: see `Traces`. Stated times alone have found the public ones.
     """
 
     keys: Keys
@@ -33,6 +34,8 @@ class Present:
     places: Keys
     is_blank: Flags
     held: Keys
+    twins: Exact | None = None
+    public_twins: Exact | None = None
 
     @classmethod
     def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> "Present":

@@ -13,7 +13,7 @@ import numpy as np
 from gossipfl.cluster.privacy.batches.days import COUNT, NewDays, OpenDays
 from gossipfl.cluster.privacy.counts import frequent_words, noised_counts
 from gossipfl.cluster.privacy.earlier_rows import ADVICE, start_of
-from gossipfl.cluster.privacy.ledger import EARLIER, earlier_lines
+from gossipfl.cluster.privacy.ledger import EARLIER, SCALES, earlier_lines
 from gossipfl.cluster.privacy.scales import SIGNAL_MIN, cost_of_scales, noised_scales
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.units import Units
@@ -25,8 +25,6 @@ from gossipfl.errors import StateError, TooFewRows
 
 T = TypeVar("T")
 
-# The course of all lines, and the reader of those for rows.
-SCALES: Final = "scales"
 # Of the budget. The rest has to suffice for a batch, or the device would hold up its group.
 SHARE_MAX: Final = 0.65
 # With less of the budget, no number of units is worth the wait.
@@ -84,6 +82,7 @@ class Mechanisms:
 
     They raise TooFewRows or StateError. Their arrays have only the rows that `open` has chosen.
     filled: the noised share of the units that have a label.
+    before_reading: these store which rows are read. The first mechanism calls them.
     """
 
     def __init__(
@@ -91,6 +90,7 @@ class Mechanisms:
     ) -> None:
         self.notes = notes
         self.filled = 1.0
+        self.before_reading: list[Callable[[], None]] = []
         self._book = records.book
         self._privacy = privacy
         self._budget = privacy.budget
@@ -180,6 +180,8 @@ class Mechanisms:
         raise TooFewUnits(f"{reason} for at least {missing:,} more {days}. {remedy}")
 
     def _pay(self, cost: float) -> None:
+        while self.before_reading:
+            self.before_reading.pop()()
         if self._days is None:
             self._book.enter(SCALES, cost, SCALES)
         else:

@@ -3,14 +3,15 @@
 import json
 import time
 from collections.abc import Sequence
-from functools import reduce
+from functools import partial, reduce
 from itertools import compress
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.privacy.measured_rows import note_measured
 from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
@@ -62,6 +63,14 @@ LEFT_OUT: Final = (
 )
 
 
+class _Machine(NamedTuple):
+    """columns: the target first.  counts: bool[n], the rows that make the public number."""
+
+    columns: list[Cells]
+    times: Exact
+    counts: Flags
+
+
 class PrivateModel:
     """One attempt. It blocks, and raises TooFewRows, ConfigError, DataError or StateError.
 
@@ -100,8 +109,8 @@ class PrivateModel:
         count = int(self._mechanisms.count / self._share_of_day)
         return with_hidden_layer(manifest, count, self._options.keys())
 
-    def _read_machine(self, machine: str) -> tuple[list[Cells], Exact] | None:
-        """Its columns, the target first, and its times. None if it lacks the target."""
+    def _read_machine(self, machine: str) -> _Machine | None:
+        """None if it lacks the target."""
         timeline = self._offering.read_private(machine)
         if timeline is None:
             return None
@@ -119,15 +128,19 @@ class PrivateModel:
         labels = rows.cells_of(target, has_texts=True)
         labels = labels.relabelled(dict(self._config.machines[machine].labels))
         others = rows.cells_of_table(timeline, self._disclosed)
-        return [labels, *(column for column in others if column.name != target.name)], times
+        columns = [labels, *(column for column in others if column.name != target.name)]
+        counts = np.ones(len(times), np.bool_)
+        if self._offering.has_only_results(machine):  # they count like lessons
+            counts = ~labels.have(Form.MISSING)
+        return _Machine(columns, times, counts)
 
-    def _choose_rows(self, parts: Sequence[tuple[list[Cells], Exact]]) -> list[Cells]:
-        columns = reduce(rows.in_common, (own for own, _ in parts))
-        times = np.concatenate([own for _, own in parts])
+    def _choose_rows(self, parts: Sequence[_Machine]) -> list[Cells]:
+        columns = reduce(rows.in_common, (part.columns for part in parts))
+        times = np.concatenate([part.times for part in parts])
         kept = np.arange(len(times)) % self._spec.windowing().length == 0  # a window is one unit
-        if self._offering.has_results():  # they count like lessons, also in a file that stays
-            kept &= ~columns[0].have(Form.MISSING)
+        kept &= np.concatenate([part.counts for part in parts])
         kept[kept] = self._mechanisms.open(times[kept], time.time())
+        self._note_reading(times[kept])
         if self._offering.row_s:
             columns = [evolve(x, name=without_unit(x.name)) if x.unit else x for x in columns]
             if not self._privacy.has_days:
@@ -138,6 +151,11 @@ class PrivateModel:
             self._note_left_out([column.name for column in columns if column not in useful])
             columns = useful
         return [column.take(kept) for column in columns]
+
+    def _note_reading(self, times: Exact) -> None:
+        if not self._privacy.has_days:
+            note = partial(note_measured, self._records.rows, times, self._config.rows_max)
+            self._mechanisms.before_reading.append(note)
 
     def _is_useless(self, column: Cells) -> bool:
         """Whether the name or the protocol shows a meter, or something about the logger."""
@@ -160,10 +178,11 @@ class PrivateModel:
             path = lessons_path(self._config.state, name, self._targets)
             stored, _ = read_lessons(path, limit)
             parts.append((machine.format, stored))
-            are_new.append(self._are_new(path.name, stored))
+            are_new.append(self._are_new(name, path.name, stored))
         is_new = np.concatenate(are_new)
         lessons = rows.Lessons(parts, self._targets)
         kept = mechanisms.open(lessons.times, time.time())
+        self._note_reading(np.array([x.since_s for _, stored in parts for x in stored])[kept])
         if not (self._config.has_only_calls or len(kept)):
             raise TooFewRows(f"no rows have a column {self._targets[0]!r} so far")
         headers = [x if new else "" for x, new in zip(lessons.headers(), is_new, strict=True)]
@@ -171,9 +190,11 @@ class PrivateModel:
         header = mechanisms.notes.once("header", lambda: find_header(mechanisms, headers))
         return [column.only(is_new).take(kept) for column in lessons.cells(header)]
 
-    def _are_new(self, store: str, lessons: Sequence[Result]) -> Flags:
+    def _are_new(self, machine: str, store: str, lessons: Sequence[Result]) -> Flags:
         marks = {lesson.since_s: mark_of(lesson) for lesson in lessons}
-        history = LessonHistory.read(self._records, store, marks)
+        neighbours = self._config.machines.keys() - {machine}
+        history = LessonHistory.read(self._records, store, marks, neighbours)
+        self._mechanisms.before_reading.append(partial(history.keep, self._records.rows))
         repeated = history.find_copies() if self._privacy.has_days else history.find_repeated()
         return ~np.isin([lesson.since_s for lesson in lessons], repeated)
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.batches.days import ended_days
+from gossipfl.cluster.privacy.batches.days import TEACHING_S, ended_days
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.config import NodeConfig
 from gossipfl.errors import DataError
@@ -24,8 +24,6 @@ from gossipfl.operator.first_node.published import can_hide
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import note_start, open_ledger, open_used_rows
 
-# The node counts its days this long after its start. A count at the first lesson would reveal it.
-TEACHING_S: Final = 60.0
 COUNTS_SOON: Final = "the node counts its days after a minute, so that a history can arrive first"
 
 
