@@ -18,12 +18,13 @@ from gossipfl.kernels.reference.quick import (
     NEEDLESS,
     ODDS_MAX,
     PASSED,
+    PILED_MAX,
     RATIO_MAX,
     SLIPS,
     SUMS,
     SURE,
     TRICKLE,
-    UNLIKELY_NOISES,
+    UNLIKELY_SHARE,
 )
 from gossipfl.kernels.signatures import FIND_CHANGES, UNEQUAL
 from gossipfl.kernels.simd import lanes
@@ -184,6 +185,7 @@ def _update(place, column, search, hypotheses, searches, scratch):
     knots = prior.shape[1]
     width = scratch.shape[1]
     factor = lanes.fill(f4(ledger[FACTORS, search]))
+    kept = lanes.fill(f4(1 - 1 / PILED_MAX))
     inflow = f4(TRICKLE if search else 1)
     below = int(place)
     above = below + 1
@@ -200,7 +202,8 @@ def _update(place, column, search, hypotheses, searches, scratch):
             for last in range(counts[column] - 1, first - 1, -1):
                 memory = at(odds, (line + last) * width + lane)
                 fresh = lanes.fill(inflow * prior[column, first, last])
-                own = lanes.multiply_add(factor, lanes.load(memory, rest), fresh)
+                own = lanes.multiply(factor, lanes.load(memory, rest))
+                own = lanes.larger(own, lanes.multiply_add(kept, own, fresh))
                 if first <= above and below <= last:
                     inside = f4((1 - share) * (first <= below) + share * (above <= last))
                     mixed = lanes.multiply_add(lanes.fill(inside), ratios, lanes.fill(ONE - inside))
@@ -261,7 +264,7 @@ def _normalise(search, noise, shifts, ledger, effects, scratch):
     size = effects.shape[1] * effects.shape[2]
     effect = at(effects, search * size)
     chance = factor * total / (1 + factor * total)
-    weight = max(min(chance, UNLIKELY_NOISES * noise * total / moved), _sharpened(chance))
+    weight = max(min(chance, UNLIKELY_SHARE * noise * total / moved), _sharpened(chance))
     for i in range(size):
         effect[i] *= weight / total
 

@@ -72,7 +72,7 @@ def _find_errors(lessons, row, has_classes, state, number, errors):
         peak = peaks[number, output]
         limit = SURPRISE * peak
         peaks[number, output] = max(PEAK_REMAINS * peak, min(abs(error), limit))
-        errors[output] = error * (limit / max(abs(error), limit)) ** 2
+        errors[output] = error if abs(error) <= limit else 0.0
 
 
 @register_jitable

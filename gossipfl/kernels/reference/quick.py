@@ -8,11 +8,11 @@ import numpy as np
 SLIPS = 0.03
 # One lesson multiplies the odds by at most this, which makes no change likely. Two lessons can.
 RATIO_MAX = 250.0
-# Below the first probability, a change moves a value by at most this many times its noise, and no
+# Below the first probability, a change moves a value by at most this share of its noise, and no
 # class. From the second on, it counts fully. So one slip moves little, whatever its size. The same
 # probabilities decide whether a change reaches a knot.
 LIKELY, CERTAIN = 0.3, 0.8
-UNLIKELY_NOISES = 1.5
+UNLIKELY_SHARE = 0.5
 # A true change differs from the nearest of the shifts by about this share.
 LOOSENESS = 0.15
 # The largest ratio for a class that is right already. Otherwise a long run of the usual class would
@@ -22,6 +22,9 @@ NEEDLESS = 0.9
 SURE, PASSED = 19.0, 0.05
 # The odds are capped, so that two usual lessons undo a change.
 ODDS_MAX = 1e3
+# In a range without lessons, the prior of at most this many piles up. Otherwise the first lesson
+# there would suffice for a change.
+PILED_MAX = 48
 # The share of the prior that earlier searches still get. Denormal numbers would be slow.
 TRICKLE = 1e-15
 # Rows of the ledger: the sum of each search's odds, and the factor that they have yet to get.
@@ -30,7 +33,7 @@ SUMS, FACTORS = range(2)
 # Columns of a filter's settings: what remains of a weight after a lesson, the variance of the
 # noise, and the number of functions that it uses.
 REMAINS, NOISE, SIZE = range(3)
-# Beyond this multiple of the peak of earlier errors, an error counts the less the larger it is. It
+# An error beyond this multiple of the peak of earlier ones can be a slip, and teaches nothing. It
 # still raises the peak to that multiple, so a jump is followed. The peak fades with each lesson.
 SURPRISE, PEAK_REMAINS = 2.0, 0.98
 # Turns the error of a probability into one of a logit: the inverse of the largest curvature.
@@ -64,7 +67,8 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
             ratios = _ratios(others, target, noise, shifts, spread).astype(np.float32)
             own = odds[search]
             own *= np.float32(ledger[FACTORS, search])
-            own += prior.reshape(-1, 1) * np.float32(TRICKLE if search else 1)
+            fresh = prior.reshape(-1, 1) * np.float32(TRICKLE if search else 1)
+            np.maximum(own, np.float32(1 - 1 / PILED_MAX) * own + fresh, out=own)
             own *= (1 - inside) + inside * ratios
             if len(answer) > 1:
                 own /= 1 + of_ranges * np.repeat(run, len(shifts)).astype(np.float32)
@@ -75,7 +79,7 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
             moments = masses.reshape(columns * knots, len(answer), -1) @ shifts
             chance = factor * total / (1 + factor * total)
             size = own.sum(0).reshape(len(answer), -1).sum(0) @ np.abs(shifts) / total
-            weight = max(min(chance, UNLIKELY_NOISES * noise / size), _sharpened(chance))
+            weight = max(min(chance, UNLIKELY_SHARE * noise / size), _sharpened(chance))
             reaches = masses.sum(2, dtype=np.float64) + 1e-300
             reaches = (reaches / reaches.max(1, keepdims=True)).reshape(-1, 1)
             effects[search] = moments * _sharpened(reaches) / reaches * weight / total
@@ -148,7 +152,7 @@ def run_filters(lessons: Any, has_classes: bool, filters: Any, state: Any, out: 
         errors = LOGIT_STEP * (target - softmax(corrected)) if has_classes else target - corrected
         limits = SURPRISE * peaks
         peaks[:] = np.maximum(PEAK_REMAINS * peaks, np.minimum(np.abs(errors), limits))
-        errors *= np.square(limits / np.maximum(np.abs(errors), limits))
+        errors = np.where(np.abs(errors) <= limits, errors, 0)
         spreads = covariances @ functions
         gains = spreads / (spreads @ functions + settings[:, NOISE])[:, None]
         weights += errors[:, :, None] * gains[:, None]
