@@ -2,6 +2,8 @@
 
 import re
 import time
+from contextlib import closing
+from datetime import datetime
 
 import numpy as np
 import pytest
@@ -10,9 +12,13 @@ import trio
 from gossipfl.cluster.offer import decode_offer
 from gossipfl.config import build_config
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.results.matching import Result
 from gossipfl.errors import DataError
 from gossipfl.operator.definitions.proposing import propose
+from gossipfl.operator.first_node.private.mechanisms import Mechanisms
 from gossipfl.runtime.state.privacy_ledger import read_account
+from gossipfl.sources.calls.places import early_results_path
+from gossipfl.sources.results.store import open_timed_only
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S
 from tests.simulation.test_lessons import cluster, only_calls, rooms, schema_of, teach
@@ -197,3 +203,20 @@ async def test_a_history_of_lessons_counts_in_the_first_minute(cluster, autojump
 def test_days_need_dates(cluster):
     with pytest.raises(DataError, match="has no dates"):
         found(cluster, write(cluster, 200, state=STATES), DAYS)
+
+
+@pytest.mark.parametrize("results", [0, 1])
+def test_a_result_does_not_make_the_number_of_labels_public(cluster, monkeypatch, results):
+    counts = []
+    choose = Mechanisms.open
+    monkeypatch.setattr(
+        Mechanisms, "open", lambda *given: counts.append(len(given[1])) or choose(*given)
+    )
+    times = hours(-50, 900)
+    time_s = datetime.fromisoformat(times[2]).timestamp()
+    state = cluster.folder / "first"
+    state.mkdir(mode=0o700)
+    with closing(open_timed_only(early_results_path(state, "", ("state",)))) as store:
+        store.append([Result(time_s, time_s, ("awake",), 1.0)] * results)
+    found(cluster, write(cluster, 900, time=times, state=[*STATES, ""]))
+    assert counts == [900]

@@ -1,5 +1,7 @@
 """Lessons that are taught again have no budget, and readings that truly recur keep theirs."""
 
+from string import ascii_lowercase
+
 import numpy as np
 import pytest
 
@@ -9,8 +11,10 @@ from gossipfl.cluster.privacy.ledger import Account, Book, Entry
 from gossipfl.cluster.privacy.repeated_lessons import CALL_MAX, LessonHistory
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
+from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.results.marks import mark_of
+from gossipfl.data.results.marks import mark_given, mark_of
+from gossipfl.data.results.matching import Result
 from gossipfl.jobs.calls.limits import BATCH_MAX
 from gossipfl.jobs.calls.waiting import Asked, WaitingIds
 
@@ -109,3 +113,101 @@ def test_three_batches_of_the_same_lessons_have_spent_more_than_the_promise(rng)
         lines.append(Entry("batch", 1, BUDGET, "task", (since_s, program.now_s)))
     spent = program.history().most_spent(lines, program.rows())
     assert epsilon_of(spent**0.5) == pytest.approx(5.7, abs=0.05)
+
+
+def mark(row, arrival_s, time_s=None, *, given=None, written_s=None, value=1.0):
+    """given: the readings before the settings. Without them, release 0.10 has stored it."""
+    as_given = () if given is None else mark_given(given, written_s or time_s)
+    lesson = Result(arrival_s, arrival_s, (value,), id=f"\t{arrival_s}", readings=(row,))
+    return {arrival_s: mark_of(lesson._replace(time_s=time_s, as_given=as_given))}
+
+
+def read(records, *marks, store="lessons-0", neighbours=()):
+    present = {arrival_s: each for part in marks for arrival_s, each in part.items()}
+    return LessonHistory.read(records, store, present, neighbours)
+
+
+def rows_at(*arrivals):
+    program = Program()
+    program.marks = dict.fromkeys(arrivals)
+    return program.rows()
+
+
+FINE = {"outdoor": 3.217, "humidity": 45.82}
+COARSE = {"outdoor": 3.0, "humidity": 45.0}
+LATER_S = START_S + 9 * DAY_S
+
+
+def test_the_marks_of_release_0_10_stay_valid_in_both_directions():
+    """That release has written this array for a lesson with a further key."""
+    records = Program().records
+    named = FINE | {"user": "a"}
+    former = [np.float64(START_S).view(np.uint64), 10211709269923976268, 13373206402105780982, 0, 1]
+    records.rows.update({"lessons lessons-0": np.array(former, np.uint64)})
+    assert read(records, mark(FINE, LATER_S, given=named)).find_repeated() == [LATER_S]
+    records = Program().records
+    read(records, mark(named, START_S, given=named | {"counter": 1.0})).keep(records.rows)
+    assert records.rows.rows_of("lessons lessons-0").tolist() == former
+
+
+def test_a_lesson_of_release_0_10_is_recognised_in_another_zone():
+    former = mark(COARSE, START_S, 1.7e9)
+    again = mark(COARSE, LATER_S, 1.7e9 - 3600, given=COARSE, written_s=1.7e9)
+    history = read(Program().records, former, again)
+    assert history.find_repeated() == [LATER_S]
+
+
+def test_a_program_can_convert_the_times_of_fine_readings_itself():
+    marks = [mark(FINE, START_S + x, 1.7e9 + x, given=FINE) for x in (0, 3600, 3601, 9 * DAY_S)]
+    assert read(Program().records, *marks).find_repeated() == [START_S + 3600]
+
+
+def test_a_kept_lesson_is_the_original_whatever_the_clock_says():
+    records = Program().records
+    read(records, mark(FINE, LATER_S, given=FINE)).keep(records.rows)
+    assert read(records, mark(FINE, START_S, given=FINE)).find_repeated() == [START_S]
+
+
+def test_new_lists_of_switches_keep_their_budget(rng):
+    """They have only 21 different bags of readings."""
+    program = Program()
+    for _ in range(3):
+        switches = rng.integers(0, 2, (200, 20)).tolist()
+        rows = [dict(zip(ascii_lowercase, x, strict=False)) for x in switches]
+        assert program.teach(rows) >= 198
+
+
+def test_a_twin_can_have_a_reading_as_its_value_but_no_other_machine():
+    records = Program().records
+    first = {"flow": 1.2345, "fan": 40.0}
+    second = {"flow": 1.2345, "power": 7.0}
+    for store in "lessons-0-left", "lessons-0-right":
+        read(records, mark(first, START_S, given=first, value=7.0), store=store).keep(records.rows)
+    marks = mark(second, LATER_S, given=second, value=40.0), mark(FINE, LATER_S + 1, given=FINE)
+    history = read(records, *marks, store="lessons-1-left", neighbours=["right"])
+    twins = history.find_twins(rows_at(LATER_S, LATER_S + 1), "task")
+    np.testing.assert_equal(twins, [[START_S], [np.nan]])
+
+
+@pytest.mark.parametrize(("arrival_s", "copies"), [(START_S + 60, 0), (LATER_S, 1)])
+def test_a_further_task_learns_a_lesson_only_on_the_day_of_its_twin(arrival_s, copies):
+    records = Program().records
+    read(records, mark(FINE, START_S, given=FINE)).keep(records.rows)
+    history = read(records, mark(FINE, arrival_s, given=FINE), store="lessons-1")
+    assert len(history.find_copies()) == copies
+
+
+@pytest.mark.parametrize(("is_timed", "changed"), [(True, 0), (False, 20)])
+def test_one_day_changes_later_ones_only_if_fine_readings_recur_without_times(
+    rng, is_timed, changed
+):
+    """SECURITY.md names this limit: the node cannot distinguish them from stored rows."""
+
+    def teach(row, time_s):
+        return mark(row, time_s, time_s if is_timed else None, given=row)
+
+    rows = weather(rng, 20, 3)
+    first_day = [teach(row, START_S + 900 * place) for place, row in enumerate(rows)]
+    later_days = [teach(row, START_S + day * DAY_S) for day, row in enumerate(rows, 1)]
+    assert len(read(Program().records, *later_days).find_copies()) == 0
+    assert len(read(Program().records, *first_day, *later_days).find_copies()) == changed
