@@ -157,7 +157,7 @@ class Builder:
                 raise HeaderChanged
             if may_have_units and not found and units_in(cells, names) not in ((), units):
                 raise HeaderChanged
-            may_have_units = bool(found)
+            may_have_units = bool(found) and not self._layout.has_only_words
 
     def _at_once(self, lines: list[str], quoted: bool) -> NDArray[Any] | None:
         """All cells of a block, or None if any cell needs special treatment."""

@@ -61,6 +61,11 @@ class Layout:
     units: tuple[str, ...] = ()
 
     @property
+    def has_only_words(self) -> bool:
+        """Such rows look like lines of units: L and m can be sizes."""
+        return bool(self.holds) and not any(self.holds)
+
+    @property
     def width(self) -> int:
         """Number of cells in a row."""
         return len(self.names)

@@ -128,7 +128,8 @@ class SectionReader:
 
     def _take_heading(self, number: int, cells: Cells) -> bool:
         """Whether a line belongs to a header: a title, units, or the words below the units."""
-        units = units_in(cells, self.header) if self.is_below_header else ()
+        may_have_units = self.is_below_header and not self.layout.has_only_words
+        units = units_in(cells, self.header) if may_have_units else ()
         self.is_below_header = False
         if units and (self.layout.separator != " " or len(cells) == len(units)):
             self._note_units(units)

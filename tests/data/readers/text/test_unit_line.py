@@ -75,3 +75,12 @@ def test_options_keep_their_meaning_and_a_contradiction_is_reported(tmp_path):
         "temp: is taken for °C, as --unit says, but the file states °F; "
         "--unit 'temp=°F:°C' converts it",
     )
+
+
+@pytest.mark.parametrize("second", ["colour,size,fit", "fit,size,colour"])
+def test_a_row_of_words_below_a_repeated_header_is_no_line_of_units(tmp_path, second):
+    rows = "red,L,fits\nblue,XL,loose\ngreen,S,tight\n" * 100
+    path = write(tmp_path / "a.csv", "colour,size,fit\n", rows, f"{second}\n", rows)
+    table = read_text(path, Selection())
+    assert len(table.lines) == 600
+    assert table.column("size").words == ("L", "S", "XL")
