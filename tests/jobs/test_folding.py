@@ -44,15 +44,16 @@ def test_curves_of_columns_and_of_a_clock_become_hidden_units(tmp_path) -> None:
     np.testing.assert_allclose(folded.outputs(readings), wanted, atol=0.01)
 
 
-def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_path) -> None:
-    lines = (f"{x / 7},{z},{2 * x / 7 + z}\n" for x in range(20) for z in (0.5, 1.7, 3.2))
+@pytest.mark.parametrize("size", [1e-13, 1, 1e9])
+def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_path, size) -> None:
+    lines = (f"{x / 7},{z},{size * (2 * x / 7 + z)}\n" for x in range(20) for z in (0.5, 1.7, 3.2))
     (tmp_path / "line.csv").write_text("x,z,y\n" + "".join(lines))
     gossipfl.train(tmp_path / "line.csv", target="y").save(tmp_path / "m")
     model = decode_trained((tmp_path / "m").read_bytes())
     knots = np.array([1.0, 2.0])
-    rise = np.array([[0.0], [1.0]])
+    rise = np.array([[0.0], [size]])
     correction = Correction(
-        level=np.array([0.5]),
+        level=np.array([0.5 * size]),
         curves=(Curve(0, knots, rise), Curve(1, knots, 1e-18 * rise)),
         readings=np.full((2, 2), np.nan),
         values=np.full((2, 1), np.nan),
@@ -65,4 +66,4 @@ def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_pa
     assert len(folded.parameters) == len(model.parameters) + 2 * unit
     readings = np.float32([[0.5, 1], [1.5, 1], [2.5, 3]])
     changes = folded.outputs(readings) - model.outputs(readings)
-    assert changes.ravel() == pytest.approx([0.5, 1, 1.5], abs=1e-3)
+    assert changes.ravel() / size == pytest.approx([0.5, 1, 1.5], abs=1e-3)

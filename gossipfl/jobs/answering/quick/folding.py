@@ -20,7 +20,7 @@ from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, as_
 # While lessons arrive, the hidden units are a multiple of this,
 # because each new width needs a new manifest.
 WIDTH_STEP: Final = 32
-# A smaller head is a rounding error, as for a law without noise. It changes no float32 answer.
+# A head below this share of the target's deviation is a rounding error, as for a law without noise.
 SILENT: Final = 1e-12
 
 
@@ -93,7 +93,7 @@ class Folding:
         added = [as_units(self._at_scale(curves), inputs, outputs)]
         added += [self._clock_units(curve) for curve in correction.curves if curve.is_clock]
         if self._is_tight:
-            added = [_without_silent(*units) for units in added]
+            added = [self._without_silent(*units) for units in added]
         new_weights, new_biases, new_heads = zip(*added, strict=True)
         weights, biases, heads = self._units
         width = len(biases) + sum(map(len, new_biases))
@@ -106,6 +106,12 @@ class Folding:
             self._offsets + self._factors * correction.level,
         )
         return np.concatenate([part.ravel() for part in parts], dtype=np.float32)
+
+    def _without_silent(
+        self, weights: Floats, biases: Exact, heads: Exact
+    ) -> tuple[Floats, Exact, Exact]:
+        is_used = (np.abs(self._factors * heads) > SILENT).any(1)
+        return weights[is_used], biases[is_used], heads[is_used]
 
     def _clock_units(self, curve: Curve) -> tuple[Floats, Exact, Exact]:
         """See `as_units`. There are none if the scale mirrors a part of the period."""
@@ -137,11 +143,6 @@ class Folding:
         is_below = np.arange(most)[:, None] < inputs.argmin(0)
         knots = np.maximum.accumulate(np.where(is_below, inputs.min(0), inputs), dtype=np.float64)
         return [Curve(x.column, knots[: len(x.knots), x.column], x.heights) for x in curves]
-
-
-def _without_silent(weights: Floats, biases: Exact, heads: Exact) -> tuple[Floats, Exact, Exact]:
-    is_used = (np.abs(heads) > SILENT).any(1)
-    return weights[is_used], biases[is_used], heads[is_used]
 
 
 def _widened(experience: Experience, correction: Correction) -> Experience:
