@@ -1,5 +1,6 @@
 """Each lesson counts at once, and safely: a thermostat whose owner turns it up in the evenings."""
 
+import re
 from contextlib import asynccontextmanager
 from functools import partial
 
@@ -8,15 +9,20 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.cli.status import _brief_facts
+from gossipfl.fleet.status import NodeStatus
 from gossipfl.jobs.answering.quick import keeper
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.learning.quick.correction import Correction
+from gossipfl.monitoring.own_fleet import OwnFleet
 from gossipfl.node.model_loading import answered_model, find_model
 from gossipfl.protocol.wire.definitions import DefinitionUpdate, JobFrame
+from gossipfl.runtime.status_socket import read_answer
 from gossipfl.standalone.model_files import decode_trained
 from tests.chance import seeded
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted, Machine
+from tests.simulation.test_answers import facts
 from tests.simulation.test_lessons import ask, call, only_calls, teach
 from tests.simulation.test_private import frames
 
@@ -140,6 +146,29 @@ async def test_a_loop_that_insists_takes_nothing_back(autojump_clock, cluster, l
             await teach(hall, [{"value": 23.3, "readings": EVENING}])
             said.append(await evening(hall))
         assert said == [USUAL] + [WARM] * 11
+
+
+async def test_status_and_the_page_say_how_far_lessons_change_the_answers(
+    autojump_clock, cluster, later, rng
+):
+    async with thermostat(cluster, days(rng, 40)) as hall, trio.open_nursery() as nursery:
+        fleet = OwnFleet(hall.agent, hall.home.events)
+        nursery.start_soon(fleet.run)
+        await trio.sleep(3)
+        assert "lessons" not in facts(hall)
+        assert fleet.view().devices[0].quick_layer == ""
+
+        for lesson in days(rng, 4, evening=4):
+            await teach(hall, [lesson])
+        await trio.sleep(3)
+        line = facts(hall)["lessons"]
+        words = r"the newest lessons change .* (\d+) % of the stored rows, by (.+) on average"
+        share, size = map(float, re.fullmatch(words, line).groups())
+        assert share == pytest.approx(20, abs=8)
+        assert size == pytest.approx(4, abs=1)
+        assert ("lessons", line) in _brief_facts(read_answer(NodeStatus, hall.status()), ())
+        assert fleet.view().devices[0].quick_layer == line
+        nursery.cancel_scope.cancel()
 
 
 @pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])

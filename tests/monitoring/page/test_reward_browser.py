@@ -106,6 +106,20 @@ async def test_the_page_begins_with_the_gain_both_curves_and_how_to_invite():
         assert not await tab.run("document.querySelector('#gain').checkVisibility()")
 
 
+async def test_the_page_says_how_far_lessons_change_the_answers_while_they_do():
+    note = f"the newest lessons change the answer for 20 % of the stored rows, by 4 {HOSTILE}"
+    line = "document.querySelector('#quick-layer')"
+    rooms = Rooms(gain=GAIN)
+    async with showing(rooms, [heat()], 1280) as tab:
+        await tab.run("location.hash = '#/room1'")
+        assert not await tab.run(f"{line}.checkVisibility()")
+        rooms.fleet.change("room1", quick_layer=note)
+        await tab.wait(f"{line}.checkVisibility()")
+        assert await tab.run(f"{line}.textContent") == f"T{note[1:]}."
+        rooms.fleet.change("room1", quick_layer="")
+        await tab.wait(f"{line}.hidden")
+
+
 async def test_a_lone_device_shows_its_classes_on_a_phone_once_it_has_answers():
     rooms = Rooms(neighbours=())
     found = [evolve(states(), answers=None)]
