@@ -148,6 +148,10 @@ class Offering:
         """It blocks."""
         return any(each.lessons.count_changes() for each in self._machines.values())
 
+    def has_results(self) -> bool:
+        """Whether there are results for times. It blocks."""
+        return any(each.timed.count_changes() for each in self._machines.values())
+
     def has_only_results(self, machine: str) -> bool:
         """Whether results for times gave all labels of the rows that were read last."""
         return self._machines[machine].timed.gives_all_labels
