@@ -154,7 +154,8 @@ class PrivateModel:
 
     def _note_reading(self, times: Exact) -> None:
         if not self._privacy.has_days:
-            note = partial(note_measured, self._records.rows, times, self._config.rows_max)
+            rows_max = self._config.rows_max // len(self._config.machines)
+            note = partial(note_measured, self._records.rows, times, rows_max)
             self._mechanisms.before_reading.append(note)
 
     def _is_useless(self, column: Cells) -> bool:
