@@ -199,6 +199,24 @@ async def test_weeks_of_one_setpoint_teach_also_after_a_restart(
         assert hall.status()["problems"] == []
 
 
+@pytest.mark.parametrize("held", [0, 800])
+async def test_a_constant_follows_a_week_of_exact_hourly_values(
+    autojump_clock, cluster, later, held
+):
+    def lesson(hour, watts):
+        moment = NOW_S - 10 * DAY_S + 3600 * hour
+        return {"value": watts, "readings": {"hour": hour % 24}, "time": moment}
+
+    week = [lesson(hour, 1500 if 6 < hour % 24 < 22 else 300) for hour in range(168)]
+    async with thermostat(cluster, week) as hall:
+        for hour in range(168, 240):
+            await teach(hall, [lesson(hour, held)])
+            await trio.sleep(1)
+            if hour in (215, 239):
+                answers = [(await ask(hall, {"hour": at}))["value"] for at in HOURS]
+                assert answers == [pytest.approx(held, abs=150)] * 5, hour
+
+
 async def test_the_reply_says_which_lessons_a_check_leaves_out(autojump_clock, cluster, later, rng):
     def wild(count):
         return [x | {"value": float(rng.integers(65535))} for x in days(rng, count)]

@@ -10,6 +10,7 @@ from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.filters import FILTERS, Filters
 from gossipfl.learning.quick.grid import Grid, tents
+from gossipfl.learning.quick.lessons import coarseness
 from gossipfl.learning.quick.sizes import Sizes
 
 NOTHING, CHANGES, FIRST_FILTER = range(3)
@@ -69,7 +70,8 @@ class Candidates:
             remaining = _limited(targets - answers, 1)
             values = _limited(targets, 1 + len(targets) // TYPO_ROWS)
             self.grid = Grid.measure(readings, values / deviations, remaining / deviations, clocks)
-            lanes = zip(answers.T, errors.T, deviations.tolist(), strict=True)
+            least_noises = coarseness(targets).tolist()
+            lanes = zip(answers.T, errors.T, deviations.tolist(), least_noises, strict=True)
             self._changes = [Changes.of_value(self.grid, *lane) for lane in lanes]
             usual = _limited(remaining, len(targets) // TYPO_ROWS)
             peaks = np.maximum(np.abs(usual).max(0), 1e-3 * deviations)

@@ -61,10 +61,12 @@ class Changes:
         )
 
     @classmethod
-    def of_value(cls, grid: Grid, answers: Exact, errors: Exact, deviation: float) -> Self:
+    def of_value(
+        cls, grid: Grid, answers: Exact, errors: Exact, deviation: float, least_noise: float
+    ) -> Self:
         """answers, errors: f64[n] of earlier rows.  deviation: of their targets."""
         growths = np.zeros((len(grid.columns), KNOTS + 1, len(VALUE_SHIFTS)), np.float32)
-        noise = _Noise.measure(answers, errors, deviation)
+        noise = _Noise.measure(answers, errors, deviation, least_noise)
         return cls(grid, deviation * VALUE_SHIFTS, growths, noise)
 
     @classmethod
@@ -113,13 +115,13 @@ class _Noise:
     of_slips: float
 
     @classmethod
-    def measure(cls, answers: Exact, errors: Exact, deviation: float) -> Self:
+    def measure(cls, answers: Exact, errors: Exact, deviation: float, least: float) -> Self:
         """The lesser of the oldest and the newest rows, or a change would pass for noise."""
         borders = np.sort(answers)[np.arange(1, 4) * len(answers) // 4]
         quarters = np.searchsorted(borders, answers)
         parts = slice(NOISE_ROWS), slice(-NOISE_ROWS, None)
         sizes = [_scales(quarters[part], np.abs(errors[part]), deviation) for part in parts]
-        return cls(borders, np.minimum(*sizes), deviation)
+        return cls(borders, np.minimum(*sizes).clip(min=least), deviation)
 
 
 def _scales(quarters: Indices, errors: Exact, deviation: float) -> Exact:

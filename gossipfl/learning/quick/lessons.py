@@ -15,6 +15,8 @@ REPEATED_MIN: Final = 8
 REPEATED_S: Final = 1.0
 # If a larger share of all rows recurs, as with a fixed schedule, a repetition is no sign of that.
 RECURRING_MAX: Final = 0.75
+# For discrete targets, the assumed noise is at least half a step, or this share of their range.
+COARSENESS_MAX: Final = 0.04
 
 
 @frozen(eq=False)
@@ -57,6 +59,15 @@ def keys_of(readings: Floats, targets: Exact) -> Keys:
     cells += np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
     keys: Keys = mixed(cells).sum(1)
     return keys
+
+
+def coarseness(targets: Exact) -> Exact:
+    """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
+    count = len(targets)
+    ordered = np.sort(targets, axis=0)[count // 10 : count - count // 10]
+    steps = np.count_nonzero(ordered[1:] > ordered[:-1], axis=0)
+    shares = np.where(2 * steps < len(ordered), 0.5 / np.maximum(steps, 1), 0)
+    return np.asarray(np.minimum(shares, COARSENESS_MAX) * (ordered[-1] - ordered[0]))
 
 
 def find_repeated(keys: Keys, moments: Exact) -> Flags:

@@ -4,50 +4,56 @@ There, the last value predicts the next one best, which would pass for a change 
 sign is that the model's error moves from row to row, while the value hardly does.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Final
 
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, quantiles
 from gossipfl.data.quality.law import stretches
-from gossipfl.learning.quick.weighing import coarseness
+from gossipfl.learning.quick.lessons import coarseness
 
 # A step is flat if the value moves by less than this share of what the error does. In any other
 # order, about one step in seven is flat.
 FLAT: Final = 0.4
 # A stretch needs this many more flat steps than others.
 FLAT_STEPS: Final = 4
+# A step in which neither moves counts as this share of one that is not flat. A schedule has many.
+IDLE: Final = 0.35
 # Values rise or fall if Kendall's tau with the time reaches this, on a sample of this many rows.
 TREND: Final = 0.5
 TREND_ROWS: Final = 48
-# The last rows of a stretch that show its direction.
+# The last rows of a stretch that show its direction, and the noise of a held value.
 TAIL_ROWS: Final = 12
+# A held value begins with a step of over this many times that noise.
+JUMP: Final = 3.0
 # The band of the usual errors has this share of the other rows, of which it needs this many.
 WITHIN: Final = 0.9
 OTHER_ROWS: Final = 10
 # A held value is a change if this share of its errors lies this many such bands away.
 FAR_SHARE: Final = 0.4
 FAR: Final = 2.0
+# From this squared correlation on, the answers to the other rows show their law.
+LAWFUL: Final = 0.75
 
 Sample = Callable[[], tuple[Exact, Exact]]
-"""The targets and the errors f64[m, outputs] of a sample of all stored rows."""
+"""The targets and the answers f64[m, outputs] of a sample of all stored rows."""
 
 
 def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
     """bool[n], for values f64[n, outputs] in the order of time."""
     is_ordered = np.zeros(len(targets), np.bool_)
-    errors = targets - answers
     for lane, least in enumerate(coarseness(targets).tolist()):
         values = targets[:, lane]
-        for rows in _flat_stretches(values, errors[:, lane], least):
-            if abs(_trend(values[rows])) < TREND:
-                others = (part[:, lane] for part in stored())
-                if _is_change(values[rows], errors[rows, lane], *others):
-                    continue
-            end = _end_of_tail(values, rows)
+        for rows in _flat_stretches(values, values - answers[:, lane], least):
             reverse = slice(len(values) - rows.stop, len(values) - rows.start)
             start = len(values) - _end_of_tail(values[::-1], reverse)
+            end = _end_of_tail(values, rows)
+            for held in _held_parts(values, rows):
+                others = (part[:, lane] for part in stored())
+                if _is_change(values[held], answers[held, lane], *others):
+                    end = start if held == rows else held.start
+                    break
             is_ordered[start:end] = True
     return is_ordered
 
@@ -55,12 +61,24 @@ def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
 def _flat_stretches(values: Exact, errors: Exact, least: float) -> list[slice]:
     """least: a smaller step of the error means nothing, because the values come in steps."""
     steps = np.abs(np.diff(values))
-    limits = FLAT * np.abs(np.diff(errors))
-    is_flat = (steps < limits) & (limits > FLAT * least)
-    # Ties get a trace of a vote, so that a stretch includes those at its end.
-    is_tie = (steps == 0) & (limits > 0)
-    votes = 1.0 * is_flat - (steps > limits) + 1e-3 * is_tie
+    of_errors = np.abs(np.diff(errors))
+    is_flat = (steps < FLAT * of_errors) & (of_errors > least)
+    votes = np.where(is_flat, 1.0, np.where(steps > 0, -1.0, -IDLE))
     return [slice(flat.start, flat.stop + 1) for flat in stretches(votes, FLAT_STEPS)]
+
+
+def _held_parts(values: Exact, rows: slice) -> Iterator[slice]:
+    """The stretch and its end after the last jump, unless they continue a trend."""
+    steps = np.diff(values[rows])
+    (noise,) = quantiles(np.abs(steps[-TAIL_ROWS:]), [0.75])
+    jumps = np.flatnonzero(np.abs(steps) > JUMP * noise)
+    last = rows.start + int(jumps[-1]) + 1 if jumps.size else rows.start
+    before = values[rows.start : last]
+    if len(before) >= TAIL_ROWS and _trend(before) * np.sign(steps[jumps[-1]]) >= TREND:
+        return
+    for part in dict.fromkeys((rows.start, last)):
+        if rows.stop - part > FLAT_STEPS and abs(_trend(values[part : rows.stop])) < TREND:
+            yield slice(part, rows.stop)
 
 
 def _trend(values: Exact) -> float:
@@ -82,13 +100,19 @@ def _end_of_tail(values: Exact, rows: slice) -> int:
     return int(rows.stop + np.flatnonzero((steps < 0) | is_insisted).min(initial=len(steps)))
 
 
-def _is_change(values: Exact, errors: Exact, stored_values: Exact, stored_errors: Exact) -> bool:
+def _is_change(values: Exact, answers: Exact, stored_values: Exact, stored_answers: Exact) -> bool:
     """Whether a held value, as in a holiday, has errors unlike those of all other rows."""
     low, high = quantiles(values, [1 - WITHIN, WITHIN])
     margin = high - low
-    others = stored_errors[(stored_values < low - margin) | (stored_values > high + margin)]
-    if len(others) < OTHER_ROWS:
+    is_other = (stored_values < low - margin) | (stored_values > high + margin)
+    if is_other.sum() < OTHER_ROWS:
         return False
+    # A model that has learnt a part of the change gives the former law at a smaller size.
+    moments = np.cov(stored_values[is_other], stored_answers[is_other])
+    is_lawful = moments[0, 1] ** 2 > LAWFUL * moments[0, 0] * moments[1, 1]
+    slope = moments[0, 1] / moments[1, 1] if is_lawful else 1.0
+    others = (stored_values - slope * stored_answers)[is_other]
     (middle,) = quantiles(others, [0.5])
     (band,) = quantiles(np.abs(others - middle), [WITHIN])
-    return bool(np.mean(np.abs(errors - middle) > FAR * band) >= FAR_SHARE)
+    is_far = np.abs(values - slope * answers - middle) > FAR * band
+    return bool(is_far.mean() >= FAR_SHARE)

@@ -12,6 +12,7 @@ import numpy as np
 from gossipfl.common.arrays import Exact
 from gossipfl.kernels.reference.quick import SLIPS, softmax
 from gossipfl.learning.quick.candidates import CHANGES, NOTHING
+from gossipfl.learning.quick.lessons import coarseness
 
 # What remains of a score after a lesson.
 MEMORY: Final = 0.97
@@ -23,8 +24,6 @@ HEAD_START: Final = 3.0
 NEGLIGIBLE: Final = 0.1
 # The newest rows that show the usual error of a value.
 USUAL_ROWS: Final = 40
-# Targets that come in steps count as no more exact than half a step, or this share of their range.
-COARSENESS_MAX: Final = 0.04
 # A row confirms a change if that gains CONFIRMED there. An occasion ends after PAUSE_ROWS others.
 CONFIRMED: Final = 1.0
 PAUSE_ROWS: Final = 2
@@ -51,15 +50,6 @@ def log_losses(said: Exact, horizon: int, targets: Exact, *, has_classes: bool) 
     # With exact targets, a trace of a change at other rows would outweigh all that it gains.
     usual = np.maximum(usual, np.square(coarseness(targets)))
     return np.asarray(2.5 * np.log1p(squares / (4 * usual)))
-
-
-def coarseness(targets: Exact) -> Exact:
-    """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
-    count = len(targets)
-    ordered = np.sort(targets, axis=0)[count // 10 : count - count // 10]
-    steps = np.count_nonzero(ordered[1:] > ordered[:-1], axis=0)
-    shares = np.where(2 * steps < len(ordered), 0.5 / np.maximum(steps, 1), 0)
-    return np.asarray(np.minimum(shares, COARSENESS_MAX) * (ordered[-1] - ordered[0]))
 
 
 def present_shares(losses: Exact, *, has_model: bool) -> Exact:

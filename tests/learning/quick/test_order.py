@@ -1,5 +1,7 @@
 """An order that follows the target is no change of the law, but a held target can be one."""
 
+from functools import partial
+
 import numpy as np
 import pytest
 
@@ -96,6 +98,63 @@ def test_a_held_setpoint_is_followed_and_never_undercut(rng, setpoint, noise, da
     effect = find_effect(device.layer.outlook, device.correction)
     assert effect.share > 0.6
     assert effect.size > 0.7 * np.abs(schedule(usual) - setpoint).mean()
+
+
+def rippled(readings, share=0.0, setpoint=0.0):
+    """A schedule as a network learns it, with this share of a held setpoint."""
+    ripples = 0.25 * np.sin(2.5 * readings[:, :1]) * (np.abs(readings[:, :1] - 14) > 5)
+    return (1 - share) * (schedule(readings) + ripples) + share * setpoint
+
+
+@pytest.mark.parametrize("setpoint", [12.0, 18.0, 19.0])
+@pytest.mark.parametrize("step", [1, 5])
+@pytest.mark.parametrize("share", [0, 0.4])
+def test_a_held_setpoint_is_followed_after_exact_ones(setpoint, step, share):
+    rows = np.c_[np.arange(0, 240 * step, step) % 24, np.zeros(240)]
+    device = Device(partial(rippled, share=share, setpoint=setpoint))
+    device.teach(rows[:168], schedule(rows[:168]), 168)
+    device.teach(rows[168:], np.full((72, 1), setpoint), 2)
+    assert np.abs(device.answers(rows) - setpoint).mean() < 0.4
+
+
+def test_an_evening_of_exact_hourly_setpoints_is_followed():
+    rows = np.c_[np.arange(240) % 24, np.zeros(240)]
+    warmer = 2.0 * np.isin(rows[:, :1], (18, 19, 20))
+    device = Device(rippled)
+    device.teach(rows[:168], schedule(rows[:168]), 168)
+    device.teach(rows[168:], (schedule(rows) + warmer)[168:])
+    np.testing.assert_allclose(device.answers(rows) - rippled(rows), warmer, atol=0.5)
+
+
+def test_a_held_value_is_followed_after_a_sorted_history(rng):
+    readings, targets = values(rng, 330, 0.3)
+    places = np.argsort(targets[:300, 0])
+    device = Device(total)
+    device.teach(readings[places], targets[places], 300)
+    device.teach(readings[300:], np.full((30, 1), -6.0))
+    assert np.abs(device.answers(readings) + 6).mean() < 1
+
+
+@pytest.mark.parametrize("noise", [0.15, 0.3, 0.6])
+@pytest.mark.parametrize("run", [10, 100])
+def test_few_levels_in_runs_change_no_answer(rng, noise, run):
+    levels = np.arange(300.0)[:, None] // run % 3
+    readings = (levels + rng.normal(0, noise, (300, 2))) / 2
+    explained = levels.var() / (levels.var() + noise**2 / 2)
+    device = Device(lambda x: 1 + explained * (total(x) - 1))
+    device.teach(readings, levels, 5)
+    usual = np.abs(device.model(readings) - levels).mean()
+    assert np.abs(device.answers(readings) - levels).mean() < 1.2 * usual
+
+
+@pytest.mark.parametrize("direction", [1, -1])
+def test_sorted_values_that_end_at_a_limit_change_no_answer(rng, direction):
+    readings, targets = values(rng, 600, 1.0)
+    targets = targets.clip(-0.5, 4)
+    places = np.argsort(direction * targets[:, 0], kind="stable")
+    device = Device(lambda x: 0.1 + (0.8 * total(x)).clip(-0.5, 3))
+    device.teach(readings[places], targets[places], 10)
+    assert np.abs(device.answers(readings) - device.model(readings)).mean() < 0.2
 
 
 @pytest.mark.parametrize("value", [-4.0, 8.0])
