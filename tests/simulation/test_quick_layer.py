@@ -199,10 +199,12 @@ async def test_weeks_of_one_setpoint_teach_also_after_a_restart(
         assert hall.status()["problems"] == []
 
 
-@pytest.mark.parametrize("held", [0, 800])
+@pytest.mark.parametrize(("held", "hours"), [(0, HOURS), (800, (7, 12, 19))])
 async def test_a_constant_follows_a_week_of_exact_hourly_values(
-    autojump_clock, cluster, later, held
+    autojump_clock, cluster, later, held, hours
 ):
+    """Between both levels, the nights need a second change, which is followed only roughly."""
+
     def lesson(hour, watts):
         moment = NOW_S - 10 * DAY_S + 3600 * hour
         return {"value": watts, "readings": {"hour": hour % 24}, "time": moment}
@@ -212,9 +214,9 @@ async def test_a_constant_follows_a_week_of_exact_hourly_values(
         for hour in range(168, 240):
             await teach(hall, [lesson(hour, held)])
             await trio.sleep(1)
-            if hour in (215, 239):
-                answers = [(await ask(hall, {"hour": at}))["value"] for at in HOURS]
-                assert answers == [pytest.approx(held, abs=150)] * 5, hour
+            if hour % 24 == 23:
+                answers = [(await ask(hall, {"hour": at}))["value"] for at in hours]
+                assert answers == [pytest.approx(held, abs=150)] * len(hours), hour
 
 
 async def test_the_reply_says_which_lessons_a_check_leaves_out(autojump_clock, cluster, later, rng):

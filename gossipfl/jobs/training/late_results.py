@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from gossipfl.data.quality.checks.nonsense import WILD_MIN
 from gossipfl.data.table import count_rows
 from gossipfl.errors import DataError, StateError
 from gossipfl.jobs.context import JobContext
@@ -159,9 +158,10 @@ class LateResults:
             self._context.observer.emit(
                 "data.arrived", file="late results", rows=len(new), seen=readings.seen
             )
-            find = partial(self._inputs.screening.find_left_out, self._machine, new)
-            # Few rows change no finding by themselves, so they need not wait for the screen.
-            joined.left_out = await self._inputs.hold(find) if len(new) >= WILD_MIN else find()
+            screening = self._inputs.screening
+            find = partial(screening.find_left_out, self._machine, new)
+            needs_look = screening.may_change_findings(self._machine, new)
+            joined.left_out = await self._inputs.hold(find) if needs_look else find()
 
 
 def _with_labels(labels: Sequence["Result"], known: "Results") -> "Joined":

@@ -15,6 +15,7 @@ from gossipfl.common.arrays import Vector
 from gossipfl.common.records import define
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.checks.jumps import Jump
+from gossipfl.data.quality.checks.nonsense import WILD_MIN
 from gossipfl.data.quality.checks.units import SETTLED_ROWS, OtherUnit
 from gossipfl.data.quality.finding import Cause, Finding, Reference
 from gossipfl.data.quality.policy import POLICY, Action
@@ -280,6 +281,13 @@ class Screening:
     def answerable(self, name: str, rows: Dataset) -> Dataset | None:
         """Those of these new rows whose labels can judge an answer."""
         return self.apply(name, rows, is_training=False).answerable if self.teaches(name) else None
+
+    def may_change_findings(self, name: str, rows: Dataset) -> bool:
+        """Whether these new rows could begin or end a stretch of nonsense. This is quick."""
+        nonsense = self._machines[name].screen.labels.nonsense
+        if len(rows) < WILD_MIN or not rows.is_labelled:
+            return False
+        return nonsense.is_broken or nonsense.has_wrong_stretch(rows)
 
     def find_left_out(self, name: str, rows: Dataset) -> dict[float, str]:
         """The moments of those of these new rows that teach nothing, each with the reason."""

@@ -118,8 +118,14 @@ class Nonsense:
         # Without a law, no new row looks wrong, and the first sound ones would go unnoticed.
         if len(rows) > (GROWTH * self.fitted if law.is_lawful else self.fitted + MENDED):
             return False
-        is_wrong = law.are_wrong(rows.newest(new + RECENT))
-        return not stretches(is_wrong - law.wrong_share, EXCESS_MIN / 2)
+        return not self.has_wrong_stretch(rows.newest(new + RECENT))
+
+    def has_wrong_stretch(self, rows: Dataset) -> bool:
+        """Whether the law gets enough of these rows wrong to suspect them."""
+        if self.law is None:
+            return False
+        excess = self.law.are_wrong(rows) - self.law.wrong_share
+        return bool(stretches(excess, EXCESS_MIN / 2))
 
 
 class Labels(Check):
