@@ -365,3 +365,29 @@ def test_the_lock_of_another_program_is_named(folder, monkeypatch):
             assert len(read_folder(folder)) == 1
         store.append([lesson])
     assert problems(folder) == []
+
+
+def test_a_power_cut_within_a_commit_costs_no_lesson_beside_those_of_its_call(folder, tmp_path):
+    rng = random.Random(0)
+    lessons = [draw_lesson(number, rng) for number in range(1, 100)]
+    with closing(open_lessons(tmp_path / "lessons")) as store:
+        for lesson in lessons:
+            store.append([lesson])
+        first = Path(f"{store.path}-wal").stat().st_size
+        content = store.path.read_bytes()
+        # SQLite moves the neighbours of corrected lessons to other pages.
+        corrected = [each._replace(values=(-1.0,)) for each in lessons if rng.random() < 0.8]
+        with closing(sqlite3.connect(store.path)) as reader:  # it keeps the log
+            reader.execute("BEGIN").execute("SELECT count(*) FROM results").fetchall()
+            store.append(corrected)
+            log = Path(f"{store.path}-wal").read_bytes()
+    keys = {each.key for each in corrected}
+    others = {each.key: each for each in lessons if each.key not in keys}
+    for start in range(first, len(log) - FRAME_BYTES, FRAME_BYTES):
+        shutil.rmtree(folder)
+        folder.mkdir()
+        (folder / "lessons.db").write_bytes(content)
+        torn = log[:start] + bytes(FRAME_BYTES) + log[start + FRAME_BYTES :]
+        (folder / "lessons.db-wal").write_bytes(torn)
+        left = read_folder(folder)
+        assert {key: left.get(key) for key in others} == others

@@ -63,6 +63,11 @@ def read_log(path: Path) -> Log:
     is_sound &= has_salt.all(axis=1)
     commits = np.flatnonzero(has_salt.any(axis=1) & (frames[:, _COMMIT] > 0))
     end = commits[-1] + 1 if len(commits) else 0
+    last_start = commits[-2] + 1 if len(commits) > 1 else 0
+    if not is_sound[last_start:end].all():
+        # A power cut can leave gaps in the last commit. Its other pages must not replace earlier
+        # ones, because rows can have moved from them into a gap.
+        is_sound[last_start:end] = False
     pages = {int(x[_NUMBER]): x[_PAGE].tobytes() for x in frames[:end][is_sound[:end]]}
     doubtful = [frame[_PAGE].tobytes() for frame in frames[:end][~is_sound[:end]]]
     return Log(pages, doubtful, bool(doubtful or (end and not has_header)))
