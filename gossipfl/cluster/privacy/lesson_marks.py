@@ -63,7 +63,9 @@ class Marks:
         former = np.column_stack([arrivals, self.table[:, :FORMER_FIELDS]]).ravel()
         further = np.column_stack([arrivals, self.table[:, FORMER_FIELDS:]]).ravel()
         kept = used.rows_of(FURTHER + self.store)
-        if len(further) > (0 if kept is None else len(kept)):
+        kept = further[:0] if kept is None else kept
+        # A correction changes a mark, and adds none.
+        if len(further) >= len(kept) and not np.array_equal(further, kept):
             used.update({LESSONS + self.store: former, FURTHER + self.store: further})
 
     def __len__(self) -> int:
@@ -113,6 +115,11 @@ class Marks:
         found = np.bincount(calls)[calls] > 1
         found[np.flatnonzero(self.begin_runs())[:, None] + np.arange(RUN)] = True
         return np.asarray(found)
+
+
+def lacks_further_marks(used: UsedRows, store: str) -> bool:
+    """Whether only release 0.10 has kept the marks of this store."""
+    return used.rows_of(LESSONS + store) is not None and used.rows_of(FURTHER + store) is None
 
 
 def only(keys: Keys, kept: Flags) -> Keys:

@@ -12,6 +12,7 @@ of these cases, whatever its value:
    - it is in a quick run of lessons that repeats an earlier run.
 4. Earlier rows count as spent, and it states an earlier time or a future one, or arrives without
    one at that start.
+5. It has a twin among the used lessons for its own target, under a former name of the machine.
 
 So a single lesson with coarse readings is new, because such readings truly recur.
 See twin_lessons.py for the lessons of other tasks.
@@ -28,7 +29,15 @@ from gossipfl.cluster.privacy.batches.present import have_results
 from gossipfl.cluster.privacy.earlier_rows import start_of
 from gossipfl.cluster.privacy.ledger import Entry
 from gossipfl.cluster.privacy.lesson_marks import CALL_MAX as CALL_MAX
-from gossipfl.cluster.privacy.lesson_marks import LESSONS, RUN, Marks, find_first, find_places, only
+from gossipfl.cluster.privacy.lesson_marks import (
+    LESSONS,
+    RUN,
+    Marks,
+    find_first,
+    find_places,
+    lacks_further_marks,
+    only,
+)
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.twin_lessons import ORDERED, find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
@@ -89,6 +98,11 @@ class LessonHistory:
         """Call it before a mechanism reads any of them. Raises StateError."""
         self.marks.keep(used)
 
+    def upgrade(self, used: UsedRows) -> None:
+        """Completes the marks of release 0.10, which other tasks need. Raises StateError."""
+        if lacks_further_marks(used, self.marks.store):
+            self.keep(used)
+
     def find_originals(self) -> Indices:
         """i64[n]: the place of the lesson that each one repeats, or else its own."""
         marks = self.marks
@@ -125,7 +139,7 @@ class LessonHistory:
     def find_repeated(self) -> Exact:
         """The arrivals of all repetitions."""
         is_repeated = self.find_originals() < np.arange(len(self.marks))
-        return self.marks.arrivals[is_repeated | self._are_earlier()]
+        return self.marks.arrivals[is_repeated | self._are_earlier() | self._are_renamed()]
 
     def find_twins(self, rows: Dataset, reader: str, *, by_time: bool = False) -> Exact:
         """f64[m, others]: for any rows, the arrival of the twin that has spent most, or NaN.
@@ -137,14 +151,7 @@ class LessonHistory:
         twins = np.full((len(own) + 1, len(self.others)), np.nan)
         entries = [x for x in self._records.book.account.entries if x.reader != reader]
         for column, other in enumerate(self.others):
-            searches = twin_lessons.by_times(own, other)
-            if not by_time:
-                searches += [
-                    twin_lessons.by_former_zone(own, other),
-                    twin_lessons.by_any_zone(own, other),
-                    *twin_lessons.by_fine_readings(own, other),
-                    *twin_lessons.by_coarse_readings(own, other),
-                ]
+            searches = (twin_lessons.by_times if by_time else twin_lessons.by_all)(own, other)
             traces = Traces(np.tile(other.arrivals[:, None], 2))
             costs = spent_by(entries, self._records.rows, reader, traces)
             twins[:-1, column] = np.append(other.arrivals, np.nan)[find_worst(searches, costs)]
@@ -193,6 +200,16 @@ class LessonHistory:
         is_before = np.where(marks.is_timed, marks.times, marks.arrivals - START_S) < self.start_s
         return np.asarray(is_ahead | is_before)
 
+    def _are_renamed(self) -> Flags:
+        """A lesson pays only for what other tasks have spent of a twin, so these need a rule."""
+        own = self.marks
+        found = np.zeros(len(own), np.bool_)
+        for other in self.others:
+            if _target_of(other.store) == _target_of(own.store):
+                for search in twin_lessons.by_all(own, other):
+                    found |= find_first(*search) < len(other)
+        return found
+
     def _are_in_runs(self, field: str, is_known: Flags) -> Flags:
         """is_known: whether an earlier lesson has the same readings."""
         marks = self.marks
@@ -209,6 +226,11 @@ class LessonHistory:
         after_new = np.flatnonzero(~is_known).max(initial=-1) + 1
         found[max(count, after_new) :] = True
         return found
+
+
+def _target_of(store: str) -> str:
+    """See `lessons_path`."""
+    return "".join(store.split("-", 2)[1:2])
 
 
 def _machine_of(store: str) -> str:

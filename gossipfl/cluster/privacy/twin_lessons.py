@@ -32,6 +32,16 @@ def find_worst(searches: Sequence[Search], costs: Exact) -> Indices:
     return np.asarray(np.append(order, len(order))[np.min(ranks, axis=0)])
 
 
+def by_all(own: Marks, other: Marks) -> list[Search]:
+    return [
+        *by_times(own, other),
+        by_former_zone(own, other),
+        by_any_zone(own, other),
+        *by_fine_readings(own, other),
+        *by_coarse_readings(own, other),
+    ]
+
+
 def by_times(own: Marks, other: Marks) -> list[Search]:
     return [Search([own[field]], [other[field]]) for field in ("time", "written")]
 

@@ -53,12 +53,9 @@ def mark_given(
     row: Mapping[str, Cell], written_s: float | None = None, jump: tuple[int, int] = (0, 0)
 ) -> AsGiven:
     """row: without its targets and its time."""
-    names = sorted((name for name in row if name != MOMENT), key=str.casefold)
-    cells = [row[name] for name in names]
-    numbers = [cell for cell in cells if isinstance(cell, int | float) and math.isfinite(cell)]
-    texts = [cell for cell in cells if isinstance(cell, str)]
+    names, numbers, texts = _sort_cells(row)
     return AsGiven(
-        _hash(f"{[f'{number + 0.0:.7g}' for number in numbers]} {texts}"),
+        _hash_in_order(numbers, texts),
         _hash_bag([*numbers, *texts]),
         _hash(" ".join(names)),
         int(_are_fine(numbers)),
@@ -69,8 +66,14 @@ def mark_given(
 
 def mark_of(lesson: Result) -> Mark:
     """It does not depend on the model. Only `whole` depends on the lesson's values."""
-    stored = mark_given(lesson.readings[-1])
-    given = AsGiven(*lesson.as_given[: len(AsGiven._fields)]) if lesson.as_given else stored
+    row = lesson.readings[-1]
+    if lesson.as_given:
+        given = AsGiven(*lesson.as_given[: len(AsGiven._fields)])
+        _, numbers, texts = _sort_cells(row)
+        # A bag takes a hash for each reading, and each start marks all lessons.
+        stored = given if _hash_in_order(numbers, texts) == given.given else mark_given(row)
+    else:
+        given = stored = mark_given(row)
     return _MARK.pack(
         stored.given,
         _hash(f"{stored.given} {lesson.id}"),
@@ -81,6 +84,18 @@ def mark_of(lesson: Result) -> Mark:
         _hash(lesson.id),
         *given,
     )
+
+
+def _sort_cells(row: Mapping[str, Cell]) -> tuple[list[str], list[float], list[str]]:
+    """The names, the numbers and the texts, each in the order of the names."""
+    names = sorted((name for name in row if name != MOMENT), key=str.casefold)
+    cells = [row[name] for name in names]
+    numbers = [cell for cell in cells if isinstance(cell, int | float) and math.isfinite(cell)]
+    return names, numbers, [cell for cell in cells if isinstance(cell, str)]
+
+
+def _hash_in_order(numbers: Iterable[float], texts: list[str]) -> int:
+    return _hash(f"{[f'{number + 0.0:.7g}' for number in numbers]} {texts}")
 
 
 def _milliseconds(time_s: float | None) -> int:

@@ -328,6 +328,8 @@ class RowBatches(Batches):
         if self._new_rows.is_of_former_release:
             self._new_rows.upgrade(present, self._spent_by_repeated())
             self._inputs.keep_lessons()
+        for name in self._inputs.machines:
+            self._inputs.lesson_history(name).upgrade(self._records.rows)
         self._new_rows.follow_classes(len(self._manifest.schema.classes))
         newest = self._new_rows.newest(present)
         if newest is None:

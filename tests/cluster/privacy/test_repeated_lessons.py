@@ -211,3 +211,45 @@ def test_one_day_changes_later_ones_only_if_fine_readings_recur_without_times(
     later_days = [teach(row, START_S + day * DAY_S) for day, row in enumerate(rows, 1)]
     assert len(read(Program().records, *later_days).find_copies()) == 0
     assert len(read(Program().records, *first_day, *later_days).find_copies()) == changed
+
+
+def marks_of(rows, values, first_s):
+    lessons = (
+        Result(first_s + place, first_s + place, (value,), first_s, readings=(row,))
+        for place, (row, value) in enumerate(zip(rows, values, strict=True))
+    )
+    return {lesson.since_s: mark_of(lesson) for lesson in lessons}
+
+
+def test_a_new_name_of_the_machine_makes_no_lesson_new(rng):
+    records = Program().records
+    rows = weather(rng, 30, 4)
+    used = marks_of(rows[:20], [1.0] * 20, START_S)
+    LessonHistory.read(records, "lessons-0123abcd-press", used).keep(records.rows)
+    again = marks_of(rows, [1.0] * 30, START_S + 100)
+    renamed = LessonHistory.read(records, "lessons-0123abcd-left", again)
+    assert renamed.find_repeated().tolist() == [*again][:20]
+    neighbour = LessonHistory.read(records, "lessons-0123abcd-left", again, ["press"])
+    further_task = LessonHistory.read(records, "lessons-4567abcd-press", again)
+    assert len(neighbour.find_repeated()) == len(further_task.find_repeated()) == 0
+
+
+@pytest.mark.parametrize("former", ["release 0.10", "a wrong label"])
+def test_a_further_task_finds_the_twin_whose_value_is_among_its_readings(rng, former):
+    program = Program()
+    records = program.records
+    rows = weather(rng, 10, 4)
+    powers = rng.normal(50, 5, 10).tolist()
+    used = marks_of(rows, powers, START_S)
+    if former == "release 0.10":
+        LessonHistory.read(records, "lessons-1", used).keep(records.rows)
+        arrays = {"lessons lessons-1": records.rows.rows_of("lessons lessons-1")}
+        records = PrivacyRecords(records.book, UsedRows(len, arrays))
+        LessonHistory.read(records, "lessons-1", used).upgrade(records.rows)
+    else:
+        for marks in marks_of(rows, [0.0] * 10, START_S), used:
+            LessonHistory.read(records, "lessons-1", marks).keep(records.rows)
+    swapped = [{"outdoor": x["outdoor"], "power": y} for x, y in zip(rows, powers, strict=True)]
+    program.marks = marks_of(swapped, [row["humidity"] for row in rows], START_S + 100)
+    history = LessonHistory.read(records, "lessons-2", program.marks)
+    assert history.find_twins(program.rows(), "humidity")[:, 0].tolist() == [*used]
