@@ -391,3 +391,20 @@ def test_a_power_cut_within_a_commit_costs_no_lesson_beside_those_of_its_call(fo
         (folder / "lessons.db-wal").write_bytes(torn)
         left = read_folder(folder)
         assert {key: left.get(key) for key in others} == others
+
+
+def test_a_store_that_opens_again_is_checked_only_if_its_file_has_changed(folder, monkeypatch):
+    checks = []
+    check_content = connection.check_content
+    monkeypatch.setattr(connection, "check_content", lambda *x: checks.append(check_content(*x)))
+    store = open_lessons(folder / "lessons")
+    for number in 1, 2:
+        with closing(store):
+            store.append([draw_lesson(number, random.Random(0))])
+    assert len(checks) == 1
+    damaged = folder / "damaged"
+    damaged.write_bytes(blank(store.path.read_bytes(), 0))
+    damaged.replace(store.path)
+    with closing(store):
+        assert store.count() == 2
+    assert problems(folder) == ["lessons.db was damaged. Of its lessons, it has kept 2 and lost 0."]

@@ -48,6 +48,7 @@ class Connection:
         self._repairs = repairs
         self._before_migration = before_migration
         self._file = shared_file(path)
+        self._closed_as: tuple[int, ...] | None = None  # the stamp of a checked file
         self.is_suspect = False
 
     @property
@@ -135,12 +136,19 @@ class Connection:
                 with suppress(StateError):
                     self._connect()
                     self.scrub()
+            is_sound = file.is_checked and not (file.is_copy or file.has_traces)
             file.disconnect()
             file.is_checked = False
+            if is_sound:
+                self._closed_as = _stamp(self.path)
 
     def _is_ready(self) -> bool:
         file = self._file
         file.join(self)
+        # A job reads its stores, closes them, and opens them again when it runs.
+        if self._closed_as is not None and not file.is_copy:
+            file.is_checked |= self._closed_as == _stamp(self.path)
+        self._closed_as = None
         needs_check = self._repairs and not file.is_checked
         return file.db is not None and not needs_check and self._former_paths <= file.taken
 
@@ -279,6 +287,17 @@ class Connection:
                 warnings = import_files(db, file.codec, former)
             file.warnings += [each for each in warnings if each not in file.warnings]
         file.taken |= self._former_paths
+
+
+def _stamp(path: Path) -> tuple[int, ...] | None:
+    """It changes with each write. None if the file is missing, or its log has content."""
+    try:
+        status = path.stat()
+    except OSError:
+        return None
+    if _size(log_path(path)):
+        return None
+    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
 def _size(*paths: Path) -> int:

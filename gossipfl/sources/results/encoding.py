@@ -66,6 +66,8 @@ class Codec:
         self._numbers: dict[str, int] = {}
         self._name_numbers: set[int] = set()
         self._last = 0
+        # `pack` makes a new packer for each call, and each start checks all rows.
+        self._pack = msgpack.Packer(unicode_errors=_ERRORS).pack
 
     def follow(self, db: sqlite3.Connection) -> None:
         """Read the names that were added since the last call."""
@@ -110,14 +112,18 @@ class Codec:
         except (TypeError, struct.error):
             return None
         values, given_s, _, rows, numbers, *_ = unpack(body)
-        used = {*numbers}
         count = 0
         for keys, _ in rows:
-            used.update(keys)
+            if not self._has_names(keys):
+                return None
             count += len(keys)
-        if any(isinstance(key, int) for key in used.difference(self._name_numbers)):
+        if not self._has_names(numbers):
             return None
-        return given_s, pack(values[0]) if values else None, count
+        return given_s, self._pack(values[0]) if values else None, count
+
+    def _has_names(self, keys: tuple[int | str, ...]) -> bool:
+        known = self._name_numbers
+        return known.issuperset(keys) or all(key in known or isinstance(key, str) for key in keys)
 
     def decode(self, row: Sequence[Any]) -> Result | None:
         """None if the row is damaged."""
