@@ -12,7 +12,6 @@ from gossipfl.common.listing import join
 from gossipfl.common.options import flag_of
 from gossipfl.common.patterns import regex
 from gossipfl.config import NodeConfig
-from gossipfl.runtime.mqtt.broker import PORT_TLS, is_plain
 
 _LOGIN: Final = ("mqtt_user", "mqtt_password_file")
 _CERTIFICATES: Final = ("mqtt_authority", "mqtt_certificate", "mqtt_key")
@@ -80,6 +79,8 @@ def _of_own_broker(config: NodeConfig, addresses: tuple[Address, ...]) -> Iterat
 
 def _of_tls_port(address: str, config: NodeConfig) -> Iterator[str]:
     """The port suggests TLS, but a broker on this device gets none by default."""
+    from gossipfl.runtime.mqtt.broker import PORT_TLS, is_plain  # most nodes have no broker
+
     is_unasked = config.mqtt_plain is None and is_plain(address, None, config.mqtt_authority)
     if is_unasked and address.endswith(f":{PORT_TLS}"):
         exposed = ", so its password is not encrypted" if config.mqtt_password_file else ""
