@@ -171,7 +171,53 @@ def test_the_names_outlast_the_first_32_kb(written, folder):
 def test_a_file_that_is_cut_short_says_that_more_can_be_lost(written, folder):
     content, lessons = written
     assert restart(folder, content[: len(content) * 3 // 4], lessons) < 1000
-    assert "lost at least" in problems(folder)[0]
+    assert "lost an unknown number" in problems(folder)[0]
+
+
+def write_small_store(folder, count, per_call):
+    """Its names are short, so all their copies would fit into one page."""
+    rng = random.Random(0)
+    lessons = [draw_lesson(100 * number + 1, rng) for number in range(count)]
+    with closing(open_lessons(folder / "lessons")) as store:
+        for first in range(0, count, per_call):
+            store.append(lessons[first : first + per_call])
+    return store.path.read_bytes(), {each.key: each for each in lessons}
+
+
+@pytest.mark.parametrize(("count", "per_call"), [(200, 10), (400, 400)])
+@pytest.mark.parametrize(
+    "filling",
+    [b"\0", b"\xff", b"\r", random.Random(0).randbytes(32768)],
+    ids=["zeros", "ones", "type of a leaf", "noise"],
+)
+def test_an_overwritten_start_costs_only_its_lessons(folder, count, per_call, filling):
+    content, lessons = write_small_store(folder, count, per_call)
+    for size in 16384, 32768:
+        damaged = (filling * (size // len(filling) + 1))[:size] + content[size:]
+        intact = sum(struct.pack(">d", x.readings[0]["wind"]) in damaged for x in lessons.values())
+        assert intact > count / 2
+        assert restart(folder, damaged, lessons) == count - intact
+        assert "lost an unknown number" in problems(folder)[0]
+
+
+@pytest.mark.parametrize("content", [b"", b"S", bytes(9000)], ids=["empty", "1 byte", "zeros"])
+def test_a_file_without_content_has_lost_an_unknown_number(folder, content):
+    restart(folder, content, {})
+    assert problems(folder) == [
+        "lessons.db was damaged. Of its lessons, it has kept 0 and lost an unknown number."
+    ]
+
+
+def test_a_power_cut_while_a_store_is_created_is_no_damage(folder, monkeypatch):
+    def cut(*_, **__):
+        raise SystemExit
+
+    with monkeypatch.context() as patch:
+        patch.setattr(database, "connecting", cut)
+        with pytest.raises(SystemExit):
+            open_lessons(folder / "lessons").migrate()
+    assert (folder / "lessons.db").exists()
+    assert (read_folder(folder), problems(folder)) == ({}, [])
 
 
 @pytest.mark.long

@@ -26,7 +26,7 @@ def check_files(path: Path) -> None:
         raise StateError(f"cannot read {path}: {error.strerror}") from None
     if is_damaged:
         raise Damaged(f"the write-ahead log of {path} is damaged")
-    if header and not has_sound_header(header):
+    if not has_sound_header(header):
         raise Damaged(f"the header of {path} is damaged")
 
 

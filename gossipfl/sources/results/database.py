@@ -19,7 +19,7 @@ from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.reading import Damaged, closed_on_error, connecting, copy_in_memory
 from gossipfl.sources.results.names import add_missing_copies
-from gossipfl.sources.results.pages import PAGE_BYTES
+from gossipfl.sources.results.pages import PAGE_BYTES, empty_database
 
 VERSION: Final = 1
 CACHE_KB: Final = 512
@@ -55,11 +55,11 @@ CREATE INDEX IF NOT EXISTS withdrawn ON results(number) WHERE body IS NULL;
 
 def open_file(path: Path) -> sqlite3.Connection:
     """Creates a missing file. Each commit is on the disk when it returns. Raises StateError."""
-    if not path.exists():  # SQLite would let all users read it
-        write_private(path, b"", replace=False)
+    if not path.exists():
+        # SQLite would let all users read it. A power cut would leave 0 bytes, which mean damage.
+        write_private(path, empty_database(), replace=False)
     # Calls come from worker threads, but only one at a time.
     with connecting(path, path, check_same_thread=False, timeout=BUSY_MS / 1000) as db:
-        db.execute(f"PRAGMA page_size={PAGE_BYTES}")
         # A write-ahead log needs memory that all its users share, so it fails over a network.
         db.execute(f"PRAGMA journal_mode={'TRUNCATE' if system.is_remote(path.parent) else 'WAL'}")
         db.execute("PRAGMA synchronous=FULL")

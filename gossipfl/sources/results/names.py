@@ -10,8 +10,11 @@ from typing import Any, Final
 
 from gossipfl.sources.results.pages import PAGE_BYTES
 
-# A store gets another copy after this many changes, and each time that these have quadrupled.
-COPY_AFTER: Final = 256
+# A store gets another copy after this many changes, and each time that these have doubled.
+# So the later half of a growing file always has one.
+COPY_AFTER: Final = 32
+# It fits only into an empty page. With more bytes, its end would go to an overflow page instead.
+_FILLER_BYTES: Final = PAGE_BYTES - 56
 _INSERT: Final = "INSERT INTO spare_names VALUES(?, ?, ?, NULL)"
 
 
@@ -29,14 +32,13 @@ def add_missing_copies(db: sqlite3.Connection) -> None:
 def spread_copies(db: sqlite3.Connection, former_changes: int, changes: int) -> None:
     """A card loses neighbouring pages together, so a growing file gets copies at its end."""
     if _count_copies(changes) > _count_copies(former_changes):
-        filler = PAGE_BYTES * 9 // 10  # it begins a new page
-        db.execute("INSERT INTO spare_names(filler) VALUES(zeroblob(?))", (filler,))
+        db.execute("INSERT INTO spare_names(filler) VALUES(zeroblob(?))", (_FILLER_BYTES,))
         rows = db.execute("SELECT number, name, checksum FROM spare_names").fetchall()
         _copy(db, {row[:2]: None for row in rows if _is_sound_copy(*row)})
 
 
 def _count_copies(changes: int) -> int:
-    return ((changes // COPY_AFTER).bit_length() + 1) // 2
+    return (changes // COPY_AFTER).bit_length()
 
 
 def _copy(db: sqlite3.Connection, names: Iterable[tuple[int, bytes]]) -> None:

@@ -21,6 +21,7 @@ TABLE_BRANCH: Final = 5
 INDEX_LEAF: Final = 10
 TABLE_LEAF: Final = 13
 HEADER_BYTES: Final = {INDEX_BRANCH: 12, TABLE_BRANCH: 12, INDEX_LEAF: 8, TABLE_LEAF: 8}
+_FILE_HEADER_BYTES: Final = 100
 # By the type of a column in a record.
 _INTEGER_BYTES: Final = {1: 1, 2: 2, 3: 3, 4: 4, 5: 6, 6: 8}
 _CONSTANTS: Final = {0: None, 8: 0, 9: 1}
@@ -41,6 +42,14 @@ class Record(NamedTuple):
 
 def number_at(page: bytes, place: int, size: int = 4) -> int:
     return int.from_bytes(page[place : place + size])
+
+
+def empty_database() -> bytes:
+    """The only page of a database without tables."""
+    # Two versions, the reserved bytes, three fixed fractions, the changes and the pages.
+    header = MAGIC + struct.pack(">H6B2I", PAGE_BYTES, 1, 1, 0, 64, 32, 32, 0, 1)
+    schema = struct.pack(">B3HB", TABLE_LEAF, 0, 0, PAGE_BYTES, 0)
+    return (header.ljust(_FILE_HEADER_BYTES, b"\0") + schema).ljust(PAGE_BYTES, b"\0")
 
 
 def has_sound_header(page: bytes) -> bool:

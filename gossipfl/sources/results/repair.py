@@ -115,7 +115,9 @@ def _beside(path: Path, ending: str) -> Path:
 
 def _describe(path: Path, outcome: Outcome) -> str:
     kind = "lessons" if path.name.startswith("lessons") else "results"
-    lost = f"{outcome.lost:,}" if outcome.is_exact else f"at least {outcome.lost:,}"
+    lost = f"{outcome.lost:,}"
+    if not outcome.is_exact:
+        lost = f"an unknown number, at least {lost}" if outcome.lost else "an unknown number"
     return f"{path.name} was damaged. Of its {kind}, it has kept {outcome.kept:,} and lost {lost}."
 
 

@@ -73,6 +73,16 @@ class _Image:
             return bytes([TABLE_LEAF]) + page[1:]
         return page if page and page[0] else b""
 
+    def is_complete(self, number: int) -> bool:
+        """Whether it is a page of a table or an index, and all its records are readable."""
+        page = self.read(number)
+        if not page or page[0] not in HEADER_BYTES:
+            return False
+        if page[0] == pages.TABLE_BRANCH:  # it has no records, and its children are checked
+            return True
+        readable = sum(1 for _ in pages.read_records(page, self.read))
+        return readable == pages.number_at(page, 3, 2)
+
 
 def salvage(path: Path, fresh: sqlite3.Connection) -> Outcome:
     """fresh: has empty tables. Raises OSError and sqlite3.Error."""
@@ -94,7 +104,7 @@ def salvage(path: Path, fresh: sqlite3.Connection) -> Outcome:
 
 
 def _walk(image: _Image, roots: Iterable[int]) -> tuple[set[int], int]:
-    """The pages that the roots lead to, and how many of them are missing."""
+    """The pages that the roots lead to, and how many of them are missing or incomplete."""
     reached = set()
     breaks = 0
     waiting = [*roots]
@@ -103,7 +113,7 @@ def _walk(image: _Image, roots: Iterable[int]) -> tuple[set[int], int]:
         if number not in reached:
             reached.add(number)
             page = image.read_tree_page(number)
-            breaks += not page
+            breaks += not image.is_complete(number)
             waiting += pages.children(page) if page else ()
     return reached, breaks
 
