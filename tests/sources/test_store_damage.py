@@ -4,6 +4,8 @@ import random
 import shutil
 import sqlite3
 import struct
+import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -397,6 +399,29 @@ def test_a_withdrawal_beside_another_reader_is_completed_with_the_next_lesson(fo
             store.append([lessons[0].withdrawal])
         store.append(lessons[2:])
         assert (count_traces(folder, lessons[:1]), store.count()) == (0, 2)
+
+
+@pytest.mark.parametrize("is_during_call", [False, True])
+def test_lessons_outlast_a_log_that_another_program_has_deleted(
+    folder, tmp_path, monkeypatch, is_during_call
+):
+    def delete_log(*_):
+        Path(f"{store.path}-wal").unlink()
+        Path(f"{store.path}-shm").unlink()
+
+    lessons = [draw_lesson(number, random.Random(number)) for number in range(1, 4)]
+    with closing(open_lessons(folder / "lessons")) as store:
+        store.append(lessons[:2])
+        if is_during_call:
+            monkeypatch.setattr("gossipfl.sources.results.store.spread_copies", delete_log)
+        else:
+            shutil.copy(store.path, tmp_path / "copy.db")  # it releases the locks
+            code = f"import sqlite3; db = sqlite3.connect({str(store.path)!r}); "
+            code += "db.execute('SELECT * FROM names').fetchall(); db.close()"
+            subprocess.run([sys.executable, "-c", code], check=True)
+        store.append(lessons[2:])
+        killed = shutil.copytree(folder, tmp_path / "killed")
+    assert ([*read_folder(killed).values()], problems(killed)) == (lessons, [])
 
 
 def test_the_lock_of_another_program_is_named(folder, monkeypatch):

@@ -109,6 +109,7 @@ class Connection:
                 self._open()
             with self._file.transaction("BEGIN IMMEDIATE") as db:
                 yield db
+            self._file.leave_deleted_log()
 
     def empty_log(self) -> None:
         """It raises nothing."""
@@ -145,6 +146,7 @@ class Connection:
     def _is_ready(self) -> bool:
         file = self._file
         file.join(self)
+        file.leave_deleted_log()
         # A job reads its stores, closes them, and opens them again when it runs.
         if self._closed_as is not None and not file.is_copy:
             file.is_checked |= self._closed_as == _stamp(self.path)

@@ -14,7 +14,9 @@ from typing import Final
 from weakref import WeakSet, WeakValueDictionary
 
 from gossipfl.runtime.state.reading import Damaged, translated
+from gossipfl.sources.results.database import empty_log
 from gossipfl.sources.results.encoding import Codec
+from gossipfl.sources.results.log_file import log_path
 
 
 class SharedFile:
@@ -43,25 +45,34 @@ class SharedFile:
         self.repairs = 0
         self.warnings: list[str] = []
         self._inode = 0
+        self._log_inode = 0
 
     def use(self, db: sqlite3.Connection, *, is_copy: bool) -> None:
         self.disconnect()
         self.db = db
         self.is_copy = is_copy
-        self._inode = self._find_inode()
-
-    def _find_inode(self) -> int:
-        try:
-            return self.path.stat().st_ino
-        except OSError:
-            return 0
+        self._inode = _find_inode(self.path)
+        self._log_inode = 0 if is_copy else _find_inode(log_path(self.path))
 
     def join(self, user: object) -> None:
         if user not in self.users:
             self.users.add(user)
-            if self.db is not None and self._inode != self._find_inode():  # deleted or replaced
+            if self.db is not None and self._inode != _find_inode(self.path):  # deleted or replaced
                 self.disconnect()
                 self.is_checked = False
+
+    def leave_deleted_log(self) -> None:
+        """Disconnects if the log has lost its name. That moves its content into the file.
+
+        A program that opens and closes the file beside its node releases the locks of SQLite.
+        The next other program then takes itself for the last user, and deletes the log.
+        """
+        if self.db is None or not self._log_inode:
+            return
+        is_deleted = self._log_inode != _find_inode(log_path(self.path))
+        if is_deleted and self._inode == _find_inode(self.path):
+            empty_log(self.db)
+            self.disconnect()
 
     def disconnect(self) -> None:
         if self.db is not None:
@@ -91,6 +102,13 @@ class SharedFile:
         finally:
             if not is_done:  # that also undoes the transaction
                 self.disconnect()
+
+
+def _find_inode(path: Path) -> int:
+    try:
+        return path.stat().st_ino
+    except OSError:
+        return 0
 
 
 # By process too, because a forked child must not use the connection of its parent.
