@@ -34,6 +34,7 @@ from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.teaching.service import Teaching
 from gossipfl.monitoring.vitals_report import VitalsReport
 from gossipfl.runtime.event_reader import EventReader, day_of
+from gossipfl.sources.store_problems import store_problems
 from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.teaching.labels import Fault
 
@@ -116,6 +117,7 @@ class OwnFleet:
         self._seen = dict.fromkeys(self._machines, _Seen())
         self._notes: list[Note] = []
         self._words: tuple[str, ...] = ()
+        self._store_problem: tuple[str, str] | None = None
         self._changed = trio.lowlevel.ParkingLot()
 
     async def run(self) -> None:
@@ -170,11 +172,19 @@ class OwnFleet:
                 self._update(
                     machine, vitals=vitals, predictions=predictions, quick_layer=layer_note
                 )
+            await self._look_at_stores()
             if (notes, self._machines.words) != (self._notes, self._words):
                 self._words = self._machines.words
                 self._notes = notes
                 self._changed.unpark_all()
             await trio.sleep(LOOK_S)
+
+    async def _look_at_stores(self) -> None:
+        problems = store_problems(self._context.config.state)
+        problem = await self._context.run_blocking(lambda: next(problems, None))
+        if problem != self._store_problem:
+            self._store_problem = problem
+            self._changed.unpark_all()
 
     def view(self) -> FleetView:
         now_s = self._context.environment.wall_clock()
@@ -224,6 +234,9 @@ class OwnFleet:
             state = context.definitions.explain(state)
         if context.joining is not None:
             state = context.joining.explain(state)
+        if self._store_problem and not state.problem:
+            # The condition stays, so /healthz does not fail for a node that works.
+            state = State(state.condition, *self._store_problem)
         mesh = self._peers.mesh
         living = {each.name for each in mesh.living + mesh.central + mesh.apart}
         shown = attrs.evolve(

@@ -6,6 +6,9 @@ import pytest
 import trio
 
 from gossipfl.data.cursors.files import Mark
+from gossipfl.fleet.view import PROBLEMS
+from gossipfl.monitoring.own_fleet import OwnFleet
+from gossipfl.monitoring.page.sentence import describe_fleet
 from gossipfl.sources.results.pages import PAGE_BYTES
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted
@@ -49,6 +52,42 @@ async def test_status_counts_the_lessons_until_the_damaged_file_is_removed(
         await trio.sleep(1)
         store.with_suffix(".db.damaged").unlink()
         assert damage_problems(hall) == []
+
+
+async def test_the_page_shows_damage_without_a_failing_condition(
+    autojump_clock, cluster, rng, tmp_path
+):
+    hall = found(cluster)
+    async with cluster.open(), trio.open_nursery() as nursery:
+        await teach(hall, rooms(rng, 200))
+        await trio.sleep(30)
+        await cluster.stop(hall)
+        (store,) = tmp_path.rglob("lessons-*.db")
+        store.write_bytes(bytes(PAGE_BYTES) + store.read_bytes()[PAGE_BYTES:])
+        cluster.start(hall)
+        await trio.sleep(30)
+        fleet = OwnFleet(hall.agent, tmp_path / "events.jsonl")
+        nursery.start_soon(fleet.run)
+        await until(lambda: "kept 200 and lost 0." in describe_fleet(fleet.view()), within_s=30)
+        assert fleet.view().devices[0].condition not in PROBLEMS
+        store.with_suffix(".db.damaged").unlink()
+        await until(lambda: "damaged" not in describe_fleet(fleet.view()), within_s=30)
+        assert " is well." in describe_fleet(fleet.view())
+        nursery.cancel_scope.cancel()
+
+
+async def test_the_advice_withdraws_a_lesson_that_states_its_time(autojump_clock, cluster, rng):
+    hall = found(cluster)
+    lesson = {"readings": {"outdoor": 3, "pressure": 1000}, "value": 19.5, "time": 1.2e9}
+    async with cluster.open():
+        await teach(hall, rooms(rng, 100))
+        await until(lambda: schema_of(hall) and hall.agent.model.rounds, within_s=60)
+        since_s = hall.agent.context.environment.wall_clock() - 60
+        await teach(hall, [lesson])
+        refusal = await call(hall, "learn", {"withdraw": True, "time": 1.2e9})
+        assert "a stretch around the moment of its call" in str(refusal)
+        request = {"withdraw": True, "value": 19.5, "since": since_s, "until": since_s + 3600}
+        assert (await call(hall, "learn", request))["withdrawn"] == 1
 
 
 async def test_withdrawn_lessons_leave_all_files_while_the_node_runs(

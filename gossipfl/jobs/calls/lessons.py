@@ -229,7 +229,9 @@ def write_withdrawal(request: Document, count: int) -> Document:
     field = next(key for key in ("id", "time", "since") if key in request)
     reason = (
         "no such result is stored: give the id or the exact time that it had, or a stretch "
-        "around that. Delete those of a log or of the data folder in their file"
+        "around that. A lesson with readings is not found by its own time: give its id, or if it "
+        "has none, a stretch around the moment of its call. Delete results of a log or of the "
+        "data folder in their file"
     )
     return Refusal(field, reason, HTTPStatus.NOT_FOUND).reply(request)
 
