@@ -25,6 +25,9 @@ RUN_S: Final = 60.0
 # Time zones differ by multiples of the first, and at most by the second.
 ZONE_STEP_MS: Final = 15 * 60_000
 ZONES_MS: Final = 26 * 3_600_000
+# Each hash of the readings in their order, and the same with numbers in place of their texts.
+MEANT: Final = {"readings": "meant", "given": "given_meant"}
+_OF_STORED: Final = ("readings", "meant", "bag")
 
 
 @frozen(eq=False)
@@ -55,6 +58,9 @@ class Marks:
         table[places[places >= 0], FORMER_FIELDS:] = further[places >= 0]
         marks = np.frombuffer(b"".join(present.values()), np.uint64)
         table[find_places(arrivals, moments)] = marks.reshape(-1, len(FIELDS))
+        for field, meant in MEANT.items():  # release 0.10 has kept only the first
+            column = table[:, FIELDS.index(meant)]
+            np.copyto(column, table[:, FIELDS.index(field)], where=column == 0)
         return cls(store, arrivals, table)
 
     def keep(self, used: UsedRows) -> None:
@@ -75,6 +81,17 @@ class Marks:
         return self.table[:, FIELDS.index(field)]
 
     @property
+    def ordered(self) -> list[str]:
+        """The hashes of the readings in their order. Most stores need only the first two."""
+        differing = (x for field, x in MEANT.items() if not np.array_equal(self[field], self[x]))
+        return [*MEANT, *differing]
+
+    @property
+    def hashes(self) -> list[str]:
+        """Those in which a lesson for another task can be equal."""
+        return [*self.ordered, "bag", "given_bag", "whole"]
+
+    @property
     def is_timed(self) -> Flags:
         return np.asarray(self["time"] > 0)
 
@@ -85,7 +102,7 @@ class Marks:
 
     def are_fine(self, field: str) -> Flags:
         """Whether the readings of this hash hardly recur by chance."""
-        return np.asarray(self["is_fine" if field in ("readings", "bag") else "is_given_fine"] > 0)
+        return np.asarray(self["is_fine" if field in _OF_STORED else "is_given_fine"] > 0)
 
     def with_ids(self, field: str) -> Keys:
         return only(self[field] ^ mixed(self["id"]), self["id"] > 0)

@@ -39,7 +39,7 @@ from gossipfl.cluster.privacy.lesson_marks import (
     only,
 )
 from gossipfl.cluster.privacy.spending import Traces, spent_by
-from gossipfl.cluster.privacy.twin_lessons import ORDERED, find_worst
+from gossipfl.cluster.privacy.twin_lessons import find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.common.records import frozen
@@ -119,7 +119,7 @@ class LessonHistory:
             found.append(np.where(calls[equal] < calls, equal, places))
         is_in_list = np.bincount(calls)[calls] > 1
         has_same_id = _first_equal(marks["named"]) < places
-        for field in *ORDERED, *BAGS:
+        for field in *marks.ordered, *BAGS:
             equal = _find_equal(marks, field)
             is_doubtful = marks.are_fine(field) | has_same_id
             is_doubtful |= find_first([marks.with_ids(field)], _pool_of_ids(marks, field)) < places
@@ -240,11 +240,11 @@ def _machine_of(store: str) -> str:
 
 def _pool(marks: Marks, field: str) -> list[Keys]:
     """The hashes that are made like this one."""
-    return [marks[each] for each in (BAGS if field in BAGS else ORDERED)]
+    return [marks[each] for each in (BAGS if field in BAGS else marks.ordered)]
 
 
 def _pool_of_ids(marks: Marks, field: str) -> list[Keys]:
-    return [*map(marks.with_ids, BAGS if field in BAGS else ORDERED)]
+    return [*map(marks.with_ids, BAGS if field in BAGS else marks.ordered)]
 
 
 def _find_equal(marks: Marks, field: str) -> Indices:
@@ -263,7 +263,7 @@ def _are_copies(marks: Marks) -> Flags:
     """Those that repeat fine readings without a time, or that a zone has moved to another day."""
     places = np.arange(len(marks))
     is_copy = np.zeros(len(marks), np.bool_)
-    for field in *ORDERED, *BAGS:
+    for field in *marks.ordered, *BAGS:
         is_copy |= marks.are_fine(field) & (_find_equal(marks, field) < places)
     of_former = find_first(*twin_lessons.by_former_zone(marks, marks))
     firsts = np.minimum(_first_equal(marks["written"]), of_former)

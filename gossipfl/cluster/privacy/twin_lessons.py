@@ -6,16 +6,13 @@ fine, the ids are equal, or one came in bulk. The value of one can be a reading 
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from gossipfl.cluster.privacy.lesson_marks import Marks, find_first, only
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.data.known_rows import Keys
-
-ORDERED: Final = ("readings", "given")
-HASHES: Final = (*ORDERED, "bag", "given_bag", "whole")
 
 
 class Search(NamedTuple):
@@ -49,14 +46,17 @@ def by_times(own: Marks, other: Marks) -> list[Search]:
 def by_former_zone(own: Marks, other: Marks) -> Search:
     """Lessons of release 0.10 lack the time as written. Their readings have to decide."""
     is_new = own["written"] > 0
-    asked = [only(keys, is_new) for field in ORDERED for keys in _in_zones(own, field)]
-    return Search(asked, [only(other.in_any_zone("readings"), other["written"] == 0)])
+    asked = [only(keys, is_new) for field in own.ordered for keys in _in_zones(own, field)]
+    is_former = other["written"] == 0
+    return Search(asked, [only(other.in_any_zone(x), is_former) for x in ("readings", "meant")])
 
 
 def by_any_zone(own: Marks, other: Marks) -> Search:
     """A program can convert its local times itself."""
-    asked = [only(keys, own.are_fine(field)) for field in ORDERED for keys in _in_zones(own, field)]
-    return Search(asked, [other.in_any_zone(field) for field in ORDERED])
+    asked = [
+        only(keys, own.are_fine(field)) for field in own.ordered for keys in _in_zones(own, field)
+    ]
+    return Search(asked, [other.in_any_zone(field) for field in other.ordered])
 
 
 def _in_zones(marks: Marks, field: str) -> Iterator[Keys]:
@@ -64,17 +64,17 @@ def _in_zones(marks: Marks, field: str) -> Iterator[Keys]:
 
 
 def by_fine_readings(own: Marks, other: Marks) -> list[Search]:
-    asked = [only(own[field], own.are_fine(field)) for field in HASHES]
-    return _without_time(own, other, Search(asked, [other[field] for field in HASHES]))
+    asked = [only(own[field], own.are_fine(field)) for field in own.hashes]
+    return _without_time(own, other, Search(asked, [other[field] for field in other.hashes]))
 
 
 def by_coarse_readings(own: Marks, other: Marks) -> list[Search]:
-    asked = [own[field] for field in HASHES]
-    known = [other[field] for field in HASHES]
+    asked = [own[field] for field in own.hashes]
+    known = [other[field] for field in other.hashes]
     searches = (
         Search(_among(asked, own.come_in_bulk()), known),
         Search(asked, _among(known, other.come_in_bulk())),
-        Search([*map(own.with_ids, HASHES)], [*map(other.with_ids, HASHES)]),
+        Search([*map(own.with_ids, own.hashes)], [*map(other.with_ids, other.hashes)]),
     )
     return [part for search in searches for part in _without_time(own, other, search)]
 

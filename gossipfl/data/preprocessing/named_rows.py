@@ -15,6 +15,8 @@ from gossipfl.data.table import Column, Table, number_column
 # The key of a row's Unix time. No column has this name.
 MOMENT: Final = ""
 SOURCE: Final = "the readings"
+# Larger readings would overflow in float32 when they are converted and scaled.
+NUMBER_MAX: Final = 1e30
 Row = Mapping[str, float | str | None]
 
 

@@ -8,9 +8,12 @@ import hashlib
 import math
 import struct
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from typing import Final, NamedTuple
 
-from gossipfl.data.preprocessing.named_rows import MOMENT
+from gossipfl.data.cells.numbers import NumberParser, find_decimal
+from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, name_key, unquoted
+from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX
 from gossipfl.data.results.matching import Cell, Result
 
 # The usual steps of readings within one unit. Tenths of a degree Fahrenheit are 18ths in Celsius.
@@ -19,8 +22,9 @@ GRIDS: Final = (1, 2, 4, 10, 16, 18, 100, 1000)
 COARSE_MAX: Final = 1000
 # The first fields of a mark are those of release 0.10, which reads them from `privacy.rows`.
 FORMER_FIELDS: Final = 4
+# Texts whose meaning is remembered.
+WORDS_KEPT: Final = 256
 _HASHES: Final = 2**64
-_SWITCHES: Final = {"true": 1.0, "false": 0.0}
 
 
 class AsGiven(NamedTuple):
@@ -30,6 +34,7 @@ class AsGiven(NamedTuple):
     names: a hash of these names.
     written: the stated time in Unix milliseconds. One without an offset is read as UTC.
     clock_at_start, true_start: see `NodeStart.find_jump`.
+    given_meant: like `given`, after `as_meant`. Release 0.10 has hashed texts as they are.
     """
 
     given: int
@@ -39,11 +44,16 @@ class AsGiven(NamedTuple):
     written: int = 0
     clock_at_start: int = 0
     true_start: int = 0
+    given_meant: int = 0
 
 
-# readings, bag: like `given` and `given_bag`, of the stored readings.  named: with the id.
+# readings, bag, meant: like `given`, `given_bag` and `given_meant`, of the stored readings.
+# named: `readings` with the id.
 # time: the stated one in Unix milliseconds.  whole: like `given_bag`, with the lesson's values.
-FIELDS: Final = ("readings", "named", "time", "is_fine", "bag", "whole", "id", *AsGiven._fields)
+FIELDS: Final = (
+    *("readings", "named", "time", "is_fine"),
+    *("bag", "meant", "whole", "id", *AsGiven._fields),
+)
 # One u64 for each of FIELDS. A tuple would take three times the memory.
 Mark = bytes
 _MARK: Final = struct.Struct(f"={len(FIELDS)}Q")
@@ -54,13 +64,18 @@ def mark_given(
 ) -> AsGiven:
     """row: without its targets and its time."""
     names, numbers, texts = _sort_cells(row)
+    given = meant = _hash_in_order(numbers, texts)
+    if texts:
+        _, numbers, texts = _sort_cells({name: as_meant(cell) for name, cell in row.items()})
+        meant = _hash_in_order(numbers, texts)
     return AsGiven(
-        _hash_in_order(numbers, texts),
+        given,
         _hash_bag([*numbers, *texts]),
         _hash(" ".join(names)),
         int(_are_fine(numbers)),
         _milliseconds(written_s),
         *jump,
+        meant,
     )
 
 
@@ -80,10 +95,34 @@ def mark_of(lesson: Result) -> Mark:
         _milliseconds(lesson.time_s),
         stored.is_given_fine,
         stored.given_bag,
-        (given.given_bag + _hash_bag(lesson.values)) % _HASHES,
+        stored.given_meant,
+        (given.given_bag + _hash_bag(map(as_meant, lesson.values))) % _HASHES,
         _hash(lesson.id),
         *given,
     )
+
+
+def as_meant(cell: Cell) -> Cell:
+    """The number that a model can read in a text, None for a missing reading, or else the cell."""
+    if not isinstance(cell, str):
+        return cell
+    try:
+        number = float(unquoted(cell))
+    except ValueError:
+        return _read_word(cell)
+    return number if abs(number) <= NUMBER_MAX else None
+
+
+@lru_cache(maxsize=WORDS_KEPT)
+def _read_word(text: str) -> Cell:
+    """Stored lessons are read like a file, which can have decimal commas and units."""
+    word = name_key(text)
+    if word in MISSING_NUMBERS or is_missing(text):
+        return None
+    if word in FLAGS:
+        return FLAGS[word]
+    number = float(NumberParser(find_decimal([text]) or ".").parse([text])[0])
+    return number if math.isfinite(number) else text
 
 
 def _sort_cells(row: Mapping[str, Cell]) -> tuple[list[str], list[float], list[str]]:
@@ -108,12 +147,7 @@ def _hash_bag(cells: Iterable[Cell]) -> int:
 
 
 def _spell(cell: float | str) -> str:
-    """A number can come as a text, and a switch is a text where it is the target."""
-    try:
-        number = float(_SWITCHES.get(cell, cell) if isinstance(cell, str) else cell)
-    except ValueError:
-        return str(cell)
-    return f"{number + 0.0:.7g}"
+    return cell if isinstance(cell, str) else f"{cell + 0.0:.7g}"
 
 
 def _are_fine(numbers: Iterable[float]) -> bool:

@@ -11,13 +11,13 @@ from typing import Any, Final
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.named_rows import MOMENT, Row
+from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX, Row
 from gossipfl.data.records.documents.layouts import time_key
-from gossipfl.data.results.marks import AsGiven, mark_given
+from gossipfl.data.results.marks import AsGiven, as_meant, mark_given
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
-from gossipfl.jobs.calls.reading import NUMBER_MAX, PLANS_MAX, UNFIT, Reader
+from gossipfl.jobs.calls.reading import PLANS_MAX, UNFIT, Reader
 from gossipfl.jobs.calls.requests import (
     Question,
     Truth,
@@ -106,6 +106,12 @@ def mark_question(
 ) -> AsGiven:
     """Its newest row before any setting applies.  jump: see `NodeStart.find_jump`."""
     readings = question.rows[-1]
+    key = time_key(readings)
+    if key is not None and isinstance(readings[key], str):  # a Unix time can come as a text
+        timed = question._replace(rows=[{**readings, key: as_meant(readings[key])}])
+        if find_time(timed, zone)[1] is not None:
+            question = timed
+            readings = timed.rows[-1]
     _, clock = find_time(question, zone)
     written_s = question.written_s
     if written_s is None and clock is not None:

@@ -9,11 +9,10 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats, quantiles
 from gossipfl.data.preprocessing.labels import label_text
-from gossipfl.data.preprocessing.named_rows import MOMENT
+from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.limits import Document
-from gossipfl.jobs.calls.reading import NUMBER_MAX
 from gossipfl.jobs.calls.requests import Question
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quick.layer import CLASSES_MAX, WINDOW, QuickLayer

@@ -13,6 +13,7 @@ from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import (
     MOMENT,
+    NUMBER_MAX,
     Row,
     own_inputs,
     rows_needed,
@@ -34,8 +35,6 @@ from gossipfl.tasks.registry import task_of
 # Sets of names whose meaning is remembered, and further names that a row can have.
 PLANS_MAX: Final = 16
 IGNORED_MAX: Final = 256
-# Larger readings would overflow in float32 when they are converted and scaled.
-NUMBER_MAX: Final = 1e30
 UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
 RENAMED: Final = (
     "If they have new names, set `columns` for the node. For other readings, give it a new `state`"

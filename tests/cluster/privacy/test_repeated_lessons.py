@@ -1,5 +1,6 @@
 """Lessons that are taught again have no budget, and readings that truly recur keep theirs."""
 
+from hashlib import blake2b
 from string import ascii_lowercase
 
 import numpy as np
@@ -15,7 +16,9 @@ from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.results.marks import mark_given, mark_of
 from gossipfl.data.results.matching import Result
+from gossipfl.jobs.calls.lessons import mark_question
 from gossipfl.jobs.calls.limits import BATCH_MAX
+from gossipfl.jobs.calls.requests import read_question
 from gossipfl.jobs.calls.waiting import Asked, WaitingIds
 
 START_S = 1.8e9
@@ -148,6 +151,71 @@ def test_the_marks_of_release_0_10_stay_valid_in_both_directions():
     records = Program().records
     read(records, mark(named, START_S, given=named | {"counter": 1.0})).keep(records.rows)
     assert records.rows.rows_of("lessons lessons-0").tolist() == former
+
+
+@pytest.mark.parametrize("step", [1, -1])
+@pytest.mark.parametrize(
+    "spellings",
+    [
+        (1000.0, "1e3"),
+        (1000.0, " 1000 "),
+        ("1000", "1000.0"),
+        (12.5, "12,5"),
+        (12.5, "12.5 °C"),
+        (0.0, "-0"),
+        (1.0, "True"),
+        (0.0, "off"),
+        (None, ""),
+        (None, "nan"),
+        (None, "None"),
+        (None, "9.9e37"),
+    ],
+    ids=str,
+)
+def test_spellings_of_one_number_are_one_reading_also_beside_a_removed_counter(spellings, step):
+    records = Program().records
+    first, second = (FINE | {"level": cell} for cell in spellings[::step])
+    read(records, mark(first, START_S, given=first | {"counter": 1.0})).keep(records.rows)
+    again = mark(second, LATER_S, given=second | {"counter": 2.0})
+    other = FINE | {"level": "7"}
+    new = mark(other, LATER_S + 1, given=other)
+    assert read(records, again, new).find_repeated().tolist() == [LATER_S]
+    twins = read(records, again, new, store="lessons-1").find_twins(rows_at(LATER_S), "task")
+    assert twins.tolist() == [[START_S]]
+
+
+@pytest.mark.parametrize("step", [1, -1])
+@pytest.mark.parametrize("decimals", [0, 3])
+@pytest.mark.parametrize("how", [{}, {"singly": True}, {"ids": True}], ids=str)
+def test_rows_have_one_budget_as_numbers_and_as_texts(rng, decimals, how, step):
+    program = Program()
+    rows = weather(rng, 100, decimals)
+    texts = [{name: str(cell) for name, cell in row.items()} for row in rows]
+    first, second = (rows, texts)[::step]
+    assert program.teach(first, **how) >= 95
+    assert program.teach(second, **how) == 0
+
+
+@pytest.mark.parametrize("former", ["numbers", "texts"])
+def test_texts_match_both_kinds_of_marks_of_release_0_10_after_a_new_without(former):
+    texts = {name: str(cell) for name, cell in FINE.items()}
+    hashed = "['45.82', '3.217'] []" if former == "numbers" else "[] ['45.82', '3.217']"
+    readings = int.from_bytes(blake2b(hashed.encode(), digest_size=8).digest())
+    array = np.array([np.float64(START_S).view(np.uint64), readings, 1, 0, 0], np.uint64)
+    records = Program().records
+    records.rows.update({"lessons lessons-0": array})
+    again = mark({"outdoor": "3.217"}, LATER_S, given=texts)
+    assert read(records, again).find_repeated() == [LATER_S]
+
+
+def test_a_unix_time_among_the_readings_can_return_as_a_text():
+    marks = {}
+    for arrival_s, time in (START_S, 1_700_000_000), (LATER_S, "1700000000"):
+        question = read_question({"readings": COARSE | {"time": time}}, None)
+        lesson = Result(arrival_s, arrival_s, (1.0,), readings=(question.rows[-1],))
+        as_given = mark_question(question, ["power"], None, (0, 0))
+        marks[arrival_s] = mark_of(lesson._replace(id=f"{arrival_s}", as_given=as_given))
+    assert read(Program().records, marks).find_repeated() == [LATER_S]
 
 
 def test_a_lesson_of_release_0_10_is_recognised_in_another_zone():
