@@ -13,6 +13,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.jobs.local.service import LocalLearning
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S
 from tests.simulation.test_batches import batches
@@ -176,6 +177,29 @@ async def test_no_drawn_changes_let_a_unit_lose_more_than_the_promise(
             decimals = rng.choice([1, 4])
             program = Program(folder, monkeypatch, seed, per, is_timed=is_timed, decimals=decimals)
             await check_changes(program, *starts)
+
+
+@pytest.mark.long
+async def test_a_private_node_goes_on_if_lessons_come_before_its_own_model_has_started(
+    tmp_path, monkeypatch, autojump_clock
+):
+    run = LocalLearning.run
+
+    async def run_late(self):
+        await trio.sleep(3)
+        await run(self)
+
+    program = Program(tmp_path, monkeypatch, is_timed=False)
+    async with program.cluster.open():
+        await program.begin()
+        await program.end_steps()
+        monkeypatch.setattr(LocalLearning, "run", run_late)
+        await program.restart(without=("heat",))
+        await program.teach_rows(program.measure(200))
+        await trio.sleep(10)
+        answer = await call(program.node, "predict", {"readings": {"flow": 1.0}})
+    assert np.isfinite(answer["value"])
+    assert program.losses.epsilon <= 3.001
 
 
 async def test_a_column_that_is_left_out_is_stored_nowhere(tmp_path, monkeypatch, autojump_clock):

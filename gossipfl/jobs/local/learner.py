@@ -58,7 +58,8 @@ class LocalLearner:
         self._quiet_intervals = 1
         self._knowledge = self._read_knowledge()
         self._measured_rows = self._encoded_rows = self._inputs.seen
-        self._usual = np.zeros((0, 0), np.float32)
+        assert reader.encoding.scale is not None
+        self._usual = reader.encoding.scale.mean[None]
         self._fitted: FixedModel | None = None
         self._training, self._others, self._learner = self._open()
 
@@ -109,11 +110,11 @@ class LocalLearner:
         await context.gate.measure()
         await self._reader.follow_results()
         self._knowledge = self._training.knowledge = self._read_knowledge()
+        if self._knowledge.shared is not None:  # after a start, a refresh can already fit a model
+            self._usual = await self._reader.read_usual()
         await inputs.review(self._training.shared, rounds=1)
         await inputs.refresh()
         await self._follow_scales()
-        if self._knowledge.shared is not None:
-            self._usual = await self._reader.read_usual()
         self._updates += 1
         now = self._moment()
         evaluation = await context.run_blocking(self._fit, now)
