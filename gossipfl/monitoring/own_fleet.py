@@ -162,6 +162,7 @@ class OwnFleet:
 
     async def _look_regularly(self) -> None:
         while True:
+            await self._look_at_stores()
             notes = await self._context.run_blocking(self._history.read)
             layers = (report_quick_layer(job.answering) for job in self._jobs)
             layer_note = next((layer.note for layer in layers if layer), "")
@@ -172,7 +173,6 @@ class OwnFleet:
                 self._update(
                     machine, vitals=vitals, predictions=predictions, quick_layer=layer_note
                 )
-            await self._look_at_stores()
             if (notes, self._machines.words) != (self._notes, self._words):
                 self._words = self._machines.words
                 self._notes = notes
