@@ -22,10 +22,12 @@ def parse_address(text: str) -> tuple[str, int]:
     shown = repr(text[:80])
     if len(text) > ADDRESS_MAX:
         raise ConfigError(f"address {shown}... is longer than {ADDRESS_MAX} characters")
-    if "://" in text:  # it is not repeated, because it can have a password
-        raise ConfigError("this address takes no scheme and no path: write HOST:PORT")
     host, colon, port = text.rpartition(":")
-    if not colon or not _PORT.fullmatch(port):
+    has_port = bool(colon and _PORT.fullmatch(port))
+    may_have_secret = "@" in text or "?" in text
+    if "://" in text and (has_port or may_have_secret):
+        raise ConfigError("this address takes no scheme and no path: write HOST:PORT")
+    if not has_port:
         raise ConfigError(f"address {shown} has no port: write HOST:PORT or [IPV6]:PORT")
     if int(port) > 65535:
         raise ConfigError(f"address {shown}: the port must be a number from 0 to 65535")

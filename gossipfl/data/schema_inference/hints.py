@@ -38,6 +38,8 @@ ROWS_MIN: Final = 30
 # With fewer rows, as in a calibration, a network fits them all and is arbitrary between them.
 CURVE_ROWS_MIN: Final = 10
 ROWS_LOOKED_AT: Final = 20_000
+# A column that falls in a larger share of its rows is a sawtooth, and no meter.
+RESTARTS_SHARE: Final = 0.05
 
 
 def rising_targets(timeline: Timeline, schema: Schema) -> Iterator[str]:
@@ -51,12 +53,17 @@ def rising_targets(timeline: Timeline, schema: Schema) -> Iterator[str]:
 
 
 def restarting_totals(
-    kinds: Mapping[str, ColumnKind], findings: Sequence[Finding], schema: Schema
+    table: Table, kinds: Mapping[str, ColumnKind], findings: Sequence[Finding], schema: Schema
 ) -> Iterator[str]:
     """A sentence for each total that stays an input, as the wear of a tool should."""
     inputs = {finding.name for finding in findings if finding.is_input}
-    for name in schema.row_columns:
-        if name in inputs and kinds.get(name) == "total" and schema.kind_of(name) != "total":
+    for column in table.columns:
+        name = column.name
+        is_meter = kinds.get(name) == "total" and column.kind == "numbers"
+        if not (is_meter and name in inputs and name in schema.row_columns):
+            continue
+        restarts_seldom = (np.diff(column.numbers()) < 0).mean() <= RESTARTS_SHARE
+        if restarts_seldom and schema.kind_of(name) != "total":
             yield (
                 f"{name} seems to be a total, and is an input as it is: --increase {quote(name)} "
                 f"uses what is added per row, and --without {quote(name)} leaves it out"

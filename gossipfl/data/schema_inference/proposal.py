@@ -276,7 +276,7 @@ class Proposer:
             if found.schema.named_rules.get(name, ColumnRule()).kind == "category":
                 yield f"--fill has no effect on {name}, because it has texts or stages"
         yield from rising_targets(timeline, found.schema)
-        yield from restarting_totals(found.kinds, found.findings, found.schema)
+        yield from restarting_totals(timeline.table, found.kinds, found.findings, found.schema)
         yield from find_hints(timeline, found.findings, found.schema, is_one_source=self.is_series)
 
     def _load(self, path: Path) -> tuple[Table, Grid | None, list[str]]:

@@ -18,7 +18,7 @@ LOOSENESS = 0.15
 # The largest ratio for a class that is right already. Otherwise a long run of the usual class would
 # pile up the odds of changes that nothing in it contradicts.
 NEEDLESS = 0.9
-# At the first odds a change counts fully, and a further search begins. Below the second, it is over.
+# At the first odds a change counts fully, and a further search begins. Below the second, it ends.
 SURE, PASSED = CERTAIN / (1 - CERTAIN), 0.05
 # The odds are capped, so that two usual lessons undo a change.
 ODDS_MAX = 1e3

@@ -126,7 +126,9 @@ def read_whole_devices(
         notes.extend(proposal.notes)
         if isinstance(proposal, Proposal):
             notes.extend(_describe_constants(proposal, spec.choices().without))
-            notes.extend(restarting_totals(proposal.kinds, proposal.findings, proposal.schema))
+            table = proposal.examples.timeline.table
+            totals = restarting_totals(table, proposal.kinds, proposal.findings, proposal.schema)
+            notes.extend(totals)
         if isinstance(proposal, Proposal) and (files or device_files(whole)):
             read = proposal.examples.timeline.table.notes
             if partial := [note for note in read if PARTIAL in note]:

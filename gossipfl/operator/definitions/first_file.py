@@ -99,7 +99,8 @@ def _make_manifest(
 
 def _say_totals(say: Callable[[str], None], found: object) -> None:
     if isinstance(found, Proposal):
-        for hint in restarting_totals(found.kinds, found.findings, found.schema):
+        table = found.examples.timeline.table
+        for hint in restarting_totals(table, found.kinds, found.findings, found.schema):
             say(f"{hint}. These are options of `gossipfl cluster define`")
 
 
