@@ -8,6 +8,7 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.readings import Readings
+from gossipfl.data.sampling.stamps import are_lessons, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.sources.calls.examples import LessonExamples
 from gossipfl.sources.results.joining import Joiner
@@ -68,5 +69,8 @@ def test_single_lessons_take_the_places_that_the_general_way_gives_them(rows_max
     (own, count), (wanted, _) = single.take_unanswered(), general.take_unanswered()
     assert count == 150
     for rows, others in zip([*single.kept(), own], [*general.kept(), wanted], strict=True):
-        for part in "features", "targets", "stamps":
+        for part in "features", "targets":
             np.testing.assert_array_equal(getattr(rows, part), getattr(others, part))
+        np.testing.assert_array_equal(moments_of_rows(rows), moments_of_rows(others))
+        assert are_lessons(rows).all()
+        assert not are_lessons(others).any()  # these stand for results of a log's rows
