@@ -73,7 +73,7 @@ def command(
 
     \b
     train     `gossipfl train` on the earlier rows of this device
-    alone     the model of its node, without any neighbour
+    alone     what its node learns without any neighbour; for forecasts, as train
     together  the model of its node, in a simulated cluster of all devices
     pooled    `gossipfl train` on the earlier rows of all devices, as in a cloud
 

@@ -1,7 +1,7 @@
 """Compares two packages on each fleet and case of scripts/bench/fleets.
 
 Today's benchmark runs with both, so they get the same rows. The errors themselves are compared:
-the benchmark's ratios would improve if `gossipfl train` got worse.
+the benchmark's ratios would improve if a lone node got worse.
 """
 
 import json
@@ -80,7 +80,7 @@ def worse_cases(fleet: str, released: Runs, present: Runs) -> dict[str, str]:
     for before, now in zip(released, present, strict=True):
         if before["devices"] != now["devices"]:
             return {f"fleet {fleet}": f"has the devices {now['devices']}, not {before['devices']}"}
-        for way in ("train", "together"):
+        for way in ("train", "alone", "together"):
             ratio = error_ratio(np.array(now[way]), np.array(before[way]), is_share=now["is_share"])
             ratios[f"fleet {fleet}, {now['case']}, {way}"].append(ratio)
     worse = {}

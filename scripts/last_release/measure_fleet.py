@@ -21,7 +21,8 @@ def main(*, data: str, source: dict[str, Any], seeds: int, quick: bool) -> None:
                 "case": case,
                 "devices": errors.names,
                 "is_share": errors.is_share,
-                "train": errors.alone.tolist(),
+                "train": errors.train.tolist(),
+                "alone": errors.alone.tolist(),
                 "together": errors.together.tolist(),
             }
             print(json.dumps(line))

@@ -1,15 +1,20 @@
 """The cases, the rival and the figures of the benchmark of fleets."""
 
+import sys
+from pathlib import Path
+
 import numpy as np
 import pytest
 
+import gossipfl
 from gossipfl.common.options import read_options
 from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.standalone.spec import TrainSpec
 from scripts.bench.common.figures import Figures
-from scripts.bench.subjects.fleets.cases import Errors, with_gap
+from scripts.bench.subjects.fleets import sklearn_runs
+from scripts.bench.subjects.fleets.cases import Errors, Measurer, with_gap
 from scripts.bench.subjects.fleets.cloud import with_names
-from scripts.bench.subjects.fleets.marked import Marked
+from scripts.bench.subjects.fleets.marked import EARLIER, TEST, Marked
 from scripts.bench.subjects.fleets.rival import Outputs, choose
 from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS
 from scripts.bench.subjects.fleets.stored import folder_for, load_or_measure
@@ -74,6 +79,49 @@ def test_marks_divide_the_rows_and_are_no_input(tmp_path):
     fleet, few = Marked.read(tmp_path, target="power").prepare(seed=0)
     assert (fleet.holdouts["a"].rows, few["a"].rows) == (60, 20)
     assert few["a"].later.features.shape == (10, 1)
+
+
+@pytest.mark.long
+def test_alone_is_the_error_of_a_real_lone_node_and_not_that_of_train(tmp_path):
+    rng = np.random.default_rng(0)
+    parts = ["new"] * 25 + ["test"] * 200
+    for name in "ab":
+        inputs = rng.normal(size=(len(parts), 6))
+        powers = inputs @ [3, -2, 1, 0, 0, 0] + rng.normal(0, 0.5, len(parts))
+        cells = np.column_stack([inputs.round(3), powers.round(3), parts])
+        lines = ["a,b,c,d,e,f,power,part", *map(",".join, cells)]
+        (tmp_path / f"{name}.csv").write_text("\n".join(lines))
+    marked = Marked.read(tmp_path, target="power")
+    fleet, _ = marked.prepare(seed=0)
+    rounds = 100
+    errors = Measurer(fleet, rounds, has_controls=False).everyone(fleet.holdouts)
+    local = {"listen": "127.0.0.1:0", "mdns": False, "interval_s": 0.005}
+    real = []
+    for name, table in marked.tables.items():
+        rows = table.write(tmp_path / f"{name}.earlier.csv", EARLIER)
+        with gossipfl.Node(tmp_path / name, data=rows, target="power", **local) as node:
+            node.wait(rounds, timeout_s=300)
+            answers = node.model().predict(table.write(tmp_path / "test.csv", TEST))
+        truth = table.rows(TEST)[:, -1].astype(float)
+        real.append(np.sqrt(np.square(answers - truth).mean()))
+    assert errors.alone == pytest.approx(real, rel=0.05)
+    assert errors.train != pytest.approx(real, rel=0.05)
+    assert errors.together != pytest.approx(real, rel=0.05)
+
+
+def test_a_rival_is_fitted_again_only_for_other_rows_or_another_program(tmp_path, monkeypatch):
+    monkeypatch.setattr(sklearn_runs, "FOLDER", tmp_path / "answers")
+    program = tmp_path / "rival.py"
+    program.write_text("import uuid; print(uuid.uuid4().int)")
+
+    def answer(*rows: float) -> int:
+        return sklearn_runs.answers_of(Path(sys.executable), program, [{"known": np.array(rows)}])
+
+    first = answer(1, 2)
+    assert answer(1, 2) == first
+    assert answer(1, 3) != first
+    program.write_text("print(0)")
+    assert answer(1, 2) == 0
 
 
 def test_each_fleet_is_in_one_group():

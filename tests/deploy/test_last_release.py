@@ -78,7 +78,8 @@ def test_a_figure_is_stale_until_it_is_measured_again(clone):
 
 
 def run_of(case: str, error: float) -> dict:
-    return {"case": case, "devices": ["a"], "is_share": False, "train": [1], "together": [error]}
+    errors = {"train": [1], "alone": [1], "together": [error]}
+    return {"case": case, "devices": ["a"], "is_share": False, **errors}
 
 
 @pytest.mark.parametrize("error", [1.2, float("nan")])

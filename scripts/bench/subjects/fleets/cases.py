@@ -105,10 +105,20 @@ def error_ratio(errors: Exact, others: Exact, *, is_share: bool) -> float:
     return float(np.exp(np.log(errors / others).mean()))
 
 
+def train_lone_node(fleet: Fleet, holdout: Holdout, rounds: int) -> TrainedModel:
+    """The model with which the device's node answers if it never has a neighbour.
+
+    It is simulated as the cluster is, so the two differ only in the neighbours.
+    """
+    (model,) = train_together(fleet, [holdout], rounds)
+    return model
+
+
 @frozen
 class Errors:
-    """f64[devices] each.  lone: of a node without any neighbour.  cloud: see cloud.py.
+    """f64[devices] each.
 
+    alone: see `train_lone_node`.  train: of `gossipfl train`.  cloud: see cloud.py.
     rival, ridge, trees: see rival.py.
     """
 
@@ -117,7 +127,7 @@ class Errors:
     alone: Exact
     together: Exact
     pooled: Exact
-    lone: Exact
+    train: Exact
     cloud: Exact
     rival: Exact
     ridge: Exact
@@ -125,7 +135,7 @@ class Errors:
 
     @property
     def beside_rival(self) -> "Errors":
-        """The same, with the stronger rival in the place of `gossipfl train`."""
+        """The same, with the rival in the place of the lone node."""
         return evolve(self, alone=self.rival)
 
     def ratio(self, errors: Exact) -> float:
@@ -148,9 +158,9 @@ class Errors:
 class Measurer:
     """Trains each holdout alone only once, for all cases.
 
-    has_controls: whether to measure pooled rows and lone nodes. Otherwise their errors are NaN.
+    has_controls: whether to train on pooled rows. Otherwise these errors are NaN.
     cloud, rival: the Python that fits these models. Without it, their errors are NaN.
-    privacy: the terms of the cluster. The rivals stay unprotected.
+    privacy: the terms of the cluster. Lone nodes and rivals stay unprotected.
     """
 
     fleet: Fleet
@@ -185,9 +195,9 @@ class Measurer:
         cloud = cloud_errors(self.cloud, parts) if self.cloud else [np.nan] * len(parts)
         for place, (name, holdout) in enumerate(holdouts.items()):
             if name in judged:
-                alone, lone, *rivals = self._apart[holdout]
+                alone, train, *rivals = self._apart[holdout]
                 errors = (self._error(holdout, each[place]) for each in (together, pooled))
-                yield name, (alone, *errors, lone, cloud[place], *rivals)
+                yield name, (alone, *errors, train, cloud[place], *rivals)
 
     def _cluster_of(self, holdouts: Holdouts) -> Fleet:
         if self.privacy is None:
@@ -202,11 +212,9 @@ class Measurer:
         progress(f"{len(new)} devices alone")
         trained = {holdout: train_alone(self.fleet, holdout) for holdout in new}
         rivals = rival_errors(self.rival, self.fleet, trained) if self.rival else {}
-        for holdout, alone in trained.items():
-            lone = None
-            if self.has_controls:
-                (lone,) = train_together(self.fleet, [holdout], self.rounds)
-            errors = self._error(holdout, alone), self._error(holdout, lone)
+        for holdout, model in trained.items():
+            lone = train_lone_node(self.fleet, holdout, self.rounds)
+            errors = self._error(holdout, lone), self._error(holdout, model)
             self._apart[holdout] = *errors, *rivals.get(holdout, [np.nan] * 3)
 
     def _error(self, holdout: Holdout, model: TrainedModel | None) -> float:

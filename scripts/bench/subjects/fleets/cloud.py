@@ -1,11 +1,8 @@
 """The rival of a cluster: extra trees in a cloud, which has all rows and each device's name."""
 
-import json
-import subprocess
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,23 +10,20 @@ from numpy.typing import NDArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.tasks.holdout import Holdout
 from scripts.bench.common.environments import environment
-
-TREES: Final = Path(__file__).with_name("trees.py")
+from scripts.bench.subjects.fleets.sklearn_runs import REQUIREMENT, TREES, answers_of
 
 
 def cloud_python() -> Path | None:
     """A Python with scikit-learn. See `environment`."""
-    return environment("trees", "scikit-learn==1.9.1")
+    return environment("trees", REQUIREMENT)
 
 
 def cloud_answers(
     python: Path, known: NDArray[Any], targets: NDArray[Any], asked: NDArray[Any]
 ) -> NDArray[Any]:
     """See trees.py."""
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "rows.npz"
-        np.savez(path, known=known, targets=targets, asked=asked)
-        return np.array(json.loads(subprocess.check_output([python, TREES, path])))
+    problem = {"known": known, "targets": targets, "asked": asked}
+    return np.array(answers_of(python, TREES, [problem]))
 
 
 def cloud_errors(python: Path, holdouts: Sequence[Holdout]) -> list[float]:

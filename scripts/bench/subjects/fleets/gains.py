@@ -7,8 +7,9 @@ unmet       every second device lacks a class, or else the range of its most tel
             half of its later rows lie, and only these are judged; not for forecasts
 three days  as newcomer, for forecasts, with three days of readings before each of them
 
-A ratio is an error divided by that of `gossipfl train` on the device's own rows. "cloud" is the
-rival for tables: extra trees that have the rows of all devices, and the device's name as an input.
+A ratio is an error divided by that of a lone node, which has the device's rows and no neighbour.
+"train" is `gossipfl train` on these rows. "cloud" is for tables: extra trees that have the rows of
+all devices, and the device's name as an input.
 Errors of classes count as at least 5 %. A device is worse off if its error is 2 % higher, or
 2 points for classes. Forecasts, the cloud and the controls take long, so they have only the first
 random seed.
@@ -21,7 +22,8 @@ The group `tables` has them and the fleets of `tuning`.
 
 The errors of each fleet and seed are kept in build/bench/fleet-errors, and are used again while the
 code and the options stay the same. So calls for single fleets can run side by side, and a last
-call for all of them only sums up.
+call for all of them only sums up. The answers of scikit-learn are kept in
+build/bench/rival-answers, and are used again for the same rows, whatever the product's code.
 """
 
 import argparse
@@ -74,8 +76,8 @@ TABLES: Final = "tables"
 MARKED: Final = "marked"
 CHANGING_OPTIONS: Final = "quick", "controls", "no_cloud", "privacy"
 HEADINGS: Final = (
-    *("train", "rival", "together", "ratio", "beside"),
-    *("ridge", "trees", "cloud", "pooled", "lone", "worse"),
+    *("alone", "rival", "together", "ratio", "beside"),
+    *("train", "ridge", "trees", "cloud", "pooled", "worse"),
 )
 
 
@@ -93,9 +95,7 @@ def _read_options(names: Sequence[str]) -> argparse.Namespace:
         help="a group of other fleets, as marked.py describes them; repeatable",
     )
     parser.add_argument("--seeds", type=int, default=1, help="number of random seeds")
-    parser.add_argument(
-        "--controls", action="store_true", help="also train on pooled rows, and run lone nodes"
-    )
+    parser.add_argument("--controls", action="store_true", help="also train on pooled rows")
     parser.add_argument("--no-cloud", action="store_true", help="leave out the cloud")
     add_privacy(parser)
     asked = parser.parse_args()
@@ -213,7 +213,7 @@ def _line(fleet: str, case: str, *cells: str) -> str:
 
 def _cells(errors: Errors) -> list[str]:
     means = errors.alone.mean(), errors.rival.mean(), errors.together.mean()
-    others = errors.ridge, errors.trees, errors.cloud, errors.pooled, errors.lone
+    others = errors.train, errors.ridge, errors.trees, errors.cloud, errors.pooled
     ratios = mean_ratio([errors]), mean_ratio([errors.beside_rival]), *map(errors.ratio, others)
     cells = [
         *(f"{mean:.1%}" if errors.is_share else f"{mean:.4g}" for mean in means),

@@ -1,8 +1,8 @@
 """Measures whether real nodes get the gain that a simulation promises.
 
 Each device is a process of README's cluster: the first defines the model, and invites the others.
-The simulation is that of `gossipfl compare`, with the same rows and rounds. Both errors are divided
-by that of `gossipfl train` on all earlier rows of the device.
+The simulation is that of `gossipfl compare`, with the same rows and rounds. Each device also runs
+as a real lone node. All errors are divided by that of the simulated lone node.
 """
 
 import tempfile
@@ -35,13 +35,15 @@ def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Exact:
         for computer, table in tables.items():
             table.write(computer.home / "rows.csv", EARLIER)
         first, *others = tables
+        last = [*tables][-1]
         wait = stack.enter_context(first.serving(*NODE, *PACE, "--target", fleet.target))
         wait("training.started")
-        joining = str(len(others))
-        invitation = first.run("cluster", "invite", "--devices", joining, "--no-mdns").strip()
-        for computer in others:
-            wait = stack.enter_context(computer.serving(*NODE, *PACE, "--join", invitation))
-        learn(others[-1], wait, rounds)
+        if others:
+            joining = str(len(others))
+            invitation = first.run("cluster", "invite", "--devices", joining, "--no-mdns").strip()
+            for computer in others:
+                wait = stack.enter_context(computer.serving(*NODE, *PACE, "--join", invitation))
+        learn(last, wait, rounds)
         errors = []
         for computer, table in tables.items():
             model = gossipfl.load(state=computer.home / "state")
@@ -52,6 +54,12 @@ def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Exact:
             else:
                 errors.append(np.sqrt(np.square(answers - truth.astype(np.float64)).mean()))
     return np.array(errors)
+
+
+def errors_of_lone_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Exact:
+    """Likewise, with each device in a cluster of its own."""
+    apart = [Marked(fleet.target, {name: fleet.tables[name]}) for name in sorted(fleet.tables)]
+    return np.concatenate([errors_of_nodes(each, rounds, is_share=is_share) for each in apart])
 
 
 def _read_public(name: str, devices: int) -> Marked:
@@ -87,4 +95,7 @@ def main() -> None:
         figures.note(f"{name}_simulated", [simulated], "x")
         figures.note(f"{name}_real", [real], "x")
         figures.add(f"{name}_apart", abs(real - simulated), "x", "<=", APART_MAX)
+        lone = errors.ratio(errors_of_lone_nodes(marked, rounds, is_share=errors.is_share))
+        figures.note(f"{name}_real_alone", [lone], "x")
+        figures.add(f"{name}_apart_alone", abs(lone - 1), "x", "<=", APART_MAX)
     figures.finish()

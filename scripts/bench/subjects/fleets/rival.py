@@ -1,12 +1,9 @@
-"""The stronger rival of a cluster: the best of three models on a device's own rows.
+"""The rival of a cluster: the best of three models on a device's own rows.
 
 These are `gossipfl train`, ridge regression (logistic for classes) and extra trees. The rows that
 validate `train` choose, by the squared error of values or of probabilities.
 """
 
-import json
-import subprocess
-import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -21,6 +18,7 @@ from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.learning.report import probabilities
 from gossipfl.tasks.holdout import Holdout
 from gossipfl.tasks.registry import fitter_of
+from scripts.bench.subjects.fleets.sklearn_runs import answers_of
 
 CANDIDATES: Final = Path(__file__).with_name("candidates.py")
 
@@ -70,19 +68,18 @@ def _split(fleet: Fleet, rows: Dataset) -> tuple[Indices, Indices]:
 def _fit_others(
     python: Path, splits: Mapping[Holdout, tuple[Indices, Indices]]
 ) -> list[list[Outputs]]:
-    with tempfile.TemporaryDirectory() as folder:
-        paths = [Path(folder) / f"{number}.npz" for number in range(len(splits))]
-        for path, (holdout, (kept, held)) in zip(paths, splits.items(), strict=True):
-            np.savez(
-                path,
-                known=holdout.earlier.features.astype(np.float64),
-                targets=holdout.earlier.targets.ravel(),
-                asked=holdout.later.features.astype(np.float64),
-                kept=kept,
-                held=held,
-                classes=len(holdout.schema.classes),
-            )
-        devices = json.loads(subprocess.check_output([python, CANDIDATES, *paths]))
+    problems = [
+        {
+            "known": holdout.earlier.features.astype(np.float64),
+            "targets": holdout.earlier.targets.ravel(),
+            "asked": holdout.later.features.astype(np.float64),
+            "kept": kept,
+            "held": held,
+            "classes": np.array(len(holdout.schema.classes)),
+        }
+        for holdout, (kept, held) in splits.items()
+    ]
+    devices = answers_of(python, CANDIDATES, problems)
     return [
         [Outputs(np.array(reply["held"]), np.array(reply["asked"])) for reply in replies]
         for replies in devices

@@ -15,7 +15,7 @@ from scripts.bench.subjects.fleets.cases import Errors
 
 # A case -> the highest mean ratio, and the highest percentage of devices that are worse off.
 TARGETS: Final = {"all": (0.97, 25), "few": (0.96, 30), "newcomer": (0.91, 15), "unmet": (0.91, 15)}
-# Beside the stronger rival, in each case.
+# Beside the rival, in each case.
 RIVAL_MAX: Final = 1.0
 # A fleet gains or loses if its ratio is further than this from 1.
 CHANGE_MIN: Final = 0.05
@@ -52,6 +52,8 @@ def add_group(figures: Figures, group: str, cases: Mapping[str, Runs]) -> None:
         ratio_max, worse_max = TARGETS[case]
         figures.add_mean(f"{prefix}_ratio", ratios, "x", "<=", ratio_max)
         figures.add_mean(f"{prefix}_worse_devices", worse, "%", "<=", worse_max)
+        trained = [_ratio_of_model("train", fleets) for fleets in by_seed]
+        figures.note(f"{prefix}_ratio_train", trained, "x")
         _add_counts(figures, prefix, runs)
         _add_controls(figures, prefix, by_seed[0])
         if not math.isnan(by_seed[0][0].rival[0]):
@@ -65,8 +67,7 @@ def add_young(figures: Figures, errors: Errors) -> None:
     for half, rest in (("tuning", 0), ("other", 1)):
         own = errors.of([name for name in errors.names if _number_in(name) % 2 == rest])
         figures.note(f"three_days_ratio_{half}_homes", [_ratio(own)], "x")
-    if not math.isnan(errors.lone[0]):
-        figures.note("three_days_ratio_lone_node", [errors.ratio(errors.lone)], "x")
+    figures.note("three_days_ratio_train", [errors.ratio(errors.train)], "x")
     figures.note("three_days_worse_devices", [_worse_in_cluster(errors)], "%")
     figures.add("three_days_ratio", _ratio(errors), "x", "<=", 1.0)
 
@@ -81,9 +82,7 @@ def _add_counts(figures: Figures, prefix: str, runs: Runs) -> None:
 
 
 def _add_controls(figures: Figures, prefix: str, fleets: Sequence[Errors]) -> None:
-    if not math.isnan(fleets[0].lone[0]):
-        lone = geometric_mean(errors.ratio(errors.lone) for errors in fleets)
-        figures.note(f"{prefix}_ratio_lone_node", [lone], "x")
+    if not math.isnan(fleets[0].pooled[0]):
         pooled = geometric_mean(errors.ratio(errors.pooled) for errors in fleets)
         figures.note(f"{prefix}_ratio_pooled", [pooled], "x")
     if not math.isnan(fleets[0].cloud[0]):

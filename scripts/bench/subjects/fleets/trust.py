@@ -11,7 +11,7 @@ beyond    the same for rows beyond the known readings, with a model of `train` t
           side of the most telling input, and gets no further labels
 width     the mean width in deviations of the target; "best" is a constant one, chosen in hindsight
 missing   the error without the most telling input, divided by that with a typical reading in its
-          place, as in release 0.7; "never" is `train` without that input
+          place; "never" is `train` without that input
 held      the values that the interval holds without that input
 limits    the error with all inputs, divided by that without straight lines and the limit of 0
 """

@@ -1,7 +1,7 @@
 """Measures what differential privacy costs real fleets, with rows and with days as its unit.
 
-A figure is the error of the nodes' answers in a simulated cluster, divided by that of
-`gossipfl train` on the device's own rows. `scripts/bench/fleets --help` describes the two cases.
+A figure is the error of the nodes' answers in a simulated cluster, divided by that of an
+unprotected lone node with the device's rows. `scripts/bench/fleets --help` describes the two cases.
 Simulations have exact scales that cost no budget, and learn all rows as one batch.
 "days" is the number of days on which the median device has rows to learn from.
 """
