@@ -17,7 +17,7 @@ _WHOLE_NODES: Final = "gossipfl/gossip/", "gossipfl/jobs/", "gossipfl/node/", "g
 _FORMATS: Final = "gossipfl/runtime/state/", "gossipfl/sources/results/", "gossipfl/protocol/wire/"
 # What is tested, if that is not the folder of the same name in the package. The first match counts.
 SUBJECTS: Final = {
-    "tests/bench/": ("scripts/bench/",),
+    "tests/bench/": ("scripts/bench/", "scripts/last_release/costs/"),
     "tests/compatibility/": (*_FORMATS, "gossipfl/cluster/", "gossipfl/api/"),
     "tests/deploy/test_release.py": ("scripts/release", "scripts/wheel", "gossipfl/kernels/"),
     "tests/deploy/": ("deploy/", "scripts/last_release/", "pyproject.toml"),

@@ -18,9 +18,9 @@ from attrs import asdict, evolve
 
 from scripts.bench.common.environments import ONE_THREAD, ROOT
 from scripts.bench.common.figures import Unavailable
+from scripts.bench.common.versions import unpack, variables_of
 from scripts.bench.subjects.fleets.cases import error_ratio
 from scripts.bench.subjects.fleets.sources import FLEETS, Source, data_of
-from scripts.bench.subjects.speed.earlier import unpack, variables_of
 
 # Another random seed can move a small fleet by as much. --seeds tells chance from harm.
 RATIO_MAX: Final = 1.10

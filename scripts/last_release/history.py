@@ -4,8 +4,9 @@ import json
 import re
 import tomllib
 from collections import Counter
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from scripts.release import VERSION, git
 
@@ -24,8 +25,16 @@ def version_at(clone: Path, commit: str) -> str:
 
 
 def stale_figures(clone: Path, commit: str) -> Counter[str]:
-    """Counts the figures of each command whose record is still that of this commit."""
+    """Counts the figures of each command that have not been measured since this commit.
+
+    A figure that only has another name or command is still stale.
+    """
     released = json.loads(git(clone, "show", f"{commit}:{FIGURES}"))
     present = json.loads((clone / FIGURES).read_text("utf-8"))
-    stale = [entry for name, entry in present.items() if entry == released.get(name)]
+    former = [*map(_measurement, released.values())]
+    stale = [entry for entry in present.values() if _measurement(entry) in former]
     return Counter(entry["command"] for entry in stale)
+
+
+def _measurement(entry: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in entry.items() if key != "command"}

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.bench.common.figures import SMOKE_FOLDER, Unavailable
+from scripts.bench.common.figures import SMOKE_FOLDER, Figures, Unavailable
 from scripts.last_release import examples, fleets, history, main
 from scripts.release import ROOT, ReleaseError, git
 
@@ -75,6 +75,21 @@ def test_a_figure_is_stale_until_it_is_measured_again(clone):
     figures = clone / history.FIGURES
     figures.write_text(figures.read_text().replace("1", "2", 1))
     assert history.stale_figures(clone, "v1.0.0") == {"b": 1}
+
+
+def test_a_figure_stays_stale_under_another_name(clone):
+    figures = clone / history.FIGURES
+    figures.write_text(figures.read_text().replace('"a"', '"c"'))
+    assert history.stale_figures(clone, "v1.0.0") == {"b": 1, "c": 1}
+
+
+def test_a_cost_that_misses_its_target_is_a_difference(monkeypatch):
+    figures = Figures()
+    figures.add("rounds", 1.3, "x", "<=", 1.1)
+    figures.add("memory", 1.0, "x", "<=", 1.02)
+    monkeypatch.setattr(main.comparison, "compare", lambda *_, quick: figures)
+    asked = main.make_parser().parse_args(["--only", "costs"])
+    assert main.compare("v1.0.0", asked) == {"cost rounds": "1.3 x"}
 
 
 def run_of(case: str, error: float) -> dict:

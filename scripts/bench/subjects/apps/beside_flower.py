@@ -15,8 +15,8 @@ from scripts.bench.common.counters import enter_own_namespace
 from scripts.bench.common.datasets import mnist_files
 from scripts.bench.common.environments import ROOT
 from scripts.bench.common.figures import Figures, Unavailable, make_parser, progress
+from scripts.bench.common.versions import unpack
 from scripts.bench.subjects.apps.runs import PYTHON, Moment, Outcome, Run, make_run
-from scripts.bench.subjects.speed.earlier import unpack
 
 APPS = ("cnn", "batch-norm", "logistic", "autoencoder", "frozen")
 # Points of accuracy that may be lost in each setting, and the factor for a loss.

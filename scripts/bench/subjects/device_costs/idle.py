@@ -1,4 +1,4 @@
-"""Measures what a node costs while nothing happens, beside release 0.6: bytes and wake-ups.
+"""Measures what a node costs while nothing happens: bytes and wake-ups.
 
 Run it as scripts/bench/device-costs idle [--quick] [--only PART].
 
@@ -9,6 +9,7 @@ an invited node of README's cluster.
 """
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -16,6 +17,7 @@ import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
+from unittest import mock
 
 import numpy as np
 import trio
@@ -24,10 +26,10 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.schema import Schema
 from gossipfl.lab.swarm.swarm import Swarm, from_files
 from scripts.bench.common.environments import ROOT
-from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, small
-from scripts.bench.subjects.speed.earlier import RELEASE, Variables, unpack, variables_of, warm
-from scripts.bench.subjects.speed.plain import with_own_tests
-from scripts.bench.subjects.speed.start import NODE, found_cluster
+from scripts.bench.common.figures import Figures, make_parser, progress, small
+from scripts.bench.common.versions import Variables, variables_of, warm
+from tests.loopback.computers import Computer
+from tests.loopback.test_chip_in_first_cluster import write_rows
 
 PARTS: Final = ("bytes", "wake-ups")
 KINDS: Final = {
@@ -41,52 +43,42 @@ BATTERY: Final = ("--preset", "battery")
 NODES: Final = {"plain": (), "alarm": ALARM, "log": ALARM}
 # Minutes for the start, and as many for the count.
 MINUTES: Final = 3
+DAY_MB_MAX: Final = 0.7
+# In a minute, for each node.
+WAKE_UPS_MAX: Final = {"plain": 13, "alarm": 26, "log": 40, "first": 51, "invited": 35}
+NODE: Final = "node", "--data", "rows.csv"
 ROW: Final = "0.1,0.2,idle\n"
 
 
-def compare_bytes(figures: Figures, versions: dict[str, Variables], quick: bool) -> None:
+def measure_bytes(figures: Figures, variables: Variables, quick: bool) -> None:
     hours = small(2.0, 0.001) if quick else 8.0
-    command = [sys.executable, str(Path(__file__).with_name("idle_bytes.py"))]
-    totals = {}
-    for version, variables in versions.items():
-        progress(f"five nodes, {version}")
-        output = subprocess.check_output([*command, str(hours)], env=with_own_tests(variables))
-        sent: dict[str, int] = json.loads(output.splitlines()[-1])
-        for kind, messages in KINDS.items():
-            size = sum(sent.get(message, 0) for message in messages)
-            figures.note(f"{kind}-{version}", [size / 1e6], "MB")
-        totals[version] = sum(sent.values())
-        figures.note(f"day-{version}", [totals[version] / 1e6], "MB")
-    figures.add("day", totals["now"] / totals["earlier"], "x", "<=", 1)
+    command = [sys.executable, str(Path(__file__).with_name("idle_bytes.py")), str(hours)]
+    progress("five nodes")
+    output = subprocess.check_output(command, env=os.environ | variables)
+    sent: dict[str, int] = json.loads(output.splitlines()[-1])
+    for kind, messages in KINDS.items():
+        size = sum(sent.get(message, 0) for message in messages)
+        figures.note(kind, [size / 1e6], "MB")
+    figures.add("day", sum(sent.values()) / 1e6, "MB", "<=", DAY_MB_MAX)
 
 
-def compare_wakeups(figures: Figures, versions: dict[str, Variables], quick: bool) -> None:
+def measure_wakeups(figures: Figures, variables: Variables, quick: bool) -> None:
     minute_s = small(10.0, 0.05) if quick else 57.0
-    rates: dict[tuple[str, str], float] = {}
 
-    async def count(version: str, folder: Path) -> None:
-        swarm = _make_swarm(folder, versions[version])
+    async def count(folder: Path, founded: dict[str, int]) -> dict[str, int]:
+        swarm = _make_swarm(folder, variables)
         async with swarm.running(*BATTERY):
-            pids = founded[version] | {x.name: x.process.pid for x in swarm.members if x.process}
+            pids = founded | {x.name: x.process.pid for x in swarm.members if x.process}
             await _keep_logging(folder / "log.csv", minute_s)
             before = {name: _count_sleeps(pid) for name, pid in pids.items()}
             await _keep_logging(folder / "log.csv", minute_s)
-            for name, pid in pids.items():
-                sleeps = _count_sleeps(pid) - before[name]
-                rates[name, version] = sleeps * 60 / (MINUTES * minute_s)
-
-    async def run_all(folder: Path) -> None:
-        async with trio.open_nursery() as nursery:
-            for version in versions:
-                nursery.start_soon(count, version, folder / version)
+            return {name: _count_sleeps(pid) - before[name] for name, pid in pids.items()}
 
     with tempfile.TemporaryDirectory(prefix="gossipfl-bench-") as temporary, ExitStack() as stack:
-        founded = {name: _run_founded(stack, variables) for name, variables in versions.items()}
-        trio.run(run_all, Path(temporary))
-    for name in (*NODES, *founded["now"]):
-        earlier = rates[name, "earlier"]
-        figures.note(f"wake-ups-{name}-earlier", [earlier], "a minute")
-        figures.add(f"wake-ups-{name}", rates[name, "now"], "a minute", "<=", earlier)
+        sleeps = trio.run(count, Path(temporary, "swarm"), _run_founded(stack, variables))
+    for name, target in WAKE_UPS_MAX.items():
+        rate = sleeps[name] * 60 / (MINUTES * minute_s)
+        figures.add(f"wake-ups-{name}", rate, "a minute", "<=", target)
 
 
 def _run_founded(stack: ExitStack, variables: Variables) -> dict[str, int]:
@@ -94,6 +86,23 @@ def _run_founded(stack: ExitStack, variables: Variables) -> dict[str, int]:
     first, invited = found_cluster(stack, variables, *BATTERY)
     stack.enter_context(invited.serving(*NODE, *BATTERY))("link.up")
     return {"first": first.pid("node"), "invited": invited.pid("node")}
+
+
+def found_cluster(
+    stack: ExitStack, variables: dict[str, str], *flags: str
+) -> tuple[Computer, Computer]:
+    """A first device that runs with these flags, and an invited one that has stopped."""
+    folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossipfl-")))
+    with mock.patch.dict(os.environ, variables):
+        first = Computer(folder / "first")
+        invited = Computer(folder / "invited")
+    write_rows(first.home / "rows.csv", "power", 0)
+    write_rows(invited.home / "rows.csv", "power", 1)
+    stack.enter_context(first.serving(*NODE, "--target", "power", *flags))("training.started")
+    invitation = first.run("cluster", "invite").strip()
+    with invited.serving(*NODE, "--join", invitation) as wait_for:
+        wait_for("exchange.first")
+    return first, invited
 
 
 def _make_swarm(folder: Path, variables: Variables) -> Swarm:
@@ -131,13 +140,12 @@ def main() -> None:
     parser = make_parser(__doc__, "two virtual hours, and one real minute")
     parser.add_argument("--only", choices=PARTS, action="append", help="run only these parts")
     arguments = parser.parse_args()
-    trees = {"now": ROOT, "earlier": ROOT if SMOKE else unpack(RELEASE)}
-    versions = {name: variables_of(tree) for name, tree in trees.items()}
-    warm(versions)
+    variables = variables_of(ROOT)
+    warm({"now": variables})
     figures = Figures()
     parts = arguments.only or PARTS
     if "bytes" in parts:
-        compare_bytes(figures, versions, arguments.quick)
+        measure_bytes(figures, variables, arguments.quick)
     if "wake-ups" in parts:
-        compare_wakeups(figures, versions, arguments.quick)
+        measure_wakeups(figures, variables, arguments.quick)
     figures.finish()

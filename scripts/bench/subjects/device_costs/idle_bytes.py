@@ -1,7 +1,7 @@
 """Prints as JSON the bytes that a node sends in a day once it has learnt, by kind of message.
 
-Five nodes run in virtual time. `idle.py` runs this for each version, with the hours to watch. The
-model has the size of that for the digits. Its rows are noisy, so all versions soon stop improving.
+Five nodes run in virtual time. `idle.py` runs this, with the hours to watch. The model has the
+size of that for the digits. Its rows are noisy, so it soon stops improving.
 Own models send nothing, so the nodes have none.
 """
 
@@ -33,7 +33,6 @@ COLUMNS = tuple(f"x{place}" for place in range(64))
 HOUR_S = 3600.0
 LEARNING_S = 1800.0
 SEALING_BYTES = 21
-# The simulation of release 0.6 would replace the first two defaults.
 SETTINGS = {"interval_s": None, "resend_s": 10.0, "validation": 0.0}
 
 

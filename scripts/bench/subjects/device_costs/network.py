@@ -1,4 +1,4 @@
-"""Measures real nodes that have learnt, beside release 0.5: bytes of a day, and times to recover.
+"""Measures real nodes that have learnt: bytes of a day, and times to recover.
 
 Run it as scripts/bench/device-costs network [--quick] [--only PART].
 It needs root, 4 GB and 35 minutes.
@@ -29,15 +29,9 @@ from gossipfl.protocol.gossip.allowance import DAY_S
 from gossipfl.tasks.reading import infer_schema
 from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.environments import ROOT
-from scripts.bench.common.figures import SMOKE, Figures, make_parser, need, progress, small
+from scripts.bench.common.figures import Figures, make_parser, need, progress, small
+from scripts.bench.common.versions import variables_of, warm
 from scripts.bench.subjects.device_costs.ethernet import Ethernet
-from scripts.bench.subjects.speed.earlier import (
-    FIFTH_RELEASE,
-    Variables,
-    unpack,
-    variables_of,
-    warm,
-)
 
 PARTS: Final = ("day", "recovery", "strangers")
 LEARN_S: Final = 780.0
@@ -57,11 +51,9 @@ DAYS: Final = {
 
 
 @frozen
-class Version:
-    """The scenarios of one release.  scale: of all waits."""
+class Scenarios:
+    """scale: of all waits."""
 
-    name: str
-    variables: Variables
     figures: Figures
     scale: float
 
@@ -77,7 +69,7 @@ class Version:
                 after = statistics.mean(map(network.sent_bytes, range(count)))
                 status = await swarm.members[0].ask("status")
                 progress(
-                    f"{kind}, {self.name}: {status['rounds']} rounds, {status['exchanges']} "
+                    f"{kind}: {status['rounds']} rounds, {status['exchanges']} "
                     f"exchanges, {network.sent_bytes(0)} bytes, budget {status.get('budget')}"
                 )
         daily = (after - before) * DAY_S / (self.scale * WATCH_S)
@@ -119,11 +111,8 @@ class Version:
                 self._add("strangers", waited_s, "s", 120)
 
     def _add(self, name: str, value: float, unit: str, target: float) -> None:
-        progress(f"{name}, {self.name}: {value:.3g} {unit}")
-        if self.name == "now":
-            self.figures.add(name, value, unit, "<=", target)
-        else:
-            self.figures.note(f"{name}-{self.name}", [value], unit)
+        progress(f"{name}: {value:.3g} {unit}")
+        self.figures.add(name, value, unit, "<=", target)
 
     @contextmanager
     def _swarm(self, network: Ethernet, count: int) -> Iterator[Swarm]:
@@ -138,7 +127,7 @@ class Version:
             )
             swarm = Swarm(folder, manifest, from_files(parts.files[:count]), network)
             for member in swarm.members:
-                member.variables = self.variables
+                member.variables = variables_of(ROOT)
             yield swarm
 
 
@@ -189,20 +178,16 @@ def main() -> None:
     parser.add_argument("--only", choices=PARTS, action="append", help="run only these parts")
     arguments = parser.parse_args()
     need("ip", "nsenter", "unshare", root=True)
-    trees = {"now": ROOT} if SMOKE else {"now": ROOT, "earlier": unpack(FIFTH_RELEASE)}
-    variables = {name: variables_of(tree) for name, tree in trees.items()}
-    warm(variables)
+    warm({"now": variables_of(ROOT)})
     figures = Figures()
-    scale = small(0.1, 0.001) if arguments.quick else 1.0
-    versions = [Version(name, variables[name], figures, scale) for name in trees]
-    scenarios: list[Callable[..., Awaitable[None]]] = []
+    scenarios = Scenarios(figures, scale=small(0.1, 0.001) if arguments.quick else 1.0)
+    chosen: list[Callable[..., Awaitable[None]]] = []
     parts = arguments.only or PARTS
     if "day" in parts:
-        for kind in list(DAYS)[: small(None, 1)]:
-            scenarios += [partial(version.measure_day, kind) for version in versions]
+        chosen += [partial(scenarios.measure_day, kind) for kind in list(DAYS)[: small(None, 1)]]
     if "recovery" in parts:
-        scenarios += [version.measure_recovery for version in versions]
+        chosen.append(scenarios.measure_recovery)
     if "strangers" in parts:
-        scenarios += [version.measure_meeting for version in versions]
-    trio.run(_run, scenarios)
+        chosen.append(scenarios.measure_meeting)
+    trio.run(_run, chosen)
     figures.finish()

@@ -71,9 +71,7 @@ DAYS = 14
 LATE_DAYS = 7
 FLOATS_MAX = 1.05
 INTEGERS_MAX = 1.15
-# The firmware of release 0.4.0 for the same part, as `firmware` measures it.
-FLASH_BEFORE = 14_496
-MORE_FLASH_MAX = 4_000
+FLASH_MAX = 18_496
 MEMORY_MAX = 24_000
 # The largest stack of that benchmark, rounded up.
 STACK_BYTES: Final = 1_000
@@ -253,9 +251,7 @@ def measure_sizes(folder: Path, figures: Figures) -> None:
     (folder / "sizes.h").write_text(device_header(facts_for(FORECASTING)))
     (folder / "rows.h").write_text("")
     found = sections(kind, build(kind, folder / "rows.h", folder, folder / "sizes.h"))
-    figures.add(
-        "forecast_more_flash", flash_bytes(found) - FLASH_BEFORE, "bytes", "<=", MORE_FLASH_MAX
-    )
+    figures.add("forecast_flash", flash_bytes(found), "bytes", "<=", FLASH_MAX)
     figures.add("forecast_memory", static_bytes(found) + STACK_BYTES, "bytes", "<=", MEMORY_MAX)
 
 

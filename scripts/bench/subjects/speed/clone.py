@@ -1,7 +1,6 @@
 """The time from a clean clone to the end of the demo. All wheels are downloaded before."""
 
 import os
-import resource
 import shutil
 import subprocess
 import sys
@@ -10,26 +9,10 @@ import time
 from pathlib import Path
 from typing import Final
 
-from scripts.bench.common.counters import enter_own_namespace
 from scripts.bench.common.environments import INSTALLED, ROOT, run
-from scripts.bench.common.figures import Figures, progress
+from scripts.bench.common.figures import progress
 
 WHEELS: Final = INSTALLED / "demo-wheels"
-SHARE_MAX: Final = 0.9
-
-
-def compare_demo(figures: Figures, commit: str) -> None:
-    """Of this checkout, only what is committed counts."""
-    download_wheels()
-    enter_own_namespace()
-    walls_s = []
-    for version, name in (("now", "HEAD"), ("earlier", commit)):
-        progress(f"scripts/demo, {version}")
-        before_s = _children_s()
-        walls_s.append(time_demo(name))
-        figures.note(f"clone-{version}", walls_s[-1:], "s")
-        figures.note(f"clone-processor-{version}", [_children_s() - before_s], "s")
-    figures.add("clone", walls_s[0] / walls_s[1], "x", "<=", SHARE_MAX)
 
 
 def download_wheels() -> None:
@@ -56,8 +39,3 @@ def time_demo(commit: str) -> float:
         started_s = time.monotonic()
         subprocess.run(demo, check=True, cwd=checkout, env=variables, stdout=subprocess.DEVNULL)
         return time.monotonic() - started_s
-
-
-def _children_s() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime

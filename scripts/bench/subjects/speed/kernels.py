@@ -1,4 +1,4 @@
-"""Measures training steps beside the peak, NumPy, PyTorch and the last release, and compilation.
+"""Measures training steps beside the peak, NumPy and PyTorch, and compilation.
 
 Run it as scripts/bench/speed kernels [--quick] [--vectors BITS] [--profile] [MODEL ...].
 
@@ -17,12 +17,11 @@ from contextlib import ExitStack
 
 from scripts.bench.common.environments import ONE_THREAD, ROOT, add_option, limited_to, own_width
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, small
-from scripts.bench.subjects.speed.earlier import NOISE, RELEASE, unpack, variables_of
 from scripts.bench.subjects.speed.training.models import BATCH, MODELS, Model
 from scripts.bench.subjects.speed.training.shares import shares_of
 from scripts.bench.subjects.speed.training.trainers import Contest, Worker, peak_of
 
-TRAINERS = ("gossipfl", "release", "numpy", "pytorch")
+TRAINERS = ("gossipfl", "numpy", "pytorch")
 ROUNDED = "mlp_784_60_10"  # the model that is also trained for int8
 ROUNDING_MAX = 1.5  # largest time of its step, relative to a step without rounding
 PASSES = 20
@@ -70,8 +69,6 @@ def measure_steps(figures: Figures, models: list[Model], passes: int, bits: int)
     peak = 0.0
     with ExitStack() as stack:
         workers = {name: Worker(name, **variables) for name in ("gossipfl", "numpy")}
-        if not SMOKE:
-            workers["release"] = Worker("gossipfl", **variables, **variables_of(unpack(RELEASE)))
         if not SMOKE and bits == own_width():
             workers["pytorch"] = Worker("pytorch")
         for worker in workers.values():
@@ -105,9 +102,6 @@ def add_steps(figures: Figures, contest: Contest, peak: float, bits: int) -> Non
     cells = {name: f"{1e6 * best_s:.2f}" for name, best_s in contest.best.items()}
     times = "".join(f"{cells.get(name, '-'):>12}" for name in TRAINERS)
     print(f"{model.name:16}{times}{rate:9.1f}{rate / peak:9.1%}")
-    if release_s := contest.best.get("release"):
-        name = f"{model.name}_time_of_release_{bits}_bits"
-        figures.add(name, seconds / release_s, "x", "<=", NOISE)
     if pytorch_s := contest.best.get("pytorch"):
         figures.add(f"{model.name}_vs_pytorch", pytorch_s / seconds, "x", ">=", 1)
     if numpy and model.versus_numpy:

@@ -1,11 +1,10 @@
 """What a node with two links costs for an app of ResNet-18's size, without the app itself.
 
-Three processes run with the defaults. Release 0.7, with only its limit on parameters raised, runs
-first. The peak memory includes the start and the saves until the last round.
+Three processes run with the defaults.
+The peak memory includes the start and the saves until the last round.
 """
 
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,11 +15,11 @@ from typing import Any
 
 from gossipfl.lab.swarm.network import free_ports
 from scripts.bench.common.counters import cpu_s, peak_mb
+from scripts.bench.common.environments import ROOT
 from scripts.bench.common.figures import Figures, make_parser, progress, small
-from scripts.bench.subjects.speed.earlier import ROOT, unpack, variables_of
+from scripts.bench.common.versions import variables_of
 from tests.compatibility.nodes import ask
 
-RELEASE = "45907ad9"
 PARAMETERS = small(11_200_000, 4000)
 NAMES = ("a", "b", "c")
 APP = (
@@ -28,37 +27,28 @@ APP = (
     *("--run-config", f"parameters={PARAMETERS}"),
 )
 PATIENCE_S = 900.0
+# Processor time, on the two x86 cores of the manual.
+ROUND_S_MAX = 0.45
+MEMORY_MB_MAX = 890
 
 
 def main() -> None:
     rounds = 8 if make_parser(__doc__, "8 rounds, not 20").parse_args().quick else 20
-    before = measure(raised_release(), rounds)
-    now = measure(ROOT, rounds)
+    costs = measure(rounds)
     figures = Figures()
-    for name, unit in (("round", "s"), ("memory", "MB"), ("disk", "MB"), ("sent", "MB a round")):
-        figures.note(f"large-app-{name}-0.7", [before[name]], unit)
-        figures.note(f"large-app-{name}", [now[name]], unit)
-    for name in ("round", "memory"):
-        figures.add(f"large-app-{name}-ratio", now[name] / before[name], "x", "<=", 1)
+    figures.note("large-app-disk", [costs["disk"]], "MB")
+    figures.note("large-app-sent", [costs["sent"]], "MB a round")
+    figures.add("large-app-round", costs["round"], "s", "<=", ROUND_S_MAX)
+    figures.add("large-app-memory", costs["memory"], "MB", "<=", MEMORY_MB_MAX)
     figures.finish()
 
 
-def raised_release() -> Path:
-    original = unpack(RELEASE)
-    tree = original.with_name(f"{original.name}-raised")
-    links = shutil.ignore_patterns("LICENSE")  # they lead outside the package
-    shutil.copytree(original / "gossipfl", tree / "gossipfl", ignore=links, dirs_exist_ok=True)
-    sizes = tree / "gossipfl/learning/models/sizes.py"
-    sizes.write_text(sizes.read_text().replace("= 1_000_000", "= 16_000_000"))
-    return tree
-
-
-def measure(tree: Path, rounds: int) -> dict[str, float]:
-    progress(f"three nodes of {tree}")
+def measure(rounds: int) -> dict[str, float]:
+    progress("three nodes")
     with tempfile.TemporaryDirectory(prefix="gossipfl-bench-") as name:
         folder = Path(name)
         with ExitStack() as stack:
-            nodes = start_nodes(stack, tree, folder)
+            nodes = start_nodes(stack, folder)
             first = totals_after(folder, nodes, 2 * len(nodes))
             last = totals_after(folder, nodes, first["rounds"] + rounds * len(nodes))
             memory_mb = max(peak_mb(node.pid) for node in nodes) * 2**20 / 1e6
@@ -69,8 +59,8 @@ def measure(tree: Path, rounds: int) -> dict[str, float]:
     return found | {"memory": memory_mb, "disk": disk_mb}
 
 
-def start_nodes(stack: ExitStack, tree: Path, folder: Path) -> list[subprocess.Popen]:
-    variables = {**os.environ, **variables_of(tree), "HOME": str(folder)}
+def start_nodes(stack: ExitStack, folder: Path) -> list[subprocess.Popen]:
+    variables = {**os.environ, **variables_of(ROOT), "HOME": str(folder)}
     options: dict[str, Any] = {"cwd": folder, "env": variables, "text": True}
     program = sys.executable, "-m", "gossipfl"
 

@@ -1,4 +1,4 @@
-"""Compares eight nodes that are coordinated by a seed with Flower's FedAvg, and with release 0.6.
+"""Compares eight nodes that are coordinated by a seed with Flower's FedAvg.
 
 Model, learning rate, batches and data are the same. Flower makes five epochs per round. Here every
 node makes as many steps as the mean node of Flower. Each run has its own network namespace (needs
@@ -35,7 +35,7 @@ from scripts.bench.common.counters import enter_own_namespace, loopback_bytes
 from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.environments import ONE_THREAD, ROOT, environment
 from scripts.bench.common.figures import SMOKE, Figures, progress, small
-from scripts.bench.subjects.speed.earlier import RELEASE, unpack, variables_of, warm
+from scripts.bench.common.versions import variables_of, warm
 
 RIVAL = Path(__file__).with_name("flower.py")
 REQUIREMENTS = ("flwr==1.17.0", "numpy<3")
@@ -71,14 +71,13 @@ def measure(figures: Figures, quick: bool) -> None:
     progress("preparing kernels")
     warm_kernels()
     digits_files()
-    trees = {"ours": ROOT} if SMOKE else {"ours": ROOT, "earlier": unpack(RELEASE)}
-    warm({kind: variables_of(tree) for kind, tree in trees.items()})
-    found: dict[str, list[Run]] = {kind: [] for kind in trees}
+    warm({"ours": variables_of(ROOT)})
+    found: dict[str, list[Run]] = {"ours": []}
     if environment("flower-1.17", *REQUIREMENTS):
         found["flower"] = []
     for seed in range(1 if quick else RUNS):
         for kind, runs in found.items():
-            command = [sys.executable, "-m", __name__, str(trees.get(kind, kind)), str(seed)]
+            command = [sys.executable, "-m", __name__, kind, str(seed)]
             run = subprocess.run(command, check=True, stdout=subprocess.PIPE)
             runs.append(Run(**json.loads(run.stdout)))
             progress(f"{kind}, seed {seed}: {runs[-1]}")
@@ -95,14 +94,11 @@ def measure(figures: Figures, quick: bool) -> None:
     progress(f"Flower's bytes: {theirs:.2f} MB here, {FLOWER_MB} MB in the target")
     figures.add("seed-bytes-over-flower", most / theirs, "", "<=", 0.2, runs=len(ours))
     wall_s = {kind: statistics.median(run.wall_s for run in runs) for kind, runs in found.items()}
-    ratios = {kind: seconds / wall_s["flower"] for kind, seconds in wall_s.items()}
-    figures.add("seed-wall-over-flower", ratios["ours"], "", "<=", 1.15, runs=len(ours))
-    if "earlier" in ratios:
-        figures.note("earlier-wall-over-flower", [ratios["earlier"]], "", runs=len(ours))
+    ratio = wall_s["ours"] / wall_s["flower"]
+    figures.add("seed-wall-over-flower", ratio, "", "<=", 1.15, runs=len(ours))
 
 
-async def _ours(seed: int, tree: Path) -> Run:
-    """tree: the folder with the package that the nodes run."""
+async def _ours(seed: int) -> Run:
     train, test = digits_files()
     with tempfile.TemporaryDirectory(prefix="gossipfl-bench-") as name:
         directory = Path(name)
@@ -122,7 +118,7 @@ async def _ours(seed: int, tree: Path) -> Run:
         centre = swarm.admit("seed", ("--listen", address, "--no-mdns"), "seed")
         swarm.members.insert(0, centre)
         for member in swarm.members:
-            member.variables = variables_of(tree)
+            member.variables = variables_of(ROOT)
         start_bytes = loopback_bytes()
         started_s = time.monotonic()
         async with swarm.running():
@@ -223,9 +219,9 @@ def _children_cpu_s() -> float:
 
 def main() -> None:
     """Makes one run in its own network namespace, and prints a line of JSON."""
-    code, seed = sys.argv[1:]
+    kind, seed = sys.argv[1:]
     enter_own_namespace()
-    found = _flower(int(seed)) if code == "flower" else trio.run(_ours, int(seed), Path(code))
+    found = _flower(int(seed)) if kind == "flower" else trio.run(_ours, int(seed))
     print(json.dumps(attrs.asdict(found)))
 
 

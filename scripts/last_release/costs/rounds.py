@@ -46,8 +46,8 @@ def compare_rehearsal(figures: Figures, versions: dict[str, dict[str, str]], qui
         _compare(REHEARSING_ROWS, versions, has_teacher=True) for _ in range(1 if quick else RUNS)
     ]
     ratio, more_mb = np.median(runs, axis=0)
-    figures.add("round-time-rehearsing", float(ratio), "x", "<=", 1.15, runs=len(runs))
-    figures.add("more-memory-rehearsing", float(more_mb), "MB", "<=", 3, runs=len(runs))
+    figures.add("round-time-rehearsing", float(ratio), "x", "<=", 1.1, runs=len(runs))
+    figures.add("more-memory-rehearsing", float(more_mb), "MB", "<=", 2, runs=len(runs))
 
 
 def _compare(

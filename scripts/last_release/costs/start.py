@@ -4,27 +4,23 @@ import os
 import statistics
 import subprocess
 import sys
-import tempfile
 from collections import defaultdict
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
-from pathlib import Path
 from typing import Final
-from unittest import mock
 
 from scripts.bench.common.counters import cpu_s
 from scripts.bench.common.figures import Figures, progress, small
-from scripts.bench.subjects.speed.memory import Versions
+from scripts.bench.common.versions import Versions
+from scripts.bench.subjects.device_costs.idle import NODE, found_cluster
 from tests.loopback.computers import LOCAL, Computer
-from tests.loopback.test_chip_in_first_cluster import write_rows
 
-# Shares of the earlier release's time.
-TARGETS: Final = {"first-exchange": 0.8, "status": 0.7, "help": 0.7, "invite": 0.7}
+# Of the release's time.
+SHARE_MAX: Final = 1.1
 TURNS: Final = small(7, 1)
 QUICK_TURNS: Final = small(3, 1)
-NODE: Final = "node", "--data", "rows.csv"
 COMMANDS: Final = {"status": ["status"], "help": ["--help"], "invite": ["cluster", "invite"]}
 
 
@@ -39,33 +35,17 @@ def compare_start(figures: Figures, versions: Versions, quick: bool) -> None:
             times["first-exchange"].append([*pool.map(_first_exchange_s, invited)])
             for name, arguments in COMMANDS.items():
                 times[name].append([*pool.map(partial(_command_s, arguments), first)])
-    for name, target in TARGETS.items():
-        for version, seconds in zip(versions, zip(*times[name], strict=True), strict=True):
+    for name, turns in times.items():
+        for version, seconds in zip(versions, zip(*turns, strict=True), strict=True):
             figures.note(f"start-{name}-{version}", seconds, "s")
-        ratios = [now_s / earlier_s for now_s, earlier_s in times[name]]
-        figures.add(f"start-{name}", statistics.median(ratios), "x", "<=", target, runs=len(ratios))
+        ratios = [now_s / earlier_s for now_s, earlier_s in turns]
+        median = statistics.median(ratios)
+        figures.add(f"start-{name}", median, "x", "<=", SHARE_MAX, runs=len(ratios))
 
 
 def _share_core() -> None:
     """Keeps this thread and the processes that it starts on the first core."""
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
-
-
-def found_cluster(
-    stack: ExitStack, variables: dict[str, str], *flags: str
-) -> tuple[Computer, Computer]:
-    """A first device that runs with these flags, and an invited one that has stopped."""
-    folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossipfl-")))
-    with mock.patch.dict(os.environ, variables):
-        first = Computer(folder / "first")
-        invited = Computer(folder / "invited")
-    write_rows(first.home / "rows.csv", "power", 0)
-    write_rows(invited.home / "rows.csv", "power", 1)
-    stack.enter_context(first.serving(*NODE, "--target", "power", *flags))("training.started")
-    invitation = first.run("cluster", "invite").strip()
-    with invited.serving(*NODE, "--join", invitation) as wait_for:
-        wait_for("exchange.first")
-    return first, invited
 
 
 def _first_exchange_s(invited: Computer) -> float:

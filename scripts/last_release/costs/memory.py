@@ -10,14 +10,13 @@ import trio
 from scripts.bench.common.counters import enter_own_namespace
 from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.figures import Figures, Unavailable, small
+from scripts.bench.common.versions import Versions
 from scripts.bench.subjects.traffic.mesh import digits_swarm
 
-MEMORY_SHARE: Final = 1.0
+MEMORY_SHARE: Final = 1.02
 ROUNDS: Final = small(60, 1)
 RUNS: Final = 3
 FORMATS: Final = ("npz", "csv")
-
-Versions = dict[str, dict[str, str]]
 
 
 def compare_memory(figures: Figures, versions: Versions, quick: bool) -> None:

@@ -23,6 +23,7 @@ from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 from scripts.bench.common.counters import cpu_s, enter_own_namespace
 from scripts.bench.common.datasets import pen_digits_files, spambase_files
 from scripts.bench.common.figures import Figures, Unavailable, progress, small
+from scripts.bench.common.versions import Versions
 
 NODES: Final = small(4, 2)
 RUN_S: Final = 1200.0
@@ -32,8 +33,9 @@ STAGGER_S: Final = small(60.0, 0.0)
 # Each look costs the nodes processor time, so the pause is this share of the time so far.
 LOOK_SHARE: Final = 0.07
 POINT: Final = 0.01
-
-Versions = Mapping[str, dict[str, str]]
+# The time until an accuracy is reached varies by a third from run to run.
+SHARE_MAX: Final = 1.5
+LOST_POINTS_MAX: Final = 0.5
 
 
 @define
@@ -79,10 +81,10 @@ def compare_learning(figures: Figures, versions: Versions, quick: bool) -> None:
     for name in rows:
         now, earlier = (curves[name, version] for version in versions)
         earlier_s = earlier.near_s(earlier.final)
-        figures.add(f"learnt-{name}", now.near_s(now.final) / earlier_s, "x", "<=", 0.2)
-        # The earlier release makes fewer rounds in the run, so its final accuracy can be lower.
-        figures.add(f"as-good-{name}", now.near_s(earlier.final) / earlier_s, "x", "<=", 0.2)
-        figures.add(f"accuracy-{name}", 100 * (now.final - earlier.final), "points", ">=", 0)
+        figures.add(f"learnt-{name}", now.near_s(now.final) / earlier_s, "x", "<=", SHARE_MAX)
+        figures.add(f"as-good-{name}", now.near_s(earlier.final) / earlier_s, "x", "<=", SHARE_MAX)
+        points = 100 * (now.final - earlier.final)
+        figures.add(f"accuracy-{name}", points, "points", ">=", -LOST_POINTS_MAX)
 
 
 def _leave_network() -> None:

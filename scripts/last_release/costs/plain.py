@@ -12,7 +12,7 @@ from typing import Final
 from unittest import mock
 
 from scripts.bench.common.figures import Figures, progress, small
-from scripts.bench.subjects.speed.memory import Versions
+from scripts.bench.common.versions import Versions
 from tests.loopback.computers import Computer, until
 from tests.loopback.test_chip_in_first_cluster import write_rows
 
