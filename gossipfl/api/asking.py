@@ -43,9 +43,13 @@ def read_named(rows: list[Any], schema: Schema, given: FileFormat, scale: Scale 
     return evolve(of_examples(SOURCE, inputs), gaps=gaps)
 
 
-def ask_model(model: UsableModel, given: FileFormat, document: Any) -> Any:
+def open_answerer(model: UsableModel, given: FileFormat) -> Answerer:
+    """Raises DataError unless the model takes readings by name."""
+    return Answerer(model, _open_reader(model.manifest.schema, given))
+
+
+def ask_model(answerer: Answerer, document: Any) -> Any:
     """What a node with this model would reply. Raises DataError."""
-    answerer = Answerer(model, _open_reader(model.manifest.schema, given))
     is_batch = isinstance(document, list)
     replies = []
     for body in split_requests(document if is_batch else [document]):

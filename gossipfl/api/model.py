@@ -1,6 +1,7 @@
 """Trains and loads models for Python programs."""
 
 import re
+import time
 from collections.abc import Sequence
 from functools import partial
 from os import PathLike
@@ -43,6 +44,7 @@ from gossipfl.tasks.task import Task
 
 if TYPE_CHECKING:
     from gossipfl.api.keywords import LoadOptions, TrainOptions
+    from gossipfl.jobs.calls.answerer import Answerer
 
 STATE: Final = "~/.gossipfl/node"
 
@@ -86,6 +88,8 @@ class Model:
     validation: quality on the rows held back from training. None if the model was loaded.
     """
 
+    _answerer: "Answerer | None" = None  # from the first `ask`
+
     def __init__(
         self,
         trained: UsableModel,
@@ -98,6 +102,9 @@ class Model:
         self.validation = validation
         self._given = given.after(trained.known)
         self.judged = self._answers.scored
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_answerer"}
 
     @classmethod
     def from_torch(
@@ -172,11 +179,18 @@ class Model:
         range: percentage of the true values that the interval should hold.
         Raises DataError, also for other tasks than classes and values.
         """
+        answerer = self._answerer
+        if answerer is None or answerer.model is not self.trained:
+            from gossipfl.api.asking import open_answerer
+
+            answerer = self._answerer = open_answerer(self.trained, self._given)
+        if explain is False and (reply := answerer.answer_plain(readings, range, time.time())):
+            return reply
         from gossipfl.api.asking import ask_model
         from gossipfl.api.batches import make_requests
 
         document = make_requests("readings", readings, explain=explain, range=range)
-        return ask_model(self.trained, self._given, document)
+        return ask_model(answerer, document)
 
     def predict_recordings(self, path: str | PathLike[str]) -> dict[str, Any]:
         """A class name or the values for each whole recording of a file or folder, by its name.

@@ -27,7 +27,7 @@ from gossipfl.common.systems.forks import refuse_folder_of_parent
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
-from gossipfl.errors import ConfigError, GossipFLError, StateError, Unreachable
+from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError, Unreachable
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
@@ -63,6 +63,8 @@ if TYPE_CHECKING:
     from gossipfl.api.keywords import NodeOptions
 
 LOOK_S: Final = 0.05
+# Seconds for which `ask` pauses at the limit of requests. The next ones then pass without a pause.
+BUSY_S: Final = 0.02
 # Seconds for which `start(wait=False)` only asks for the admission.
 FIRST_UNWAITED_S: Final = 1.0
 
@@ -446,12 +448,31 @@ class Node:
         time: of the readings, for a model that knows the time of day. Default: now.
         Raises DataError for a wrong request, and StateError if the node cannot answer now.
         """
+        is_plain = id is None and time is None and explain is False
+        if is_plain and (reply := self._ask_published(readings, range, task, machine)):
+            return reply
         from gossipfl.api.batches import make_requests
 
         options = {"explain": explain, "range": range, "task": task, "machine": machine}
         return self._call(
             "predict", make_requests("readings", readings, id=id, time=time, **options)
         )
+
+    def _ask_published(
+        self, readings: object, level: float, task: str | None, machine: str | None
+    ) -> dict[str, Any] | None:
+        """The answer to a plain row, in this thread. None if the node's thread has to give it."""
+        device = self._own_device
+        calls = None if device is None else device.listeners.present_calls()
+        if calls is None:
+            return None
+        _check_blocking()
+        address = "" if task is None else task, "" if machine is None else machine
+        try:
+            return calls.answer_plain(readings, level, *address)
+        except DataError:  # the node is at its limit
+            time.sleep(BUSY_S)
+            return None
 
     def learn(
         self,

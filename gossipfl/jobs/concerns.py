@@ -29,6 +29,7 @@ class Concerns:
     lacking: for each machine, the columns that its newest files lack, as far as that is known.
     unused: the device's columns that it has asked its cluster to add.
     changed: set, and then replaced, when these or the problems change.
+    changes: counts those of the problems, also of their words.
     """
 
     def __init__(self, context: Context, tasks: Collection[str] = ()) -> None:
@@ -36,6 +37,7 @@ class Concerns:
         self.lacking: dict[str, Collection[str]] = {}
         self.unused: tuple[str, ...] = ()
         self.changed = Flag()
+        self.changes = 0
         self._context = context
         self._sizes: dict[str, Sequence[str]] = dict(context.saved.kept.get(SIZES) or {})
         self._found: dict[str, dict[str, tuple[ColumnProblem, ...]]] = {}
@@ -117,6 +119,7 @@ class Concerns:
         own = self._found.setdefault(machine, {})
         if [*map(_effect, own.get(finder, ()))] != [*map(_effect, problems)]:
             self._announce()
+        self.changes += own.get(finder, ()) != tuple(problems)
         own[finder] = tuple(problems)
         former = self._reported.get((machine, finder), ())
         # The numbers in a problem change with each row, and its advice only with its cause.

@@ -8,6 +8,7 @@
     deltas/         encode, decode and merge the updates that nodes exchange
     signals/        the features of windows of fast signals
     quick/          the updates of the quick layer
+    answers/        the whole answer to one row of readings
     simulation/     the events of a whole simulated cluster
     simd/           vector instructions that Numba does not offer
     reference/      the same kernels in NumPy; tests compare each kernel with its reference

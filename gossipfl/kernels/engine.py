@@ -44,3 +44,9 @@ def signals() -> Any:
 def quick() -> Any:
     """The module of the quick layer, which only nodes with labelled tables load."""
     return _chosen("quick")[0]
+
+
+@cache
+def answers() -> Any:
+    """The module for single rows, which only programs that are asked load."""
+    return _chosen("answers")[0]

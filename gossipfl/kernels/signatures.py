@@ -165,3 +165,14 @@ _FILTERS = written(F8, 3), written(F8, 3), written(F8, 2)
 RUN_FILTERS = Signature(
     I8, (_LESSONS[:3], I8, (read(F8, 2), read(F8, 2)), _FILTERS, written(F8, 2), written(F8, 4))
 )
+
+# See `Tables` in reference/answers.py.
+_TABLES = (
+    (read(F8, 2), F8, read(F4, 3), read(I8), read(F4, 2)),  # scales, lines and pieces
+    (read(I8), read(F4)),  # layers
+    (read(F8, 2), F8, I8),  # targets
+    (read(I8), read(F8, 2), F8),  # ranges
+    (read(F8, 3), read(F8, 2), read(F8, 3)),  # intervals
+    (read(F4, 2), read(F8), read(F4, 2), read(F4)),  # further units
+)
+ANSWER_ROW = Signature(I8, (*_TABLES, (read(F8), F8), written(F4), written(F4), written(F8)))

@@ -25,6 +25,7 @@ from gossipfl.runtime.status_socket import (
 )
 
 if TYPE_CHECKING:
+    from gossipfl.jobs.calls.service import Calls
     from gossipfl.monitoring.home_assistant.publisher import HomeAssistant
     from gossipfl.monitoring.own_fleet import ShownNode
     from gossipfl.monitoring.own_page import OwnPage
@@ -139,6 +140,12 @@ class Listeners:
         await self._query_gate.close(patience_s)
         if self._page is not None:
             await self._page.pause(patience_s)
+
+    def present_calls(self) -> "Calls | None":
+        """Those that would serve a call now, if there has been one. Any thread can ask."""
+        # The gate comes first, because it is closed whenever one agent replaces another.
+        agent = self._agent if self._call_gate.is_open else None
+        return None if agent is None else agent.parts.calls.built
 
     def start_call(self, name: str, body: bytes, deliver: Callable[[object], None]) -> None:
         """Serve a call of this process. `deliver` gets its reply, also if the node stops."""

@@ -41,6 +41,7 @@ LONG_S: Final = {
     "signals.features.features": 3.1,
     "layers.transformer.transformer_forward": 2.9,
     "quick.changes.find_changes": 2.5,
+    "answers.row.answer_row": 2.3,
     "layers.convolution.convolution_forward": 2.2,
     "deltas.payload.decode": 2.0,
     "layers.transformer.transformer_backward": 1.9,

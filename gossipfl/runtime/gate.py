@@ -19,6 +19,10 @@ class Gate:
         self._opened = trio.Event()
         self._served: dict[trio.CancelScope, trio.Event] = {}
 
+    @property
+    def is_open(self) -> bool:
+        return self._opened.is_set()
+
     def open(self) -> None:
         self._opened.set()
 

@@ -35,6 +35,7 @@ STEPS: Final = (
 )
 EXTRACTOR: Final = "signals.features.features"
 QUICK_LAYER: Final = "quick.changes.find_changes", "quick.filters.run_filters"
+ANSWER: Final = "answers.row.answer_row"
 CLIPPING: Final = "training.clipping.run_clipped"
 # Layers, losses and optimizers of perceptrons, which `training.warm` runs. Own models and lone
 # twins need these layers and optimizers beside any model.
@@ -80,7 +81,7 @@ def warm_kernels(
 
 def prepare_model(model: Manifest) -> None:
     """Compiles the kernels of a model for training and predictions, with progress on a terminal."""
-    _compile(_to_train(model))
+    _compile([*_to_train(model), *([ANSWER] if model.schema.is_tabular else [])])
 
 
 def prepare_window_classifier() -> None:
@@ -128,7 +129,7 @@ def _to_train(model: Manifest | None) -> list[str]:
 
 def _for_node(model: Manifest | None) -> list[str]:
     is_table = model is None or model.schema.is_tabular
-    return [*_to_train(model), *(QUICK_LAYER if is_table else ())]
+    return [*_to_train(model), *((*QUICK_LAYER, ANSWER) if is_table else ())]
 
 
 def _parts_of(model: Manifest | None) -> list[native.Kernel]:

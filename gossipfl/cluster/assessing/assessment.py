@@ -3,12 +3,13 @@
 Names are the cluster's. `FileFormat.own` translates them to those of a device.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.cluster.assessing.columns import Columns
 from gossipfl.cluster.assessing.doubt import (
@@ -17,7 +18,7 @@ from gossipfl.cluster.assessing.doubt import (
     lowered_confidence,
 )
 from gossipfl.cluster.assessing.shapley import shapley_values
-from gossipfl.cluster.measured.intervals import LEVELS, NORMAL_WIDTHS
+from gossipfl.cluster.measured.intervals import LEVELS, normal_width
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Exact, Flags, Floats
 from gossipfl.common.records import frozen
@@ -43,6 +44,22 @@ class Reasons:
     contributions: Exact
 
 
+class RowAssessment(NamedTuple):
+    """One row of an `Assessment`. Without an interval, `low` and `high` are empty.
+
+    likeliest: the place of that class.  reasons: of this row alone.
+    """
+
+    answers: Sequence[float]
+    low: Sequence[float]
+    high: Sequence[float]
+    likeliest: int
+    confidence: float | None
+    outside: tuple[str, ...]
+    missing: tuple[str, ...] = ()
+    reasons: Reasons | None = None
+
+
 @frozen(eq=False, kw_only=True)
 class Assessment:
     """The answers to n rows.
@@ -66,6 +83,19 @@ class Assessment:
     outside: list[tuple[str, ...]]
     furthest: list[str]
     reasons: Reasons | None
+
+    def of_row(self, row: int) -> RowAssessment:
+        reasons = self.reasons
+        return RowAssessment(
+            answers=self.answers[row].tolist(),
+            low=() if self.low is None else self.low[row].tolist(),
+            high=() if self.high is None else self.high[row].tolist(),
+            likeliest=int(self.answers[row].argmax()),
+            confidence=None if self.confidence is None else float(self.confidence[row]),
+            outside=self.outside[row],
+            missing=self.missing[row],
+            reasons=reasons and evolve(reasons, contributions=reasons.contributions[row, None]),
+        )
 
 
 def assess(
@@ -180,7 +210,7 @@ def _interval(
         return None, None
     widths = experience.intervals.half_widths(values, level) * stretch
     if np.count_nonzero(variance):
-        widths = np.hypot(widths, np.interp(level, LEVELS, NORMAL_WIDTHS) * np.sqrt(variance))
+        widths = np.hypot(widths, normal_width(level) * np.sqrt(variance))
     low = values - widths
     if experience.floor is not None:
         low = np.maximum(low, experience.floor)

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.data.quality.sizes import lanes_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import UNIT
@@ -56,6 +56,12 @@ class RangeCheck:
         self._known = self._low, self._high
         if extent is not None and not schema.extractor:
             self._known = tuple(extent[:, [*limits]].astype(np.float64))
+
+    def table(self, width: int) -> tuple[Indices, Exact]:
+        """The compared places in a row, and f64[5, places]: limits, known ends and deviations."""
+        return self._places + width, np.array(
+            [self._low, self._high, *self._known, self._deviation]
+        )
 
     def find(self, features: Floats) -> list[str]:
         """The column that is furthest out, or "", for the last row of each example f32[n, inputs].

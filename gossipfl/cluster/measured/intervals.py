@@ -52,7 +52,7 @@ class Intervals:
 
     def half_widths(self, values: Floats, level: float) -> Exact:
         """f64[n, values] for predictions f32[n, values].  level: in percent."""
-        weights = _level_weights(level)
+        weights = level_weights(level)
         widths = np.empty(values.shape)
         for place, column in enumerate(values.T):
             if self.edges is None or self.range_factors is None:
@@ -66,9 +66,14 @@ class Intervals:
 
 
 @lru_cache(16)
-def _level_weights(level: float) -> Exact:
+def level_weights(level: float) -> Exact:
     """They interpolate between the LEVELS."""
     return np.array([np.interp(level, LEVELS, unit) for unit in np.eye(len(LEVELS))])
+
+
+def normal_width(level: float) -> float:
+    """The half width of an interval in a standard normal distribution."""
+    return float(np.interp(level, LEVELS, NORMAL_WIDTHS))
 
 
 def calibrate(answers: Floats, targets: Floats) -> Intervals | None:

@@ -263,6 +263,13 @@ class AnsweringModel:
             before = max(before, USEFUL_ROUNDS)
         return max(self._model.rounds, before)
 
+    def stamp(self) -> object:
+        """It differs after a round, and with another model or correction. Any thread can ask."""
+        has_trial = self._releases.in_use is not None
+        releases = has_trial, self._release, self._progress.release
+        models = self._former, self._fitted, self.experience, self._model.rounds
+        return releases, models, self.quick.stamp()
+
     def withholds(self, machine: str) -> bool:
         """Whether a machine gets no answers. A model that stands alone needs no common meaning."""
         is_alone = self.local is not None and self.local.stands_alone and self.fixed_in_use

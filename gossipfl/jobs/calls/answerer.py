@@ -1,22 +1,30 @@
 """Answers questions with one model, in the JSON form that all callers get. It has no I/O."""
 
+import copy
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from http import HTTPStatus
 
 import numpy as np
 
-from gossipfl.cluster.assessing.assessment import Assessment, assess, importance
+from gossipfl.cluster.assessing.assessment import (
+    Assessment,
+    Reasons,
+    RowAssessment,
+    assess,
+    importance,
+)
 from gossipfl.cluster.assessing.columns import Columns
+from gossipfl.cluster.assessing.one_row import RowAssessor, Units
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Floats
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.reading import UNFIT, Example, Reader
-from gossipfl.jobs.calls.requests import Question, read_question
+from gossipfl.jobs.calls.requests import Question, is_level, read_question
 from gossipfl.tasks.registry import has_plain_outputs, task_name
 
 
@@ -34,17 +42,49 @@ def check_task(schema: Schema) -> None:
 
 
 class Answerer:
-    """sure: the probability below which a class is unknown."""
+    """It never changes, so all threads can use it. Plain rows take one kernel, if the model suits.
+
+    sure: the probability below which a class is unknown.
+    """
 
     def __init__(self, model: UsableModel, reader: Reader, sure: float = 0.0) -> None:
         schema = model.manifest.schema
-        self.model = model
         self.reader = reader
+        self.assessor = RowAssessor.of(model)
+        self._make_model: Callable[[], UsableModel] = lambda: model
+        self._row_scale = model.row_scale
         self._sure = sure
         self._classes = schema.classes
         # Values are in the cluster's unit, so their names must not have that of the files.
         self._targets = [reader.own_names.get(name, name) for name in schema.value_names]
         self._units = schema.units
+
+    @property
+    def model(self) -> UsableModel:
+        return self._make_model()
+
+    def with_model(self, model: UsableModel) -> "Answerer":
+        """model: of the same schema."""
+        return Answerer(model, self.reader, self._sure)
+
+    def corrected(self, units: Units, make_model: Callable[[], UsableModel]) -> "Answerer":
+        """That of this model with further units.  make_model: for rows that need the whole one."""
+        other = copy.copy(self)
+        other.assessor = self.assessor and self.assessor.with_units(units)
+        other._make_model = make_model
+        other.__dict__.pop("description", None)
+        return other
+
+    def answer_plain(self, readings: Document, level: float, now_s: float) -> Document | None:
+        """The reply to a request with only these two fields, or None if it needs `answer`."""
+        if self.assessor is None or type(readings) is not dict or not is_level(level):
+            return None
+        read = self.reader.read_plain(readings, now_s)
+        if read is None:
+            return None
+        inputs, ignored = read
+        assessed = self.assessor.assess(inputs, level)
+        return None if assessed is None else self._write(assessed, ignored)
 
     def answer(
         self, requests: Sequence[object], now_s: float
@@ -55,9 +95,12 @@ class Answerer:
         for place, request in enumerate(requests):
             try:
                 question = read_question(request, self.reader.zone)
-                example = self.reader.read(question, self.model.row_scale, now_s)
+                example = self.reader.read(question, self._row_scale, now_s)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request), None
+                continue
+            if assessed := self._assess_plain(question, example):
+                replies[place] = self._reply(question, example, assessed), example
             else:
                 group = groups.setdefault((question.level, question.explains), [])
                 group.append((place, question, example))
@@ -66,10 +109,15 @@ class Answerer:
             for row, (place, question, example) in enumerate(group):
                 try:
                     assessment = assessment or self._assess([x for *_, x in group], level, explains)
-                    replies[place] = self._write(question, example, assessment, row), example
+                    replies[place] = self._reply(question, example, assessment.of_row(row)), example
                 except Refusal as refusal:
                     replies[place] = refusal.reply(requests[place]), None
         return [replies[place] for place in range(len(requests))]
+
+    def _assess_plain(self, question: Question, example: Example) -> RowAssessment | None:
+        if self.assessor is None or question.explains or not example.is_plain:
+            return None
+        return self.assessor.assess(example.inputs.tolist(), question.level)
 
     def _assess(self, examples: list[Example], level: float, explains: bool) -> Assessment:
         names = {name for example in examples for name in example.gaps}
@@ -81,52 +129,53 @@ class Answerer:
         except ConfigError as error:
             raise Refusal("explain", str(error), UNFIT) from None
 
-    def _write(
-        self, question: Question, example: Example, assessment: Assessment, row: int
-    ) -> Document:
-        reply: Document = {} if question.id is None else {"id": question.id}
+    def _reply(self, question: Question, example: Example, assessed: RowAssessment) -> Document:
+        reply = self._write(assessed, example.ignored)
+        return reply if question.id is None else {"id": question.id} | reply
+
+    def _write(self, assessed: RowAssessment, ignored: list[str]) -> Document:
+        """The one place that says what an answer contains."""
         if self._classes:
-            reply |= self._write_class(assessment, row)
+            reply = self._write_class(assessed)
         else:
-            places = range(len(self._targets))
-            values = [self._write_value(assessment, row, place) for place in places]
-            reply |= values[0]
-            if len(values) > 1:
-                reply["targets"] = values
-        reply["missing"] = self._own(assessment.missing[row])
-        reply["outside"] = self._own(assessment.outside[row])
-        if example.ignored:
-            reply["ignored"] = [*example.ignored]
+            reply = self._write_value(assessed, 0)
+            if len(self._targets) > 1:
+                places = range(len(self._targets))
+                reply["targets"] = [self._write_value(assessed, place) for place in places]
+        reply["missing"] = self._own(assessed.missing) if assessed.missing else []
+        reply["outside"] = self._own(assessed.outside) if assessed.outside else []
+        if ignored:
+            reply["ignored"] = [*ignored]
         return reply
 
-    def _write_class(self, assessment: Assessment, row: int) -> Document:
-        assert assessment.confidence is not None
-        best = int(assessment.answers[row].argmax())
-        probability = _brief(assessment.confidence[row])
-        return {
+    def _write_class(self, assessed: RowAssessment) -> Document:
+        assert assessed.confidence is not None
+        probability = _brief(assessed.confidence)
+        reply = {
             "target": self._targets[0],
-            "class": self._classes[best] if probability >= self._sure else None,
+            "class": self._classes[assessed.likeliest] if probability >= self._sure else None,
             "probability": probability,
-            **self._write_reasons(assessment, row, best),
         }
+        if assessed.reasons is not None:
+            reply |= self._write_reasons(assessed.reasons, assessed.likeliest)
+        return reply
 
-    def _write_value(self, assessment: Assessment, row: int, place: int) -> Document:
+    def _write_value(self, assessed: RowAssessment, place: int) -> Document:
         interval = None
-        if assessment.low is not None and assessment.high is not None:
-            interval = [_brief(assessment.low[row, place]), _brief(assessment.high[row, place])]
-        return {
+        if assessed.low:
+            interval = [_brief(assessed.low[place]), _brief(assessed.high[place])]
+        reply = {
             "target": self._targets[place],
-            "value": _brief(assessment.answers[row, place]),
+            "value": _brief(assessed.answers[place]),
             "unit": self._units[place],
             "interval": interval,
-            **self._write_reasons(assessment, row, place),
         }
+        if assessed.reasons is not None:
+            reply |= self._write_reasons(assessed.reasons, place)
+        return reply
 
-    def _write_reasons(self, assessment: Assessment, row: int, place: int) -> Document:
-        reasons = assessment.reasons
-        if reasons is None:
-            return {}
-        sizes = map(_brief, reasons.contributions[row, :, place])
+    def _write_reasons(self, reasons: Reasons, place: int) -> Document:
+        sizes = map(_brief, reasons.contributions[0, :, place])
         pairs = zip(self._own(reasons.columns), sizes, strict=True)
         contributions = dict(sorted(pairs, key=lambda pair: -abs(pair[1])))
         return {"baseline": _brief(reasons.baseline[place]), "contributions": contributions}

@@ -33,6 +33,7 @@ from gossipfl.jobs.calls.lessons import (
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.provisional import Provisional
+from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Question, Truth, is_withdrawal, read_question, read_truth
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
@@ -85,6 +86,15 @@ class EarlyEndpoint:
         if self._job.answering.fixed is None:
             raise Refusal("", NO_MODEL, UNAVAILABLE)
         return self._present.get()
+
+    def publish(self) -> Published | None:
+        """That of the local model, if there is one."""
+        if self._job.answering.fixed is None:
+            return None
+        try:
+            return self._present.publish([], None)
+        except Refusal:
+            return None
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """A node with other data refuses, as it does whenever it cannot answer."""

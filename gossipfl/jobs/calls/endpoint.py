@@ -42,6 +42,7 @@ from gossipfl.jobs.calls.lessons import (
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.provisional import Provisional
+from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.reading import UNFIT, Reader
 from gossipfl.jobs.calls.requests import (
     Question,
@@ -153,6 +154,15 @@ class Endpoint:
         if not self._has_learnt:
             raise Refusal("", UNTRAINED, UNAVAILABLE)
         return self._present.get()
+
+    def publish(self) -> Published | None:
+        """For calls that store nothing. None unless `predict` would answer now."""
+        with suppress(Refusal):
+            warnings = self._check_concerns()
+            if self._has_learnt if self._ids is None else self._is_ready():
+                taught = None if self._source.has_log else self._source.taught
+                return self._present.publish(warnings, taught)
+        return None
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""

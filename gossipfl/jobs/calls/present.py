@@ -1,25 +1,63 @@
 """The `Answerer` of the model that answers for one job and one machine now."""
 
-import math
+from functools import cache, partial
 from http import HTTPStatus
-from typing import Final
 
-import trio
+from attrs import evolve
 
 from gossipfl.cluster.assessing.assessment import assess_like
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.cluster.assessing.one_row import Units
+from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.limits import Refusal
+from gossipfl.jobs.calls.published import FRESH_S, Published
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.running import RunningJob
 from gossipfl.learning.quick.correction import Correction
 from gossipfl.sources.source import Source
+from gossipfl.sources.taught import Taught
 
-# Seconds after which the model is taken again, even without a round.
-FRESH_S: Final = 1.0
+
+class CorrectedAnswerers:
+    """Those of one model. A correction only adds units, until a row needs the general code."""
+
+    def __init__(self, plain: Answerer) -> None:
+        assert isinstance(plain.model, TrainedModel)
+        self._plain = plain
+        self._model = plain.model
+        self._folding = Folding(plain.model)
+        self._limited: tuple[bytes, Answerer] | None = None
+        self._corrected: tuple[Correction, Answerer] | None = None
+
+    def get(self, correction: Correction) -> Answerer:
+        if self._corrected is None or self._corrected[0] is not correction:
+            limited = self._get_limited(correction)
+            units = Units(*self._folding.units(correction))
+            fold = cache(partial(_fold, self._folding, correction, limited.model))
+            self._corrected = correction, limited.corrected(units, fold)
+        return self._corrected[1]
+
+    def _get_limited(self, correction: Correction) -> Answerer:
+        """That with the experience of this correction. Few lessons move its limits."""
+        parts = correction.readings, correction.values, correction.bounds
+        limits = b"".join(part.tobytes() for part in parts if part is not None)
+        if self._limited is None or self._limited[0] != limits:
+            experience = self._folding.experience(correction)
+            limited = self._plain
+            if experience is not self._model.experience:
+                limited = limited.with_model(evolve(self._model, experience=experience))
+            self._limited = limits, limited
+        return self._limited[1]
+
+
+def _fold(folding: Folding, correction: Correction, limited: UsableModel) -> TrainedModel:
+    folded = folding.corrected(correction)
+    if folded is not folding.model:  # otherwise it has overflowed
+        assess_like(folded, limited)
+    return folded
 
 
 class PresentAnswerer:
@@ -28,12 +66,13 @@ class PresentAnswerer:
     def __init__(self, job: RunningJob, machine: str) -> None:
         self._answering = job.answering
         self._context = job.context.of_machine(machine)
+        self._concerns = self._context.concerns
+        self._clock = self._context.environment.wall_clock
         self._answerer: Answerer | None = None
         self._sure = (self._context.config.sure or 0) / 100
-        self._folding: Folding | None = None
-        self._corrected: tuple[Correction, Answerer] | None = None
+        self._corrected: CorrectedAnswerers | None = None
         self._version: object = None
-        self._until_s = -math.inf
+        self._since_s = 0.0
 
     @property
     def source(self) -> Source | None:
@@ -46,38 +85,56 @@ class PresentAnswerer:
         source = self.source
         return self._context.config.format if source is None else source.own_format
 
+    def publish(self, warnings: list[str], taught: Taught | None) -> Published:
+        """See `Published`. Raises Refusal without a model."""
+        return Published(
+            answerer=self.get(),
+            warnings=warnings,
+            taught=taught,
+            read_stamp=self._read_stamp,
+            stamp=self._read_stamp(),
+            since_s=self._since_s,
+        )
+
+    def _read_stamp(self) -> object:
+        return self._answering.stamp(), self._concerns.changes
+
     def get(self) -> Answerer:
         """Raises Refusal without a model."""
         plain = self._get_plain()
         correction = self._answering.correction()
         if correction is None:
             return plain
-        if self._corrected is None or self._corrected[0] is not correction:
-            assert isinstance(plain.model, TrainedModel)
-            self._folding = self._folding or Folding(plain.model)
-            model = self._folding.corrected(correction)
-            if model.experience is plain.model.experience:
-                assess_like(model, plain.model)
-            self._corrected = correction, Answerer(model, plain.reader, self._sure)
-        return self._corrected[1]
+        if self._corrected is None:
+            self._corrected = CorrectedAnswerers(plain)
+        return self._corrected.get(correction)
 
     def _get_plain(self) -> Answerer:
         """That of the model without the quick layer, which changes less often."""
-        version = self._answering.rounds, self._answering.fixed
-        now_s = trio.current_time()
-        if self._answerer is not None and version == self._version and now_s < self._until_s:
-            return self._answerer
+        answering = self._answering
+        fixed = answering.fixed_in_use
+        # Exchanges change the shared model also between rounds. They leave a fixed one as it is.
+        version = fixed or (answering.rounds, answering.fixed), answering.experience
+        now_s = self._clock()
+        answerer = self._answerer
+        is_same = answerer is not None and version == self._version
+        if answerer is not None and is_same and 0 <= now_s - self._since_s < FRESH_S:
+            return answerer
+        given = self._format
+        if answerer is None or not is_same or fixed is None or answerer.reader.given != given:
+            answerer = self._answerer = self._make_plain(given)
+            self._corrected = None
+        self._version = version
+        self._since_s = now_s
+        return answerer
+
+    def _make_plain(self, given: FileFormat) -> Answerer:
         try:
             model = self._answering.model(is_corrected=False)
         except StateError as error:
             raise Refusal("", str(error), HTTPStatus.SERVICE_UNAVAILABLE) from None
         schema = model.manifest.schema
-        given = self._format
         reader = None if self._answerer is None else self._answerer.reader
         if reader is None or (reader.schema, reader.given) != (schema, given):
             reader = Reader(schema, given)
-        self._answerer = Answerer(model, reader, self._sure)
-        self._folding = self._corrected = None
-        self._version = version
-        self._until_s = now_s + FRESH_S
-        return self._answerer
+        return Answerer(model, reader, self._sure)

@@ -35,6 +35,10 @@ from gossipfl.tasks.registry import task_of
 # Sets of names whose meaning is remembered, and further names that a row can have.
 PLANS_MAX: Final = 16
 IGNORED_MAX: Final = 256
+# With more further names, only its JSON shows whether a row is within the size of a call.
+PLAIN_IGNORED_MAX: Final = 64
+# The cells that JSON leaves as they are.
+_PLAIN: Final = frozenset({float, int, bool, str, type(None), np.float64})
 UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
 RENAMED: Final = (
     "If they have new names, set `columns` for the node. For other readings, give it a new `state`"
@@ -46,18 +50,21 @@ class Example(NamedTuple):
 
     gaps: the cluster's names of the columns without a reading.
     ignored: the keys that are no inputs.
+    is_plain: whether it is one complete row of ordinary readings.
     """
 
     rows: list[Row]
     inputs: Floats
     gaps: list[str]
     ignored: list[str]
+    is_plain: bool = False
 
 
 class _Plan(NamedTuple):
     lanes: list[Lane]
     ignored: list[str]
     plain: PlainRows
+    is_small: bool
 
 
 class Reader:
@@ -81,8 +88,37 @@ class Reader:
         """scale: `UsableModel.row_scale`. Raises Refusal."""
         rows, plan = self._check(question, now_s)
         if inputs := plan.plain.convert(rows[0]):
-            return Example(rows, np.array(inputs, np.float32), [], plan.ignored)
+            return Example(rows, np.array(inputs, np.float32), [], plan.ignored, True)
         return self._read_as_file(rows, plan, scale)
+
+    def read_plain(self, readings: Document, now_s: float) -> tuple[list[float], list[str]] | None:
+        """The inputs and the ignored keys of a plain `Example`, from any dict of a program.
+
+        None for all other rows, and for those that `read` refuses.
+        """
+        keys = tuple(readings)
+        if not _PLAIN.issuperset(map(type, readings.values())):
+            return None
+        try:
+            plan = self._plans.get(keys) or self._plan_if_small(keys)
+            if plan is None or not plan.is_small:
+                return None
+            if plan.ignored and not all(_is_short(readings[key]) for key in plan.ignored):
+                return None
+            row = {lane.key: _cell(readings, lane) for lane in plan.lanes}
+            if self._needs_times:
+                row[MOMENT] = self._stated_time(readings) or now_s
+        except Refusal:
+            return None
+        inputs = plan.plain.convert(row) if plan.lanes else None
+        return (inputs, plan.ignored) if inputs else None
+
+    def _plan_if_small(self, keys: tuple[str, ...]) -> _Plan | None:
+        return self._plan(keys) if self._is_small(keys) else None
+
+    def _is_small(self, keys: tuple[str, ...]) -> bool:
+        are_few = len(keys) <= len(self.inputs) + PLAIN_IGNORED_MAX
+        return are_few and all(type(key) is str and len(key) <= TEXT_MAX for key in keys)
 
     def check(self, question: Question, now_s: float) -> list[Row]:
         """The readings that the model takes. Raises Refusal."""
@@ -167,7 +203,7 @@ class Reader:
             self._plans = {}
         ignored = [key for key in keys if key not in used]
         plain = PlainRows(self.schema, self.given, lanes)
-        plan = self._plans[keys] = _Plan([*lanes.values()], ignored, plain)
+        plan = self._plans[keys] = _Plan([*lanes.values()], ignored, plain, self._is_small(keys))
         return plan
 
     def unit_of(self, name: str) -> str:
@@ -203,6 +239,12 @@ def _cell(row: Document, lane: Lane) -> Cell:
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
         return float(value)
     raise _refuse_cell(lane)
+
+
+def _is_short(value: object) -> bool:
+    if isinstance(value, str):
+        return len(value) <= TEXT_MAX
+    return not isinstance(value, int) or abs(value) <= NUMBER_MAX
 
 
 def _refuse_cell(lane: Lane) -> Refusal:

@@ -15,6 +15,7 @@ from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Docum
 from gossipfl.jobs.calls.nested import flatten_row
 
 QUESTION_KEYS: Final = ("readings", "id", "explain", "range", "time", "machine", "task")
+_PLAIN_KEYS: Final = frozenset(QUESTION_KEYS) - {"id", "time"}
 TRUTH_KEYS: Final = (
     "value",
     "readings",
@@ -26,6 +27,7 @@ TRUTH_KEYS: Final = (
     "machine",
     "task",
 )
+USUAL_LEVEL: Final = 90
 # Larger numbers are no Unix times in seconds. JavaScript counts milliseconds.
 _SECONDS_MAX: Final = 2.0**33
 _DATE_LENGTH: Final = len("2027-01-12")
@@ -92,6 +94,12 @@ def wants_reasons(request: object) -> bool:
     return isinstance(request, dict) and request.get("explain") is True
 
 
+def is_plain_question(request: object) -> bool:
+    """Whether it has no id, time or reasons, so that any thread can answer it."""
+    has_plain_keys = isinstance(request, dict) and _PLAIN_KEYS.issuperset(request)
+    return has_plain_keys and _as_object(request).get("explain", False) is False
+
+
 def read_address(request: object) -> tuple[str, str]:
     """The task and the machine, or "" for the usual task and the only machine."""
     fields = _as_object(request)
@@ -113,8 +121,8 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
     explains = fields.get("explain", False)
     if not isinstance(explains, bool):
         raise Refusal("explain", "must be true or false")
-    level = fields.get("range", 90)
-    if type(level) not in (int, float) or not 50 <= level <= 99:
+    level = fields.get("range", USUAL_LEVEL)
+    if not is_level(level):
         raise Refusal("range", "must be a percentage from 50 to 99")
     time_s = read_time(fields, "time", zone) if "time" in fields else None
     written_s = read_written_time(fields, "time") if "time" in fields else None
@@ -123,6 +131,11 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
     rows = [row.readings for row in flat]
     name = _read_id(fields)
     return Question(rows, name, explains, level, time_s, opened, parts, left_out, written_s)
+
+
+def is_level(level: Any) -> bool:
+    """Whether it is a valid "range"."""
+    return type(level) in (int, float) and 50 <= level <= 99
 
 
 def is_withdrawal(request: object) -> bool:

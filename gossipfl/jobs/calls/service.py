@@ -1,8 +1,9 @@
 """The calls of a running node: finds the model that each is for, and limits their load."""
 
 import math
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -14,7 +15,15 @@ from gossipfl.errors import ConfigError
 from gossipfl.jobs.calls.early import EarlyEndpoint
 from gossipfl.jobs.calls.endpoint import Endpoint
 from gossipfl.jobs.calls.limits import QUEUED_MAX, RATE_MAX, Document, Refusal
-from gossipfl.jobs.calls.requests import decode, read_address, split_batch, wants_reasons
+from gossipfl.jobs.calls.published import Published
+from gossipfl.jobs.calls.requests import (
+    USUAL_LEVEL,
+    decode,
+    is_plain_question,
+    read_address,
+    split_batch,
+    wants_reasons,
+)
 from gossipfl.jobs.running import RunningJob
 from gossipfl.runtime.status_socket import Answer, Query
 from gossipfl.tasks.registry import task_of
@@ -23,6 +32,8 @@ from gossipfl.tasks.registry import task_of
 SAVE_S: Final = 60.0
 # Shorter pauses between long calls add up, because a timer costs as much as half an answer.
 PAUSE_MIN_S: Final = 0.05
+# The spellings of tasks and machines for which an answerer is published.
+ADDRESSES_MAX: Final = 256
 Reply = Document | list[Document]
 Served = Endpoint | EarlyEndpoint
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
@@ -33,17 +44,20 @@ class Load:
 
     def __init__(self) -> None:
         self._paid_s = -math.inf  # when the rate has made up for all requests so far
+        self._paying = threading.Lock()
+        self._now_s = trio.lowlevel.current_clock().current_time
         self._turn = trio.Lock()
         self._queued = 0
         self._free_s = -math.inf
 
     def admit(self, requests: int) -> None:
-        """A burst can have the requests of one second."""
-        now_s = trio.current_time()
-        paid_s = max(self._paid_s, now_s) + requests / RATE_MAX
-        if paid_s > now_s + 1:
-            raise Refusal("", f"more than {RATE_MAX:,} requests a second: wait a moment", _BUSY)
-        self._paid_s = paid_s
+        """A burst can have the requests of one second. Any thread can call this."""
+        now_s = self._now_s()
+        with self._paying:
+            paid_s = max(self._paid_s, now_s) + requests / RATE_MAX
+            if paid_s > now_s + 1:
+                raise Refusal("", f"more than {RATE_MAX:,} requests a second: wait a moment", _BUSY)
+            self._paid_s = paid_s
 
     @asynccontextmanager
     async def turn(self) -> AsyncIterator[None]:
@@ -71,14 +85,41 @@ class Calls:
         self._find_machine = find_machine
         self._endpoints: dict[tuple[RunningJob, str], Served] = {}
         self._load = Load()
+        self._clock = jobs[0].context.environment.wall_clock
+        self._published: dict[tuple[str, str], Published] = {}  # by task and machine, as given
+        self._is_asked = False  # since the last lesson
         self._was_asked = trio.Event()
         self._calls = {"predict": self._predict, "learn": self._learn, "describe": self._describe}
+
+    def answer_plain(self, readings: Any, level: Any, task: Any, machine: Any) -> Document | None:
+        """The reply of a published answerer, in any thread. None if the request needs `call`.
+
+        Raises Refusal only for the load.
+        """
+        if type(task) is not str or type(machine) is not str:
+            return None
+        published = self._published.get((task, machine))
+        now_s = self._clock()
+        if published is None or not published.is_present(now_s):
+            return None
+        reply = published.answerer.answer_plain(readings, level, now_s)
+        if reply is None:
+            return None
+        self._load.admit(1)
+        self._is_asked = True
+        if published.taught is not None:
+            published.taught.called_s = now_s
+        if published.warnings:
+            reply["warnings"] = [*published.warnings]
+        return reply
 
     async def call(self, name: str, body: bytes) -> Reply:
         """The reply to the JSON of "predict", "learn" or "describe". A refusal is a reply too."""
         document = None
         try:
             document = decode(body)
+            if name == "predict" and (reply := self._answer_if_plain(document)):
+                return reply
             requests = split_batch(document)
             self._load.admit(len(requests))
             replies = await self._calls[name](requests)
@@ -86,6 +127,31 @@ class Calls:
             return refusal.reply(document)
         self._was_asked.set()
         return replies if isinstance(document, list) else replies[0]
+
+    def _answer_if_plain(self, request: Any) -> Document | None:
+        if not is_plain_question(request):
+            return None
+        level = request.get("range", USUAL_LEVEL)
+        address = request.get("task", ""), request.get("machine", "")
+        return self.answer_plain(request.get("readings"), level, *address)
+
+    def _publish(self, address: tuple[str, str], endpoint: Served) -> None:
+        if len(self._published) >= ADDRESSES_MAX:
+            self._published = {}
+        if (published := endpoint.publish()) is None:
+            self._published.pop(address, None)
+        else:
+            self._published[address] = published
+
+    def _publish_lessons(self) -> None:
+        """Before their reply. A program that only teaches is spared the corrections."""
+        former = self._published
+        self._published = {}
+        if self._is_asked:
+            for address in former:
+                with suppress(Refusal):
+                    self._publish(address, self._endpoint_at(*address))
+        self._is_asked = False
 
     def queries(self) -> dict[str, Query]:
         """That of the status socket. Its answer has "reply"."""
@@ -105,6 +171,7 @@ class Calls:
                 await trio.sleep(SAVE_S)
                 await self._save()
         finally:
+            self._published = {}
             await self._save()
             for endpoint in self._endpoints.values():
                 endpoint.close()
@@ -119,12 +186,20 @@ class Calls:
         if len(requests) != 1 or wants_reasons(requests[0]):
             return await self._in_turn(lambda endpoint, own: endpoint.predict(own), requests)
         try:
-            return await self._find(requests[0]).predict(requests, is_quick=True)
+            address = read_address(requests[0])
+            endpoint = self._endpoint_at(*address)
+            replies = await endpoint.predict(requests, is_quick=True)
         except Refusal as refusal:
             return [refusal.reply(requests[0])]
+        if is_plain_question(requests[0]):
+            self._publish(address, endpoint)
+            self._is_asked = True
+        return replies
 
     async def _learn(self, requests: list[Any]) -> list[Document]:
-        return await self._in_turn(lambda endpoint, own: endpoint.learn(own), requests)
+        replies = await self._in_turn(lambda endpoint, own: endpoint.learn(own), requests)
+        self._publish_lessons()
+        return replies
 
     async def _describe(self, requests: list[Any]) -> list[Document]:
         async def describe(endpoint: Served, own: Sequence[Any]) -> list[Document]:
@@ -145,7 +220,7 @@ class Calls:
         async with self._load.turn():
             for place, request in enumerate(requests):
                 try:
-                    places.setdefault(self._find(request), []).append(place)
+                    places.setdefault(self._endpoint_at(*read_address(request)), []).append(place)
                 except Refusal as refusal:
                     replies[place] = refusal.reply(request)
             for endpoint, own in places.items():
@@ -157,8 +232,7 @@ class Calls:
                 replies.update(zip(own, served, strict=True))
         return [replies[place] for place in range(len(requests))]
 
-    def _find(self, request: object) -> Served:
-        task, given = read_address(request)
+    def _endpoint_at(self, task: str, given: str) -> Served:
         job = self._find_job(task) if task else self._usual
         try:
             machine = self._find_machine(given)

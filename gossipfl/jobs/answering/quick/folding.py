@@ -31,39 +31,40 @@ class Folding:
         """is_tight: add no unit that changes nothing, since the result may go onto a chip."""
         self._is_tight = is_tight
         spec = self._spec = model.manifest.model()
-        self._model = model
+        self.model = model
         self._width = model.manifest.schema.inputs
         self._factors = model.temperature / deviations_of(spec.target_scale, spec.outputs)
-        term = Term.of(spec, model.parameters)
-        self._offsets = term.offsets
-        self._units = term.weights, term.biases, term.heads
-        if len(spec.layers) == 1:  # a slope takes two units, since x = relu(x) - relu(-x)
-            ones = np.eye(spec.outputs)
-            weights = np.concatenate([term.slopes, -term.slopes]).astype(np.float32)
-            self._units = weights, np.zeros(len(weights), np.float32), np.hstack([ones, -ones])
         is_own = model.shared is not None or model.stands_for is not None or model.is_local
         self._shared = model.shared if is_own else model.parameters
-        self._manifest = model.manifest  # of the latest result
 
     def corrected(self, correction: Correction) -> TrainedModel:
         """The model with this correction. It stays as it is if the numbers overflow."""
-        model = self._model
+        model = self.model
         with np.errstate(over="ignore"):
             parameters = self._parameters(correction)
         if not np.isfinite(parameters).all():
             return model
-        if len(parameters) != self._manifest.model().parameters:
-            self._manifest = model.with_own(parameters).manifest
-        experience = model.experience and _widened(model.experience, correction)
-        if correction.bounds is not None and (correction.bounds != UNBOUNDED).any():
-            experience = self._bounded(experience or Experience(), correction.bounds)
         return evolve(
             model,
-            manifest=self._manifest,
+            manifest=model.with_own(parameters).manifest,
             parameters=parameters,
             shared=self._shared,
-            experience=experience,
+            experience=self.experience(correction),
         )
+
+    def experience(self, correction: Correction) -> Experience | None:
+        """That of the corrected model. It does not depend on the level and the curves."""
+        experience = self.model.experience and _widened(self.model.experience, correction)
+        if correction.bounds is not None and (correction.bounds != UNBOUNDED).any():
+            experience = self._bounded(experience or Experience(), correction.bounds)
+        return experience
+
+    def units(self, correction: Correction) -> tuple[Floats, Exact, Floats, Floats]:
+        """What `corrected` adds to the layers, as `Units`. The numbers can be infinite."""
+        with np.errstate(over="ignore"):
+            weights, biases, heads = self._added_units(correction, self._width)
+            offsets = self._factors * correction.level
+            return weights, biases, heads.astype(np.float32, order="C"), offsets.astype(np.float32)
 
     def _bounded(self, experience: Experience, bounds: Exact) -> Experience:
         """What the model itself answers for readings that other devices have met stays possible."""
@@ -78,46 +79,49 @@ class Folding:
     @cached_property
     def _known_answers(self) -> Floats:
         """f32[n, outputs] for usual rows with one input at an end of the cluster's readings."""
-        experience = self._model.experience or Experience()
+        experience = self.model.experience or Experience()
         # Under privacy, those ends are only assumed.
         if experience.is_private or experience.extent is None or experience.background is None:
             return np.zeros((0, self._spec.outputs), np.float32)
         is_moved = np.eye(self._width, dtype=np.bool_)[:, None, None]
         rows = np.where(is_moved, experience.extent[:, None], experience.background)
-        return self._model.outputs(rows.reshape(-1, self._width))
+        return self.model.outputs(rows.reshape(-1, self._width))
 
     def _parameters(self, correction: Correction) -> Floats:
-        inputs = self._spec.inputs
-        outputs = self._spec.outputs
-        curves = [curve for curve in correction.curves if not curve.is_clock]
-        added = [as_units(self._at_scale(curves), inputs, outputs)]
-        added += [self._clock_units(curve) for curve in correction.curves if curve.is_clock]
-        if self._is_tight:
-            added = [self._without_silent(*units) for units in added]
-        new_weights, new_biases, new_heads = zip(*added, strict=True)
-        weights, biases, heads = self._units
-        width = len(biases) + sum(map(len, new_biases))
-        spare = 0 if self._is_tight else -width % WIDTH_STEP
-        all_heads = heads, (self._factors * np.concatenate(new_heads)).T, np.zeros((outputs, spare))
+        spec = self._spec
+        term = Term.of(spec, self.model.parameters)
+        weights, biases, heads = term.weights, term.biases, term.heads
+        if len(spec.layers) == 1:  # a slope takes two units, since x = relu(x) - relu(-x)
+            weights = np.concatenate([term.slopes, -term.slopes]).astype(np.float32)
+            biases = np.zeros(len(weights), np.float32)
+            heads = np.hstack([np.eye(spec.outputs), -np.eye(spec.outputs)])
+        new_weights, new_biases, new_heads = self._added_units(correction, spec.inputs)
+        spare = 0 if self._is_tight else -(len(biases) + len(new_biases)) % WIDTH_STEP
         parts = (
-            *(weights, *new_weights, np.zeros(spare * inputs, np.float32)),
-            *(biases, *new_biases, np.zeros(spare)),
-            np.hstack(all_heads),
-            self._offsets + self._factors * correction.level,
+            *(weights, new_weights, np.zeros(spare * spec.inputs, np.float32)),
+            *(biases, new_biases, np.zeros(spare)),
+            np.hstack([heads, new_heads.T, np.zeros((spec.outputs, spare))]),
+            term.offsets + self._factors * correction.level,
         )
         return np.concatenate([part.ravel() for part in parts], dtype=np.float32)
 
-    def _without_silent(
-        self, weights: Floats, biases: Exact, heads: Exact
-    ) -> tuple[Floats, Exact, Exact]:
-        is_used = (np.abs(self._factors * heads) > SILENT).any(1)
+    def _added_units(self, correction: Correction, inputs: int) -> tuple[Floats, Exact, Exact]:
+        """See `as_units`. The heads have the scale of the last layer."""
+        curves = [curve for curve in correction.curves if not curve.is_clock]
+        units = as_units(self._at_scale(curves), inputs, self._spec.outputs)
+        clocks = [self._clock_units(curve, inputs) for curve in correction.curves if curve.is_clock]
+        weights, biases, heads = map(np.concatenate, zip(units, *clocks, strict=True))
+        heads = self._factors * heads
+        if not self._is_tight:
+            return weights, biases, heads
+        is_used = (np.abs(heads) > SILENT).any(1)
         return weights[is_used], biases[is_used], heads[is_used]
 
-    def _clock_units(self, curve: Curve) -> tuple[Floats, Exact, Exact]:
+    def _clock_units(self, curve: Curve, inputs: int) -> tuple[Floats, Exact, Exact]:
         """See `as_units`. There are none if the scale mirrors a part of the period."""
         directions, biases, heads = as_bumps(curve.heights[1:-1])
-        weights = np.zeros((len(biases), self._spec.inputs), np.float32)
-        scale = self._model.scale
+        weights = np.zeros((len(biases), inputs), np.float32)
+        scale = self.model.scale
         pair = slice(curve.column, curve.column + 2)
         if scale is not None:
             means = scale.mean[pair]
@@ -129,7 +133,7 @@ class Folding:
 
     def _at_scale(self, curves: list[Curve]) -> list[Curve]:
         """The curves with the knots as the model sees them. Its first inputs are the columns."""
-        model = self._model
+        model = self.model
         most = max((len(curve.knots) for curve in curves), default=1)
         readings = np.zeros((most, self._width), np.float32)
         for curve in curves:

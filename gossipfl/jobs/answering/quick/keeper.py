@@ -105,6 +105,10 @@ class QuickKeeper:
             self._corrected = version, outlook.correction(version[1])
         return self._corrected[1]
 
+    def stamp(self) -> object:
+        """It differs whenever `correction` does, unless that only fades. Any thread can ask."""
+        return self._outlook, self._inherited
+
     def effect(self) -> Effect | None:
         """That of the present correction."""
         outlook = self._outlook

@@ -1,7 +1,7 @@
 """Measures the calls `predict` and `learn` on real nodes.
 
 late     the error with labels that come six hours late, divided by that with them in the file
-cost     processor time of one `ask` and one `learn` in Python, beside river's adaptive forest
+cost     processor time of one `ask`, also with one `learn` in Python, beside river's adaptive forest
 speed    single requests a second over HTTP while the node trains, beside FastAPI
 memory   what a node that is never asked needs more than before it had the calls
 lessons  the error after 30, 300 and 3,000 lessons, divided by that with the same rows in a file
@@ -18,6 +18,7 @@ from pathlib import Path
 
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, measure_part
 from scripts.bench.subjects.calls import (
+    asking,
     cost,
     habits,
     late,
@@ -57,6 +58,8 @@ def _read_fleets(asked: argparse.Namespace, part: str) -> dict[str, list[Log]]:
 
 
 def _measure(name: str, asked: argparse.Namespace, figures: Figures, place: Path) -> None:
+    if name == "cost":
+        asking.measure(figures, _read_fleets(asked, name))
     if name in PARTS_OF_FLEETS:
         PARTS_OF_FLEETS[name](figures, _read_fleets(asked, name))
         return

@@ -104,5 +104,5 @@ def measure(figures: Figures, files: list[Path], target: str, place: Path, is_qu
         figures.note(f"latency-99-{name}", [1e3 * np.quantile(latencies, 0.99)], "ms")
         figures.note(f"processor-{name}", [1e6 * used_s[name] / len(latencies)], "us")
     if python is not None:
-        figures.add("beside-onnx", rates["node"] / rates["onnx"], "x", ">=", 0.5)
+        figures.add("beside-onnx", rates["node"] / rates["onnx"], "x", ">=", 0.9)
         figures.add("beside-sklearn", rates["node"] / rates["sklearn"], "x", ">=", 1)
