@@ -107,7 +107,7 @@ def _tables_of(model: TrainedModel, check: RangeCheck) -> Tables:
     layers = spec.layer_tensors(np.asarray(model.parameters))[::2]
     slopes = np.zeros((2, width, spec.outputs)) if model.lines is None else model.lines.slopes
     places, limits = check.table(width)
-    errors, edges, factors = _intervals(model.experience and model.experience.intervals)
+    errors, edges, factors = _intervals(model.experience.intervals if model.experience else None)
     return Tables(
         scales=_scales(model),
         mirror=math.inf if model.scale is None else REACH,

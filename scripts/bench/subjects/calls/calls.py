@@ -1,7 +1,7 @@
 """Measures the calls `predict` and `learn` on real nodes.
 
 late     the error with labels that come six hours late, divided by that with them in the file
-cost     processor time of one `ask`, also with one `learn` in Python, beside river's adaptive forest
+cost     processor time of `ask` in Python, also with `learn`, beside river's adaptive forest
 speed    single requests a second over HTTP while the node trains, beside FastAPI
 memory   what a node that is never asked needs more than before it had the calls
 lessons  the error after 30, 300 and 3,000 lessons, divided by that with the same rows in a file
