@@ -31,6 +31,10 @@ from gossipfl.kernels.simd import lanes
 
 f4 = np.float32
 ONE = f4(1)
+# Sums in a fixed order would take most of the time.
+ANY_ORDER = {"reassoc"}
+# The number of shifts is a multiple of this. So only wider vectors can be partly filled.
+SHIFTS_STEP = 8
 # Rows of the scratch memory. RUN is 1 for the shifts of a class that is in a run. Those from MASSES
 # on have the odds of all ranges that cover a knot.
 RATIOS, RUN, TOTAL, MASSES = range(4)
@@ -88,12 +92,8 @@ def _fits(lessons, hypotheses, searches, scratch, out):
     fits &= len(noises) == rows and len(counts) == columns > 0 and prior.shape[2] == knots
     fits &= odds.shape[1:] == (columns * knots * knots, width) and ledger.shape == (2, len(odds))
     fits &= effects.shape == (len(odds) + 1, columns * knots, outputs) and len(odds) > 1
-    fits &= scratch.shape == (MASSES + knots, width)
-    fits &= growths.shape == (
-        columns,
-        knots + 1,
-        width,
-    )
+    fits &= scratch.shape == (MASSES + knots, width) and len(shifts) % SHIFTS_STEP == 0
+    fits &= growths.shape == (columns, knots + 1, width)
     fits &= out.shape == (rows, columns * knots, outputs)
     for column in range(columns if fits else 0):
         fits &= counts[column] <= knots
@@ -192,22 +192,27 @@ def _update(place, column, search, hypotheses, searches, scratch):
     share = place - below
     clear(at(scratch, MASSES * width), knots * width)
     for lane in range(0, width, lanes.LANES):
-        rest = width - lane
+        rest = width - lane if lanes.LANES > SHIFTS_STEP else lanes.LANES
         ratios = lanes.load(at(scratch, RATIOS * width + lane), rest)
         run = lanes.load(at(scratch, RUN * width + lane), rest)
         for first in range(counts[column]):
             before = lanes.load(at(growths, (column * (knots + 1) + first) * width + lane), rest)
-            line = search * odds.shape[1] + (column * knots + first) * knots
+            line = (column * knots + first) * knots
+            priors = at(prior, line)
+            memories = at(odds, (search * odds.shape[1] + line) * width + lane)
+            begun = (1 - share) * (first <= below)
+            of_ending = _mixed(ratios, begun)
+            of_longer = _mixed(ratios, begun + share * (first <= above))
             tail = lanes.fill(ZERO)  # the ranges from `first` to at least `last`
             for last in range(counts[column] - 1, first - 1, -1):
-                memory = at(odds, (line + last) * width + lane)
-                fresh = lanes.fill(inflow * prior[column, first, last])
+                memory = at(memories, last * width)
+                fresh = lanes.fill(inflow * priors[last])
                 own = lanes.multiply(factor, lanes.load(memory, rest))
                 own = lanes.larger(own, lanes.multiply_add(kept, own, fresh))
-                if first <= above and below <= last:
-                    inside = f4((1 - share) * (first <= below) + share * (above <= last))
-                    mixed = lanes.multiply_add(lanes.fill(inside), ratios, lanes.fill(ONE - inside))
-                    own = lanes.multiply(own, mixed)
+                if last > below:
+                    own = lanes.multiply(own, of_longer)
+                elif last == below:
+                    own = lanes.multiply(own, of_ending)
                 if has_classes:
                     after = at(growths, (column * (knots + 1) + last + 1) * width + lane)
                     growth = lanes.subtract(lanes.load(after, rest), before)
@@ -219,6 +224,12 @@ def _update(place, column, search, hypotheses, searches, scratch):
 
 
 @register_jitable
+def _mixed(ratios, inside):
+    """The ratios for a range that has this share of the row."""
+    return lanes.multiply_add(lanes.fill(f4(inside)), ratios, lanes.fill(ONE - f4(inside)))
+
+
+@register_jitable
 def _add_to(sums, vector, count):
     lanes.store(lanes.add(lanes.load(sums, count), vector), sums, count)
 
@@ -227,24 +238,31 @@ def _add_to(sums, vector, count):
 def _add_up(first, knots, shifts, scratch, effects, search):
     """The shifts at the knots of one column, weighted by their odds."""
     largest = 0.0
+    for knot in range(knots):  # the effects keep the masses meanwhile
+        mass = effects[search, first + knot, 0] = _mass_at(knot, scratch)
+        largest = max(largest, mass)
     for knot in range(knots):
-        largest = max(largest, _mass_at(knot, scratch))
-    for knot in range(knots):
-        reach = _mass_at(knot, scratch) / largest
+        reach = effects[search, first + knot, 0] / largest
         factor = _sharpened(reach) / reach
         for output in range(effects.shape[2]):
-            moment = 0.0
-            for place in range(len(shifts)):
-                moment += scratch[MASSES + knot, output * len(shifts) + place] * shifts[place]
-            effects[search, first + knot, output] = factor * moment
+            masses = at(scratch, (MASSES + knot) * scratch.shape[1] + output * len(shifts))
+            effects[search, first + knot, output] = factor and factor * _moment(masses, shifts)
 
 
-@register_jitable
+@register_jitable(fastmath=ANY_ORDER)
 def _mass_at(knot, scratch):
-    mass = 1e-300
+    mass = 0.0
     for i in range(scratch.shape[1]):
         mass += scratch[MASSES + knot, i]
-    return mass
+    return max(mass, 1e-300)
+
+
+@register_jitable(fastmath=ANY_ORDER)
+def _moment(masses, shifts):
+    moment = 0.0
+    for place in range(len(shifts)):
+        moment += masses[place] * shifts[place]
+    return moment
 
 
 @register_jitable

@@ -18,6 +18,9 @@ NOTHING, CHANGES, FIRST_FILTER = range(3)
 HORIZONS: Final = 1, 12, 48
 # One in this many targets can be a typo, without changing any size.
 TYPO_ROWS: Final = 50
+# Single lessons after which the past states are copied to make room.
+SPARE_ROWS: Final = 16
+_PLACES: Final = HORIZONS[-1] - np.array(HORIZONS)  # among the past states
 
 
 @frozen(eq=False)
@@ -38,6 +41,30 @@ class State:
         weights = (shares[FIRST_FILTER:, :, None] * self.weights).sum(0)
         heights: Exact = (1 - shares[NOTHING]) * self.changes + self.functions @ weights.T
         return heights
+
+
+class _Past:
+    """The states after each of the last lessons, as far back as the longest horizon."""
+
+    def __init__(self, *shape: int) -> None:
+        self._states = np.zeros((HORIZONS[-1], *shape))
+        self._end = HORIZONS[-1]
+
+    @property
+    def last(self) -> Exact:
+        return np.array(self._states[self._end - 1])
+
+    def extend(self, new: Exact) -> Exact:
+        """Returns the past states, followed by these."""
+        start = self._end - HORIZONS[-1]
+        if self._end + len(new) > len(self._states):
+            past = self._states[start : self._end]
+            self._states = np.empty((len(past) + max(len(new), SPARE_ROWS), *past.shape[1:]))
+            self._states[: len(past)] = past
+            start = 0
+        self._end = start + HORIZONS[-1] + len(new)
+        self._states[self._end - len(new) : self._end] = new
+        return self._states[start : self._end]
 
 
 class Candidates:
@@ -80,12 +107,12 @@ class Candidates:
         self._filters = Filters(self.grid, shares, peaks, has_classes=has_classes, count=filters)
         knots, size = self._filters.functions.shape
         self._sizes = None if has_classes else Sizes(errors, knots)
-        self._heights = np.zeros((HORIZONS[-1], knots, outputs))
-        self._weights = np.zeros((HORIZONS[-1], filters, outputs, size))
+        self._heights = _Past(knots, outputs)
+        self._weights = _Past(filters, outputs, size)
 
     @property
     def state(self) -> State:
-        return State(self.grid, self._heights[-1], self._weights[-1], self._filters.functions)
+        return State(self.grid, self._heights.last, self._weights.last, self._filters.functions)
 
     def learn(self, readings: Floats, answers: Exact, targets: Exact) -> Exact:
         """f64[n, horizons, candidates, outputs]: what each had said before it learnt the row."""
@@ -93,25 +120,23 @@ class Candidates:
         places = self.grid.places(readings)
         shares = tents(places)
         values = shares @ self._filters.functions
-        earlier = np.arange(count)[:, None] + HORIZONS[-1] - np.array(HORIZONS)
+        earlier = np.arange(count)[:, None] + _PLACES
 
         new_heights = self._find_changes(places, answers, targets)
         if self._sizes is not None:
             new_heights = self._sizes.refine(new_heights, shares, targets - answers)
-        heights = np.concatenate([self._heights, new_heights])
+        heights = self._heights.extend(new_heights)
         changed = answers[:, None] + (shares[:, None, None] @ heights[earlier])[:, :, 0]
         # The filters get what the changes leave with the row. Otherwise both would follow it.
         explained = answers + (shares[:, None] @ new_heights)[:, 0]
         learnt = self._filters.learn(values, explained, targets)
-        weights = np.concatenate([self._weights, learnt])
-        self._heights = heights[count:]
-        self._weights = weights[count:]
+        weights = self._weights.extend(learnt)
 
         said = np.empty((count, len(HORIZONS), FIRST_FILTER + weights.shape[1], targets.shape[1]))
         said[:, :, NOTHING] = answers[:, None]
         said[:, :, CHANGES:] = changed[:, :, None]
-        for horizon, rows in enumerate(earlier.T):
-            then = weights[rows[0] : rows[-1] + 1]
+        for horizon, place in enumerate(_PLACES.tolist()):
+            then = weights[place : place + count]
             said[:, horizon, FIRST_FILTER:] += (then @ values[:, None, :, None])[..., 0]
         return said
 

@@ -1,13 +1,14 @@
 """What the quick layer adds to a model at one moment, and how that becomes hidden units."""
 
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Final, Self
 
 import attrs
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.learning.quick.clocks import with_phases
@@ -20,6 +21,19 @@ STRAIGHT: Final = 0.002
 # This share of the lowest and highest answers sets no bound, because the model takes them that far.
 EXTREME_SHARE: Final = 0.05
 UNBOUNDED: Final = np.array([[-UNLIMITED], [UNLIMITED]], np.float64)
+
+
+@frozen(eq=False, slots=False)
+class AnsweredRows:
+    """Readings f32[n, width] of a sample of all rows, and the model's answers f64[n, outputs]."""
+
+    readings: Floats
+    answers: Exact
+
+    @cached_property
+    def orders(self) -> list[Indices]:
+        """For each output, the places of the rows by their ascending answers."""
+        return [answers.argsort() for answers in self.answers.T]
 
 
 @frozen(eq=False)
@@ -62,27 +76,31 @@ class Correction:
 
     def outputs(self, readings: Floats) -> Exact:
         """f64[n, outputs] for f32[n, width]."""
-        outputs = np.tile(self.level, (len(readings), 1))
+        outputs = np.zeros((len(readings), 1)) + self.level
         for curve in self.curves:
-            column = with_phases(readings, [curve.column] if curve.is_clock else [])[
-                :, curve.column
-            ]
+            phased = with_phases(readings, [curve.column]) if curve.is_clock else readings
+            column = phased[:, curve.column]
             for output, heights in enumerate(curve.heights.T):
                 outputs[:, output] += np.interp(column, curve.knots, heights)
         return outputs
 
-    def within(self, ends: Exact, readings: Floats, answers: Exact, usual: Exact) -> Self:
+    def within(self, ends: Exact, rows: AnsweredRows, usual: Exact) -> Self:
         """With a bound at each of these ends, if it takes one of these answers beyond it.
 
         A bound also holds a line that the model continues, so it is not set without need.
         """
-        ends = np.array([np.minimum(ends[0], answers.min(0)), np.maximum(ends[1], answers.max(0))])
-        corrected = np.take_along_axis(answers + self.outputs(readings), answers.argsort(0), 0)
-        extreme = int(EXTREME_SHARE * len(answers))
-        lowest = corrected[extreme:].min(0)
-        highest = corrected[: len(answers) - extreme].max(0)
-        excess = np.array([ends[0] - lowest, highest - ends[1]])
-        return attrs.evolve(self, bounds=np.where(excess > usual, ends, UNBOUNDED))
+        corrected = rows.answers + self.outputs(rows.readings)
+        bounds = UNBOUNDED.repeat(len(usual), 1)
+        for lane, order in enumerate(rows.orders):
+            floor = min(ends[0, lane], rows.answers[order[0], lane])
+            ceiling = max(ends[1, lane], rows.answers[order[-1], lane])
+            values = corrected[:, lane][order]
+            extreme = int(EXTREME_SHARE * len(values))
+            if floor - values[extreme:].min() > usual[lane]:
+                bounds[0, lane] = floor
+            if values[: len(values) - extreme].max() - ceiling > usual[lane]:
+                bounds[1, lane] = ceiling
+        return attrs.evolve(self, bounds=bounds)
 
     def encode(self) -> bytes:
         curves = [[x.column, _pack(x.knots), _pack(x.heights), x.is_clock] for x in self.curves]

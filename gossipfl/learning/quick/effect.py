@@ -28,8 +28,8 @@ class Effect:
 
 def find_effect(outlook: Outlook, correction: Correction) -> Effect | None:
     """That on the value with the most changed rows. None if they are few."""
-    readings, answers = outlook.stored
-    corrected = answers + correction.outputs(readings)
+    answers = outlook.stored.answers
+    corrected = answers + correction.outputs(outlook.stored.readings)
     if outlook.has_classes:
         share = float(np.mean(corrected.argmax(1) != answers.argmax(1)))
         return Effect(share) if share >= SHARE_MIN else None

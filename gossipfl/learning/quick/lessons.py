@@ -36,7 +36,7 @@ class Lessons:
     def of(cls, moments: Exact, readings: Floats, targets: Exact) -> Self:
         """Rows in any order."""
         lessons = cls(moments, readings, targets, keys_of(readings, targets))
-        return lessons.take(np.argsort(moments, kind="stable"))
+        return lessons.take(moments.argsort(kind="stable"))
 
     def __len__(self) -> int:
         return len(self.moments)
@@ -46,7 +46,7 @@ class Lessons:
         return self.moments, self.readings, self.targets, self.keys
 
     def take(self, places: Indices | Flags | slice) -> Self:
-        return type(self)(*(column[places] for column in self._columns))
+        return type(self)(*[column[places] for column in self._columns])
 
     def joined(self, later: Self) -> Self:
         pairs = zip(self._columns, later._columns, strict=True)
@@ -55,19 +55,22 @@ class Lessons:
 
 def keys_of(readings: Floats, targets: Exact) -> Keys:
     """u64[n]: equal for rows with the same readings and targets."""
-    cells = np.hstack([readings, targets], dtype=np.float32).view(np.uint32).astype(np.uint64)
-    cells += np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
-    keys: Keys = mixed(cells).sum(1)
+    cells = np.concatenate([readings, targets], 1, dtype=np.float32).view(np.uint32)
+    columns = np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
+    keys: Keys = mixed(cells + columns).sum(1)
     return keys
 
 
 def coarseness(targets: Exact) -> Exact:
     """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
     count = len(targets)
-    ordered = np.sort(targets, axis=0)[count // 10 : count - count // 10]
-    steps = np.count_nonzero(ordered[1:] > ordered[:-1], axis=0)
-    shares = np.where(2 * steps < len(ordered), 0.5 / np.maximum(steps, 1), 0)
-    return np.asarray(np.minimum(shares, COARSENESS_MAX) * (ordered[-1] - ordered[0]))
+    sizes = np.zeros(targets.shape[1])
+    for lane, values in enumerate(targets.T):
+        ordered = np.sort(values)[count // 10 : count - count // 10]
+        steps = int(np.count_nonzero(ordered[1:] > ordered[:-1]))
+        if 2 * steps < len(ordered):
+            sizes[lane] = min(0.5 / max(steps, 1), COARSENESS_MAX) * (ordered[-1] - ordered[0])
+    return sizes
 
 
 def find_repeated(keys: Keys, moments: Exact) -> Flags:

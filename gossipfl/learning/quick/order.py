@@ -4,7 +4,8 @@ There, the last value predicts the next one best, which would pass for a change 
 sign is that the model's error moves from row to row, while the value hardly does.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from functools import cached_property, lru_cache
 from typing import Final
 
 import numpy as np
@@ -35,23 +36,45 @@ FAR_SHARE: Final = 0.4
 FAR: Final = 2.0
 # From this squared correlation on, the answers to the other rows show their law.
 LAWFUL: Final = 0.75
+# A stretch stays among the newest lessons for hundreds of them, so this many verdicts are kept.
+REMEMBERED: Final = 64
 
-Sample = Callable[[], tuple[Exact, Exact]]
-"""The targets and the answers f64[m, outputs] of a sample of all stored rows."""
+
+class Sample:
+    """Of all stored rows, with one model's answers.  targets, answers: f64[m, outputs]."""
+
+    def __init__(self, targets: Exact, answer: Callable[[], Exact]) -> None:
+        self._targets = targets
+        self._answer = answer
+        self._verdicts: dict[tuple[int, bytes, bytes], bool] = {}
+
+    @cached_property
+    def answers(self) -> Exact:
+        return self._answer()
+
+    def shows_change(self, lane: int, values: Exact, answers: Exact) -> bool:
+        """See `_is_change`."""
+        key = lane, values.tobytes(), answers.tobytes()
+        if key not in self._verdicts:
+            if len(self._verdicts) >= REMEMBERED:
+                self._verdicts.clear()
+            others = self._targets[:, lane], self.answers[:, lane]
+            self._verdicts[key] = _is_change(values, answers, *others)
+        return self._verdicts[key]
 
 
 def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
     """bool[n], for values f64[n, outputs] in the order of time."""
     is_ordered = np.zeros(len(targets), np.bool_)
     for lane, least in enumerate(coarseness(targets).tolist()):
-        values = targets[:, lane]
+        values = targets[:, lane].astype(np.float64)
         for rows in _flat_stretches(values, values - answers[:, lane], least):
             reverse = slice(len(values) - rows.stop, len(values) - rows.start)
             start = len(values) - _end_of_tail(values[::-1], reverse)
             end = _end_of_tail(values, rows)
-            for held in _held_parts(values, rows):
-                others = (part[:, lane] for part in stored())
-                if _is_change(values[held], answers[held, lane], *others):
+            for first in _starts_of_held(values[rows].tobytes()):
+                held = slice(rows.start + first, rows.stop)
+                if stored.shows_change(lane, values[held], answers[held, lane]):
                     end = start if held == rows else held.start
                     break
             is_ordered[start:end] = True
@@ -60,30 +83,36 @@ def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
 
 def _flat_stretches(values: Exact, errors: Exact, least: float) -> list[slice]:
     """least: a smaller step of the error means nothing, because the values come in steps."""
-    steps = np.abs(np.diff(values))
-    of_errors = np.abs(np.diff(errors))
+    steps = np.abs(values[1:] - values[:-1])
+    of_errors = np.abs(errors[1:] - errors[:-1])
     is_flat = (steps < FLAT * of_errors) & (of_errors > least)
     votes = np.where(is_flat, 1.0, np.where(steps > 0, -1.0, -IDLE))
     return [slice(flat.start, flat.stop + 1) for flat in stretches(votes, FLAT_STEPS)]
 
 
-def _held_parts(values: Exact, rows: slice) -> Iterator[slice]:
-    """The stretch and its end after the last jump, unless they continue a trend."""
-    steps = np.diff(values[rows])
+@lru_cache(maxsize=REMEMBERED)
+def _starts_of_held(stretch: bytes) -> tuple[int, ...]:
+    """Of the stretch and of its end after the last jump, unless they continue a trend."""
+    values = np.frombuffer(stretch)
+    steps = np.diff(values)
     (noise,) = quantiles(np.abs(steps[-TAIL_ROWS:]), [0.75])
     jumps = np.flatnonzero(np.abs(steps) > JUMP * noise)
-    last = rows.start + int(jumps[-1]) + 1 if jumps.size else rows.start
-    before = values[rows.start : last]
+    last = int(jumps[-1]) + 1 if jumps.size else 0
+    before = values[:last]
     if len(before) >= TAIL_ROWS and _trend(before) * np.sign(steps[jumps[-1]]) >= TREND:
-        return
-    for part in dict.fromkeys((rows.start, last)):
-        if rows.stop - part > FLAT_STEPS and abs(_trend(values[part : rows.stop])) < TREND:
-            yield slice(part, rows.stop)
+        return ()
+    starts = (start for start in dict.fromkeys((0, last)) if len(values) - start > FLAT_STEPS)
+    return tuple(start for start in starts if abs(_trend(values[start:])) < TREND)
 
 
 def _trend(values: Exact) -> float:
     """Kendall's tau-a: 1 if they rise, -1 if they fall, and 0 if they are equal."""
-    sample = values[:: 1 + len(values) // TREND_ROWS]
+    return _tau(values[:: 1 + len(values) // TREND_ROWS].tobytes())
+
+
+@lru_cache(maxsize=REMEMBERED)
+def _tau(packed: bytes) -> float:
+    sample = np.frombuffer(packed)
     signs = np.sign(sample - sample[:, None])
     return float(np.triu(signs).sum() / (len(sample) * (len(sample) - 1) / 2))
 
@@ -93,7 +122,10 @@ def _end_of_tail(values: Exact, rows: slice) -> int:
     trend = _trend(values[rows][-TAIL_ROWS:])
     if abs(trend) < TREND:
         return int(rows.stop)
-    steps = np.sign(trend) * np.diff(values[rows.stop - 1 :])
+    rest = values[rows.stop - 1 :]
+    if len(rest) > 1 and trend * (rest[1] - rest[0]) < 0:  # as usual, it ends at once
+        return int(rows.stop)
+    steps = np.sign(trend) * np.diff(rest)
     # A lesson that comes three times in a row is meant, even if it goes on in the same direction.
     is_insisted = np.zeros(len(steps), np.bool_)
     is_insisted[:-2] = (steps[:-2] > 0) & (steps[1:-1] == 0) & (steps[2:] == 0)

@@ -5,10 +5,10 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact
 from gossipfl.common.records import frozen
 from gossipfl.learning.quick.candidates import HORIZONS, State
-from gossipfl.learning.quick.correction import FLAT, UNBOUNDED, Correction, simplified
+from gossipfl.learning.quick.correction import FLAT, UNBOUNDED, AnsweredRows, Correction, simplified
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.learning.quick.weighing import (
     earlier_shares,
@@ -35,7 +35,7 @@ class Outlook:
     lessons: those that the candidates have learnt.
     first: f64[n, outputs], NaN for rows that the model had learnt before.
     said: see `Candidates.learn`.  usual: f64[outputs], a usual error, or 1 for logits.
-    stored: the readings of a sample of all rows, and the model's answers.  ends: see `Stored`.
+    ends: see `Stored`.
     """
 
     lessons: Lessons
@@ -43,7 +43,7 @@ class Outlook:
     said: Exact
     state: State
     usual: Exact
-    stored: tuple[Floats, Exact]
+    stored: AnsweredRows
     ends: Exact
     has_classes: bool
     has_model: bool
@@ -62,14 +62,13 @@ class Outlook:
         second = min(1, (len(targets) - 1) // 2)  # one lesson can be a typo
         extent = grid.extent(self.lessons.readings.shape[1])
         values = targets[[second, -1 - second]]
-        bounds = np.broadcast_to(UNBOUNDED, values.shape)
+        bounds = UNBOUNDED.repeat(values.shape[1], 1)
         correction = Correction(
             level=level, curves=curves, readings=extent, values=values, bounds=bounds
         )
         if self.has_classes:
             return correction
-        readings, answers = self.stored
-        return correction.within(self.ends, readings, answers, self.usual)
+        return correction.within(self.ends, self.stored, self.usual)
 
     def first_answers(self) -> dict[int, Exact]:
         """By the key of each lesson."""

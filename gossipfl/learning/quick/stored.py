@@ -1,18 +1,19 @@
 """What the layer knows of all rows of a device, beyond its newest lessons."""
 
+from functools import cached_property
 from typing import Final, Self
 
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Indices
 from gossipfl.common.records import frozen
-from gossipfl.data.known_rows import mixed
+from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.learning.quick.lessons import Lessons
 
 SAMPLE_ROWS: Final = 256
 
 
-@frozen(eq=False)
+@frozen(eq=False, slots=False)
 class Stored:
     """sample: a uniform one.  ends: f64[2, outputs], the lowest and the highest of all targets."""
 
@@ -24,17 +25,29 @@ class Stored:
         return cls(rows.take(sample_places(rows.moments)), ends_of(rows.targets))
 
     def joined(self, new: Lessons) -> Self:
+        """Most new rows change nothing. The result, or its sample, is then the same object."""
+        is_inside = ((self.ends[0] <= new.targets) & (new.targets <= self.ends[1])).all()
+        ends = self.ends if is_inside else ends_of(np.concatenate([self.ends, new.targets]))
+        if len(self.sample) == SAMPLE_ROWS and _ranks(new.moments).min() > self._last_rank:
+            return self if is_inside else type(self)(self.sample, ends)
         rows = self.sample.joined(new)
-        ends = ends_of(np.concatenate([self.ends, new.targets]))
         return type(self)(rows.take(sample_places(rows.moments)), ends)
+
+    @cached_property
+    def _last_rank(self) -> np.uint64:
+        return np.uint64(_ranks(self.sample.moments).max())
 
 
 def sample_places(moments: Exact) -> Indices:
     """Bottom-k sampling by a hash of the moments, so that two samples can be joined."""
-    ranks = mixed(np.ascontiguousarray(moments).view(np.uint64))
+    ranks = _ranks(moments)
     if len(ranks) <= SAMPLE_ROWS:
         return np.arange(len(ranks))
     return np.argpartition(ranks, SAMPLE_ROWS)[:SAMPLE_ROWS]
+
+
+def _ranks(moments: Exact) -> Keys:
+    return mixed(np.ascontiguousarray(moments).view(np.uint64))
 
 
 def ends_of(targets: Exact) -> Exact:
