@@ -16,13 +16,23 @@ ROWS_MAX: Final = 2**22
 HELD_BACK: Final = np.uint64(1)
 COUNTED: Final = np.uint64(2)
 _KEY: Final = ~np.uint64(3)
+_FIRST_FACTOR: Final = 0xBF58476D1CE4E5B9
+_SECOND_FACTOR: Final = 0x94D049BB133111EB
 
 
 def mixed(numbers: Keys) -> Keys:
     """Distinct pseudo-random numbers u64[n] for distinct inputs: the last step of SplitMix64."""
-    numbers = (numbers ^ (numbers >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
-    numbers = (numbers ^ (numbers >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
+    if numbers.shape == (1,):  # each operation of NumPy would take longer than all of these
+        return np.array([_mixed_number(numbers.item())], np.uint64)
+    numbers = (numbers ^ (numbers >> np.uint64(30))) * np.uint64(_FIRST_FACTOR)
+    numbers = (numbers ^ (numbers >> np.uint64(27))) * np.uint64(_SECOND_FACTOR)
     return numbers ^ (numbers >> np.uint64(31))
+
+
+def _mixed_number(number: int) -> int:
+    number = (number ^ (number >> 30)) * _FIRST_FACTOR % 2**64
+    number = (number ^ (number >> 27)) * _SECOND_FACTOR % 2**64
+    return number ^ (number >> 31)
 
 
 @frozen(eq=False)
@@ -78,6 +88,20 @@ class KnownRows:
         if not fresh.any():
             return
         entries = (keys[fresh] & _KEY) | (held_back[fresh] * HELD_BACK)
+        self._add(entries)
+
+    def note_row(self, key: np.uint64, *, is_held_back: bool) -> tuple[bool, bool]:
+        """`note` for one row, but quicker. Returns whether it is held back, and was known."""
+        key &= _KEY
+        for part in self._newer, self._older:
+            place = part.searchsorted(key)
+            if place < len(part) and part[place] & _KEY == key:
+                part[place] |= COUNTED
+                return bool(part[place] & HELD_BACK), True
+        self._add(np.array([key | HELD_BACK if is_held_back else key]))
+        return is_held_back, False
+
+    def _add(self, entries: Keys) -> None:
         self.news.append(entries)
         if len(self._newer) >= self._half:
             self._older = self._newer

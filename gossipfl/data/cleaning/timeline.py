@@ -400,7 +400,9 @@ def row_keys(table: Table, times: Times) -> Keys:
             cells = np.array([*map(_text_key, column.words), 0], np.uint64)[column.values]
         else:
             numbers = column.numbers().astype(np.float32) + np.float32(0)
-            cells = np.nan_to_num(numbers, nan=np.inf).view(np.uint32).astype(np.uint64)
+            if not np.isfinite(numbers).all():
+                numbers = np.nan_to_num(numbers, nan=np.inf)
+            cells = numbers.view(np.uint32).astype(np.uint64)
         # A sum does not depend on the order of the columns.
         keys = keys + mixed(cells ^ np.uint64(_text_key(column.name)))
     return mixed(keys)

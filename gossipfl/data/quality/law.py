@@ -1,5 +1,6 @@
 """A small regression on a machine's own rows, which says what each label should be."""
 
+from functools import lru_cache
 from typing import Final, Self
 
 import numpy as np
@@ -68,7 +69,8 @@ class Law:
         means = basis.mean(0)
         basis -= means
         level = labels.mean(0)
-        fits = [_ridge(basis, labels - level, penalty) for penalty in PENALTIES]
+        gram = basis.T @ basis
+        fits = [_ridge(basis, gram, labels - level, penalty) for penalty in PENALTIES]
         inverse, weights, errors = min(fits, key=lambda fit: np.square(fit[2]).sum())
         variance = float(labels.var(0).sum())
         wrong_share = WRONG_SHARE
@@ -140,17 +142,21 @@ class Law:
         return expected, is_wrong, is_wrong & (errors > WILD**2 * self.usual)
 
 
+@lru_cache(maxsize=8)
+def _random_weights(width: int) -> Exact:
+    return np.random.default_rng(0).normal(size=(width + 1, UNITS))
+
+
 def _expand(inputs: Exact) -> Exact:
     width = inputs.shape[1]
-    weights = np.random.default_rng(0).normal(size=(width + 1, UNITS))
+    weights = _random_weights(width)
     units = np.maximum(inputs @ weights[1:] / np.sqrt(width) + weights[0] / 2, 0)
     return np.hstack([inputs, np.abs(inputs), units])
 
 
-def _ridge(basis: Exact, labels: Exact, penalty: float) -> tuple[Exact, Exact, Exact]:
+def _ridge(basis: Exact, gram: Exact, labels: Exact, penalty: float) -> tuple[Exact, Exact, Exact]:
     """The inverse of the Gram matrix, the weights, and the error of each row if it is left out."""
-    gram = basis.T @ basis + penalty * np.eye(basis.shape[1])
-    inverse = np.asarray(np.linalg.inv(gram), np.float64)
+    inverse = np.asarray(np.linalg.inv(gram + penalty * np.eye(len(gram))), np.float64)
     weights = inverse @ (basis.T @ labels)
     leverage = (basis @ inverse * basis).sum(1, keepdims=True) + 1 / len(basis)
     return inverse, weights, (labels - basis @ weights) / np.maximum(1 - leverage, 1e-3)
@@ -162,12 +168,13 @@ def spread(places: Indices) -> Indices:
 
 def stretches(excess: NDArray[np.floating], least: float) -> list[slice]:
     """The stretches whose excess adds up to at least this, by Page's cumulative sum."""
-    sums = np.append(0.0, np.cumsum(excess))
+    sums = np.zeros(len(excess) + 1)
+    sums[1:] = excess.cumsum()
     heights = sums - np.minimum.accumulate(sums)
-    starts = np.flatnonzero(heights == 0)
-    peaks = np.maximum.reduceat(heights, starts)
-    ends = np.append(starts[1:], len(heights))
-    high = zip(starts[peaks >= least].tolist(), ends[peaks >= least].tolist(), strict=True)
+    (starts,) = (heights == 0).nonzero()
+    is_high = np.maximum.reduceat(heights, starts) >= least
+    ends = np.concatenate([starts[1:], [len(heights)]])
+    high = zip(starts[is_high].tolist(), ends[is_high].tolist(), strict=True)
     return [slice(start, start + int(heights[start:end].argmax())) for start, end in high]
 
 

@@ -373,7 +373,10 @@ class Readings:
         if moments is None:
             moments = np.arange(len(arrival), dtype=np.float64) + self._next_number
             self._next_number += len(arrival)
-        return np.stack([np.full(len(arrival), file), moments], 1)
+        stamps = np.empty((len(arrival), 2))
+        stamps[:, 0] = file
+        stamps[:, 1] = moments
+        return stamps
 
     def _restamp(self, former: float, file: float) -> None:
         for rows in self._parts() if self._is_supervised else ():

@@ -63,10 +63,10 @@ class Reservoir:
 
     def add(self, arrived: Dataset) -> None:
         """Add rows of the same schema."""
-        places = self._places(len(arrived))
         if len(arrived) == 1 and self._order is None and not self._is_deferring:
-            self._add_row(arrived, int(places[0]))
+            self._add_row(arrived)
             return
+        places = self._places(len(arrived))
         overflows = len(self) + len(arrived) > self.limit
         self.seen += len(arrived)
         self._count = min(len(self) + len(arrived), self.limit)
@@ -89,9 +89,11 @@ class Reservoir:
         if not self._is_deferring:
             self._sort()
 
-    def _add_row(self, row: Dataset, place: int) -> None:
+    def _add_row(self, row: Dataset) -> None:
         """If it replaces a row, the later ones move up. That keeps the order without sorting."""
         self.seen += 1
+        drawn = int(self._rng.integers(self.seen))
+        place = len(self) if len(self) < self.limit else drawn
         if place >= self.limit:
             return
         is_full = len(self) == self.limit

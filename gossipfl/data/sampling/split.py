@@ -107,10 +107,8 @@ class Splitter:
     def split_row(self, origin: Origin, name: str) -> tuple[bool, bool]:
         """Whether the only row of a series' part is held back, and was known. It is remembered."""
         assert origin.keys is not None
-        memory = self.known.find(origin.keys)
-        held_back = memory.held_back if memory.known[0] else self._held_in_series(origin, name)
-        self.known.note(origin.keys, held_back)
-        return bool(held_back[0]), bool(memory.known[0])
+        is_drawn = bool(self._held_in_series(origin, name)[0])
+        return self.known.note_row(origin.keys[0], is_held_back=is_drawn)
 
     def _held_in_series(self, origin: Origin, name: str) -> Flags:
         assert origin.start is not None

@@ -78,16 +78,15 @@ class LessonModels:
         names = [x.name for own in (outline, *outline.machines.values()) for x in own.columns]
         return not any(find_name(target, names) for target in task.options["target"])
 
-    def _read(self, task: Task) -> tuple[str, list[Result], int]:
-        """The machine with the most lessons, its newest ones, and the number of all."""
-        config = self._device.config
-        fullest: tuple[str, list[Result], int] = "", [], 0
-        for name in config.machines:
-            path = lessons_path(config.state, name, task.options["target"])
-            lessons, count = read_lessons(path, ROWS_MAX)
-            if count > fullest[2]:
-                fullest = name, lessons, count
-        return fullest
+    def _read(self, task: Task, machine: str, newest: int) -> tuple[list[Result], int]:
+        path = lessons_path(self._device.config.state, machine, task.options["target"])
+        return read_lessons(path, newest)
+
+    def _find_fullest(self, task: Task) -> tuple[str, int]:
+        """The machine with the most lessons, and their number."""
+        counts = {name: self._read(task, name, 0)[1] for name in self._device.config.machines}
+        fullest = max(counts, key=counts.__getitem__)
+        return fullest, counts[fullest]
 
     def propose(self, task: Task, classes: Sequence[str]) -> Task:
         """The task with a new manifest if one is due, and otherwise as it is.
@@ -104,11 +103,12 @@ class LessonModels:
             definitions.lessons_due = None
             return task
         definitions.lessons_due = due
-        machine, lessons, count = self._read(task)
+        machine, count = self._find_fullest(task)
         if count < due:
             if present is None:
                 raise TooFewRows(f"a first model needs {due} lessons from the call `learn`")
             return task
+        lessons, count = self._read(task, machine, ROWS_MAX)
         if present is not None:  # a failure is not repeated with each lesson
             self._note(task, count)
         fresh = self._derive(task, machine, lessons, classes)

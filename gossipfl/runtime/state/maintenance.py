@@ -28,8 +28,10 @@ class MaintenanceFile:
 
     def load(self) -> Windows:
         """Raises StateError if the file is damaged."""
+        if not (content := read_present(self._path, _BYTES_MAX)):
+            return ()
         try:
-            return from_json(Windows, json.loads(read_present(self._path, _BYTES_MAX) or b"[]"))
+            return from_json(Windows, json.loads(content))
         except (ValueError, RecursionError):
             raise StateError(
                 f"{self._path} is damaged, so rows of earlier maintenance are learnt: restore it "

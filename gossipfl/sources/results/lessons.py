@@ -9,7 +9,7 @@ from gossipfl.data.results.matching import Key, Result
 from gossipfl.sources.calls.copies import remove_from_copies
 from gossipfl.sources.calls.spelling import has_other_units
 from gossipfl.sources.results.joining import Joined, Joiner
-from gossipfl.sources.results.store import ResultStore
+from gossipfl.sources.results.store import NAMELESS, ResultStore
 from gossipfl.sources.source import Source
 
 FORMER_UNITS: Final = (
@@ -50,7 +50,7 @@ class Lessons:
 
     def offer(self, lessons: Sequence[Result]) -> Joined:
         """Store those that can teach, now or with a later definition."""
-        stored = self._store.find(lesson.key for lesson in lessons)
+        stored = self._store.find(x.key for x in lessons if not _is_nameless(x))
         joined = self._joiner.join_lessons([x for x in lessons if x.key not in stored])
         if stored:
             joined.extend(self._join_repeated([x for x in lessons if x.key in stored], stored))
@@ -85,3 +85,8 @@ class Lessons:
         self._source.note_lessons(withdrawals, self._store.read_parts)
         remove_from_copies(self._store.path, (lesson.since_s for lesson in lessons))
         return Joined(parts=[(np.array([lesson.since_s for lesson in lessons]), None)])
+
+
+def _is_nameless(lesson: Result) -> bool:
+    """Such a lesson has just got a time of its own, so the store cannot have it."""
+    return lesson.id == f"{NAMELESS}{lesson.since_s}"

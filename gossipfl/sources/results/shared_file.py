@@ -32,6 +32,7 @@ class SharedFile:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self._log_path = log_path(path)
         self.lock = threading.RLock()
         self.users = WeakSet[object]()
         self.db: sqlite3.Connection | None = None
@@ -52,7 +53,7 @@ class SharedFile:
         self.db = db
         self.is_copy = is_copy
         self._inode = _find_inode(self.path)
-        self._log_inode = 0 if is_copy else _find_inode(log_path(self.path))
+        self._log_inode = 0 if is_copy else _find_inode(self._log_path)
 
     def join(self, user: object) -> None:
         if user not in self.users:
@@ -69,7 +70,7 @@ class SharedFile:
         """
         if self.db is None or not self._log_inode:
             return
-        is_deleted = self._log_inode != _find_inode(log_path(self.path))
+        is_deleted = self._log_inode != _find_inode(self._log_path)
         if is_deleted and self._inode == _find_inode(self.path):
             empty_log(self.db)
             self.disconnect()
