@@ -2,6 +2,7 @@
 
 late     the error with labels that come six hours late, divided by that with them in the file
 cost     processor time of `ask` in Python, also with `learn`, beside river's adaptive forest
+paced    processor time and written bytes with both calls once a second, beside the last release
 speed    single requests a second over HTTP while the node trains, beside FastAPI
 memory   what a node that is never asked needs more than before it had the calls
 lessons  the error after 30, 300 and 3,000 lessons, divided by that with the same rows in a file
@@ -25,6 +26,7 @@ from scripts.bench.subjects.calls import (
     lessons,
     memory,
     orders,
+    paced,
     speed,
     store,
     stream,
@@ -51,7 +53,7 @@ def _read_fleets(asked: argparse.Namespace, part: str) -> dict[str, list[Log]]:
         folder, target = asked.folder
         return {"folder": read_logs(Path(folder), target)}
     fleets = {}
-    for name in TAUGHT_FLEETS[:1] if asked.quick or part == "cost" else TAUGHT_FLEETS:
+    for name in TAUGHT_FLEETS[:1] if asked.quick or part in ("cost", "paced") else TAUGHT_FLEETS:
         source = FLEETS[name]
         fleets[name] = read_logs(Path(data_of(name, source)), source.options["target"])
     return fleets
@@ -62,6 +64,9 @@ def _measure(name: str, asked: argparse.Namespace, figures: Figures, place: Path
         asking.measure(figures, _read_fleets(asked, name))
     if name in PARTS_OF_FLEETS:
         PARTS_OF_FLEETS[name](figures, _read_fleets(asked, name))
+        return
+    if name == "paced":
+        paced.measure(figures, _read_fleets(asked, name), is_quick=asked.quick)
         return
     if name == "store":
         store.measure(figures, place, asked.quick)
@@ -74,7 +79,7 @@ def _measure(name: str, asked: argparse.Namespace, figures: Figures, place: Path
 
 def main() -> None:
     parser = make_parser(__doc__, "one device or fleet, in fewer rounds and seconds")
-    names = [*PARTS, *PARTS_OF_FLEETS, "store"]
+    names = [*PARTS, *PARTS_OF_FLEETS, "paced", "store"]
     parser.add_argument("--only", choices=names, help="run only this part")
     parser.add_argument(
         "--folder",

@@ -23,7 +23,7 @@ MEASURED: Final = small(1000, 10)
 FIRST_ROUNDS: Final = small(40, 1)
 LAST_ROUNDS: Final = small(2, 0)
 PATIENCE_S: Final = 600
-RATIO_MAX: Final = 4
+RATIO_MAX: Final = 3
 
 
 def _seconds_of_node(known: Log, new: Log) -> float:

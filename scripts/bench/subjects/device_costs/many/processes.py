@@ -22,11 +22,11 @@ from scripts.bench.common.counters import cpu_s
 from scripts.bench.common.datasets import pen_digits_files
 from scripts.bench.common.environments import ROOT
 from scripts.bench.common.figures import SMOKE, Figures, progress, small
+from scripts.bench.common.versions import unpack, variables_of, warm
 from scripts.bench.subjects.device_costs.many.digits import FIRST_ROWS, TARGET, read_digits
-from scripts.bench.subjects.speed.earlier import unpack, variables_of, warm
+from scripts.last_release.history import last_release
 from tests.loopback.computers import Computer
 
-EIGHTH_RELEASE: Final = "4ae645ed"
 CROWD: Final = 48
 FEW: Final = small(6, 2)
 LEARNING_S: Final = 300.0
@@ -142,8 +142,8 @@ def measure_crowd(figures: Figures, quick: bool) -> None:
 
 
 def measure_node(figures: Figures, quick: bool) -> None:
-    """The median of six nodes after five minutes. Six of release 0.8 run at the same time."""
-    trees = {"now": ROOT, "earlier": ROOT if SMOKE else unpack(EIGHTH_RELEASE)}
+    """The median of six nodes after five minutes. Six of the last release run meanwhile."""
+    trees = {"now": ROOT, "earlier": ROOT if SMOKE else unpack(last_release(ROOT))}
     versions = {name: variables_of(tree) for name, tree in trees.items()}
     warm(versions)
     crowds = {}
@@ -163,9 +163,9 @@ def measure_node(figures: Figures, quick: bool) -> None:
         for version, crowd in crowds.items():
             figures.note(f"node-processor-{version}", [processor_s[version]], "s")
             figures.note(f"node-accuracy-{version}", [fmean(crowd.accuracies())], "%")
-    figures.note("node-memory-earlier", [memory_mb["earlier"]], "MB")
-    figures.add("node-memory-now", memory_mb["now"], "MB", "<=", 75)
-    figures.add("node-processor", processor_s["now"] / processor_s["earlier"], "x", "<=", 0.6)
+            figures.note(f"node-memory-{version}", [memory_mb[version]], "MB")
+    figures.add("node-memory", memory_mb["now"] / memory_mb["earlier"], "x", "<=", 1.02)
+    figures.add("node-processor", processor_s["now"] / processor_s["earlier"], "x", "<=", 0.9)
 
 
 def _resident_mb(pid: int) -> float:
