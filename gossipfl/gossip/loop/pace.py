@@ -304,7 +304,8 @@ class LearningPace:
             return True
         # The loss of one round shows whether a few new rows matter.
         now_s = trio.current_time()
-        if self._progress.news.is_set() and now_s - self._rows_tried_s >= pause_s:
+        has_rows = self._progress.news.is_set() and not self._inputs.defers_rows
+        if has_rows and now_s - self._rows_tried_s >= pause_s:
             self._rows_tried_s = now_s
             return True
         return False

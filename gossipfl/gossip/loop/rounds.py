@@ -134,6 +134,10 @@ class Rounds:
         if not self._following.only_acts:
             self._observer.emit("training.started", samples=self._learner.samples)
 
+    @property
+    def _is_slowing(self) -> bool:
+        return self._pace is not None and self._pace.is_slowing
+
     def _rounds_done(self) -> int:
         return self._mixer.replica.rounds
 
@@ -151,7 +155,7 @@ class Rounds:
         if self._pace is not None and self._progress.pause is None:
             self._pace.note_round()
         await self._releases.attend()  # first: it waits until no exchange is open
-        self._checkpoints.note_round()
+        self._checkpoints.note_round(is_slowing=self._is_slowing)
         await self._exchange(nursery, is_quiet=self._pauses.is_quiet)
         if self._public_pace is not None:
             has_steps = self._private is not None and self._private.steps_left.total > 0
@@ -338,8 +342,7 @@ class Rounds:
 
     async def _evaluate(self) -> None:
         """Judge the model and report the round, at most once a second unless an app trains."""
-        is_slowing = self._pace is not None and self._pace.is_slowing
-        interval_s = SLOWING_EVALUATION_S if is_slowing else EVALUATION_INTERVAL_S
+        interval_s = SLOWING_EVALUATION_S if self._is_slowing else EVALUATION_INTERVAL_S
         if self._app is None and trio.current_time() - self._evaluated_s < interval_s:
             return
         self._evaluated_s = trio.current_time()

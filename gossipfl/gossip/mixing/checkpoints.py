@@ -20,6 +20,8 @@ from gossipfl.runtime.context import Context
 from gossipfl.runtime.state.saved import Kept, ModelCheckpoint, Save
 
 LINKS_INTERVAL_S: Final = 300.0
+# Rounds that no longer improve the model are worth less, so their checkpoints are this much rarer.
+SLOWING_FACTOR: Final = 12
 ROWS_MAX: Final = 2_000
 ROWS_BYTES_MAX: Final = 16_000_000
 # Each round of a seed writes a row for every client.
@@ -100,14 +102,14 @@ class Checkpoints:
         """A time by which a round has to end, so that a power cut loses no more than usual."""
         return self._saved_s + self._save_s + self._interval_s
 
-    def note_round(self) -> None:
-        """Write what is due at the end of a round."""
+    def note_round(self, *, is_slowing: bool = False) -> None:
+        """Write what is due at the end of a round.  is_slowing: see `LearningPace`."""
         now_s = trio.current_time()
         replica = self._mixer.replica
         if self._is_long:
             self._trace.add(replica.rounds, replica.parameters[::TRACE_STRIDE].copy())
         else:
-            self._write_to_memory(now_s)
+            self._write_to_memory(now_s, self._interval_s * (SLOWING_FACTOR if is_slowing else 1))
         self._first_round_s = min(self._first_round_s, now_s)
         first_s = self._first_round_s
         due_s = first_s + next_save_s(self._saved_s - first_s, self._interval_s, self._save_s)
@@ -124,10 +126,10 @@ class Checkpoints:
         """Returns once no save holds copies of a long vector, which training would add to."""
         await self._journal.wait_written(self._save_position)
 
-    def _write_to_memory(self, now_s: float) -> None:
+    def _write_to_memory(self, now_s: float, interval_s: float) -> None:
         replica = self._mixer.replica
         self._trace.add(replica.rounds, replica.parameters)
-        if now_s - self._model_s >= self._interval_s:
+        if now_s - self._model_s >= interval_s:
             self.write_model()
         rows = self._journal.position - self._links_position
         rows_max = max(self._rows_max, ROWS_A_LINK * self._mixer.links)

@@ -57,6 +57,11 @@ class Inputs:
         """Whether the node trains the shared model. It does not while its labels are broken."""
         return self.has_labels
 
+    @property
+    def defers_rows(self) -> bool:
+        """Whether `refresh` would leave new rows for a later call."""
+        return False
+
     def is_settled(self, settle_s: float) -> bool:
         """Whether training may start."""
         return True

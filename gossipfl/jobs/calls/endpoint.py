@@ -340,7 +340,9 @@ class Endpoint:
         taught = self._source.taught
         taught.called_s = lesson.given_s
         has_more = len(lesson.readings[-1].keys() - {MOMENT}) > len(self._reader.inputs)
-        taught.novel += is_waiting or has_more
+        if is_waiting or has_more:
+            taught.novel += 1
+            self._model.progress.stir()
         assert self._late is not None
         if self._context.definitions is not None:
             self._context.definitions.note_lessons(self._late.count)

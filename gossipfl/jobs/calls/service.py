@@ -25,6 +25,7 @@ from gossipfl.jobs.calls.requests import (
     wants_reasons,
 )
 from gossipfl.jobs.running import RunningJob
+from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.status_socket import Answer, Query
 from gossipfl.tasks.registry import task_of
 
@@ -46,7 +47,7 @@ class Load:
         self._paid_s = -math.inf  # when the rate has made up for all requests so far
         self._paying = threading.Lock()
         self._now_s = trio.lowlevel.current_clock().current_time
-        self._turn = trio.Lock()
+        self._turn = QuickLock()
         self._queued = 0
         self._free_s = -math.inf
 

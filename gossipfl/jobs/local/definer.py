@@ -80,8 +80,9 @@ class LocalDefiner:
         return definitions is not None and definitions.definer == self._context.own_key
 
     def wake(self) -> None:
-        """Lessons were stored."""
-        self._woken.set()
+        """Lessons were stored. The cluster's rows announce theirs, if there are any."""
+        if self._inputs is None:
+            self._woken.set()
 
     async def wait_for_change(self, present: LocalDefinition | None) -> LocalDefinition | None:
         """Returns another definition than the present one. The first call can return the same.

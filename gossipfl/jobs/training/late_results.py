@@ -10,6 +10,7 @@ from gossipfl.data.table import count_rows
 from gossipfl.errors import DataError, StateError
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
+from gossipfl.runtime.locks import QuickLock
 from gossipfl.sources.source import Source
 from gossipfl.standalone.local_zone import local_zone
 
@@ -41,7 +42,7 @@ class LateResults:
         self._inputs = inputs
         self._machine = machine
         self._rows = inputs.machines[machine]
-        self._lock = trio.Lock()
+        self._lock = QuickLock()
         self._following = trio.Lock()
         self.labels: Sequence[Result] = ()
         self._recorder = self._context.job.recorder

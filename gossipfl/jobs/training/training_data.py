@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import keys_of
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices, Vector
+from gossipfl.common.backlog import Backlog
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
 from gossipfl.data.known_rows import Keys
@@ -26,6 +27,7 @@ from gossipfl.gossip.mixing.training import Inputs
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.screening import Screening
 from gossipfl.learning.quality import ROWS_MIN
+from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.training_rows import TrainingRows
 
@@ -54,6 +56,7 @@ class TrainingData(Inputs):
 
     The learner reads the arrays of `train` and `held_back`. `refresh` rewrites them between two
     fits, or passes new arrays to `replace_rows` when there are new rows.
+    The screen and `refresh` pass over all rows, so a steady stream waits for each in a `Backlog`.
 
     save_error: why the split into training and validation rows could not be saved; None once it is.
     machines: the rows of each machine. No example spans two.
@@ -114,10 +117,15 @@ class TrainingData(Inputs):
         self._judges = self._judged_at = 0
         self._has_left_out = False  # of the validation rows
         self._corrections = b""  # changes with `removed`
-        self._changing = trio.Lock()  # threads read and extend the rows
+        self._changing = QuickLock()  # threads read and extend the rows
         # For each machine with changes that are not screened: its new rows, or None for others.
         self._unscreened: dict[str, int | None] = {}
         self._has_other_rows = False  # since the statistics were made
+        self._to_announce = Backlog()
+        self._to_screen = Backlog()
+        self._to_learn = Backlog()
+        # Groups and private steps count the rows of each round.
+        self._may_defer = not manifest.protection.measures
         # A cluster with a file has its first model for ever, so that one can sum all rows.
         sums_half = manifest.has_groups and context.begins_early and not manifest.privacy.has_days
         self._half_for = _secret_of_half(context) if sums_half else None
@@ -256,12 +264,16 @@ class TrainingData(Inputs):
     def teaches(self) -> bool:
         return self.has_labels and not self.screening.is_held
 
+    @property
+    def defers_rows(self) -> bool:
+        return not self._is_due(self._to_learn)
+
     def is_settled(self, settle_s: float) -> bool:
         assert self._sharing is not None
         return self._sharing.is_settled(settle_s)
 
     async def add(self, arrived: Arrival, name: str, machine: str = ONLY) -> Dataset | None:
-        """Add the rows of a file and return the new ones; the next `refresh` passes them on."""
+        """Add the rows of a file and return the new ones; `refresh` passes them on."""
         rows = self.machines[machine]
         return await self.change(lambda: rows.add(arrived, name, self._clock()), machine)
 
@@ -269,15 +281,21 @@ class TrainingData(Inputs):
         """The same for any blocking function that changes a machine's rows."""
         async with self._changing:
             new = await self._change(change, machine)
-            await self._follow_changes()
+            await self._follow_if_due()
         return new
+
+    async def screen_if_due(self) -> bool:
+        """Screen the rows that have waited long enough. Returns whether some still wait."""
+        async with self._changing:
+            await self._follow_if_due()
+            return bool(self._unscreened)
 
     async def change_soon(
         self, change: Callable[[], Dataset | None], machine: str, *, is_brief: bool = False
     ) -> Dataset | None:
         """Like `change`, but all work on the other rows waits until they are used again.
 
-        So many single lessons are screened once a round.  is_brief: a thread would take longer.
+        is_brief: a thread would take longer.
         """
         async with self._changing:
             return await self._change(change, machine, is_brief=is_brief)
@@ -292,15 +310,40 @@ class TrainingData(Inputs):
         earlier = self._unscreened.get(machine, 0)
         is_appended = earlier is not None and not has_removed
         self._unscreened[machine] = (earlier or 0) + len(new or ()) if is_appended else None
+        for backlog in self._to_announce, self._to_screen, self._to_learn:
+            backlog.add(len(new or ()))
+            if has_removed:
+                backlog.hurry()
         self._changed.add(machine)
         self._progress.news.set()
         if new is not None or has_removed:
             self._has_other_rows = True
             self._grown |= new is None or new.is_labelled
-            self._progress.stir()
+            self._announce()
             if self.after_change is not None:
                 await self.after_change(machine, new, has_removed)
         return new
+
+    def _announce(self) -> None:
+        """Wake the services that follow the rows."""
+        if self._is_due(self._to_announce):
+            self._to_announce.note_pass(self._count_rows(), trio.current_time())
+            self._progress.stir()
+
+    def _is_due(self, backlog: Backlog) -> bool:
+        return not self._may_defer or backlog.is_due(trio.current_time())
+
+    def _count_rows(self) -> int:
+        return sum(each.places for each in self._readings.values())
+
+    def _choose_again(self) -> None:
+        """Let the next `refresh` choose and prepare all rows."""
+        self._grown = True
+        self._to_learn.hurry()
+
+    async def _follow_if_due(self) -> None:
+        if self._is_due(self._to_screen):
+            await self._follow_changes()
 
     async def _follow_changes(self) -> None:
         """Store the split of changed rows, screen them, and publish their statistics."""
@@ -310,6 +353,7 @@ class TrainingData(Inputs):
             await self._run_blocking(self._save, self.machines[machine])
             await self._run_blocking(self.screening.look, machine, added)
         self._unscreened = {}
+        self._to_screen.note_pass(self._count_rows(), trio.current_time())
         self.screening.compare()
         if self._has_other_rows:
             self._has_other_rows = False
@@ -336,20 +380,23 @@ class TrainingData(Inputs):
     async def review(self, complete: Callable[[], Vector], rounds: int) -> None:
         """Screen the rows with what the cluster knows now. The next `refresh` follows that."""
         screening = self.screening
-        async with self._using_rows():
+        async with self._changing:
+            await self._follow_if_due()
             if screening.wants_model(rounds):
+                await self._follow_changes()
                 await self._run_blocking(screening.review, complete, rounds)
             screening.compare()
             has_waited = screening.waits
             screening.begin()
+            if screening.state == self._screened and not has_waited:
+                return
+            await self._follow_changes()
             if screening.state != self._screened:
                 self._screened = screening.state
                 self._changed |= self._readings.keys()
-                self._grown = True
+                self._choose_again()
                 self._used = None  # the validation rows change too
                 self._progress.announce("other rows may teach")
-            elif not has_waited:
-                return
             self._publish(await self._run_blocking(self._summary))
 
     async def read(self, function: Callable[[Readings], T], machine: str = ONLY) -> T:
@@ -365,7 +412,7 @@ class TrainingData(Inputs):
     def renew(self, machine: str) -> None:
         """Choose the rows of a machine again with the next `refresh`."""
         self._changed.add(machine)
-        self._grown = True
+        self._choose_again()
 
     async def copy_with_keys(self) -> tuple[Dataset | None, Keys]:
         """A copy of all training rows as the model sees them, and their keys u64[n]."""
@@ -386,7 +433,7 @@ class TrainingData(Inputs):
         """The next `refresh` prepares all rows with it."""
         self._basis = basis
         self._used = None
-        self._grown = True
+        self._choose_again()
 
     def present_scale(self) -> Scale | None:
         """The scale of the inputs: given by a trained start, or agreed by the cluster."""
@@ -425,7 +472,8 @@ class TrainingData(Inputs):
         return None if self._sharing is None else self._sharing.moments.digest()
 
     async def _refresh_rows(self) -> None:
-        has_news = self._digest() != self._used or self._grown
+        has_new_rows = self._grown and not self.defers_rows
+        has_news = has_new_rows or self._digest() != self._used
         if not has_news and (self._has_refreshed or self.before_learning is None):
             return
         self._has_refreshed = True
@@ -453,6 +501,7 @@ class TrainingData(Inputs):
             self._corrections = corrections
             self._used = digest
             self._grown = False
+            self._to_learn.note_pass(self._count_rows(), trio.current_time())
             await self._run_blocking(self._prepare, scale, judge_anew)
             if self.replace_rows is not None:  # until then, the former rows take memory too
                 await self._run_blocking(self.replace_rows, self.train, self.held_back)

@@ -28,6 +28,8 @@ from gossipfl.tasks.live.predictions import AHEAD_S
 KEPT: Final = "silence"
 # Columns whose silence is noticed. A model can have thousands, such as the pixels of a picture.
 SENSORS_MAX: Final = 256
+# Lessons that only show silences are read after this share of the shortest silence.
+LESSONS_REST: Final = 0.25
 _NO_READINGS: Final = SensorReadings(np.zeros(0), np.zeros(0))
 
 
@@ -80,6 +82,13 @@ class Readings:
     def calm_s(self, now_s: float, wall_s: float) -> float:
         """Seconds after a `look` in which no silence can begin unless a file changes."""
         return math.inf if self._is_off else self._watch.calm_s(now_s, wall_s)
+
+    def rest_s(self, now_s: float, wall_s: float) -> float:
+        """Seconds after a `look` in which only rules need another one, even if rows arrive."""
+        has_log = self._source is None or self._source.has_log
+        if has_log or self.silences:
+            return 0.0
+        return min(self.calm_s(now_s, wall_s), self._after_s * LESSONS_REST)
 
     @property
     def limits(self) -> dict[str, Rule]:

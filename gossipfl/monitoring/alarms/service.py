@@ -227,10 +227,16 @@ class Alarms:
             if changed or trio.current_time() - kept_s >= KEEP_S:
                 self.keep(can_wait=not changed)
                 kept_s = trio.current_time()
-            rested_s = trio.current_time() + min(spent_s / READING_SHARE, PAUSE_MAX_S)
+            rest_s = max(spent_s / READING_SHARE, self._needless_s())
+            rested_s = trio.current_time() + min(rest_s, PAUSE_MAX_S)
             await self._wait(watch)
             if rested_s > trio.current_time():
                 await trio.sleep_until(rested_s)
+
+    def _needless_s(self) -> float:
+        if self._rules or not isinstance(self._readings, Readings):
+            return 0.0
+        return self._readings.rest_s(trio.current_time(), self._context.environment.wall_clock())
 
     async def _wait(self, watch: FileWatch) -> None:
         """Wait until a look can find anything: after a change of a file, or at a known time."""

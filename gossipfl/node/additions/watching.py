@@ -107,6 +107,8 @@ class RowWatch:
     def _writing(self) -> object:
         """A value that stays equal while the rows certainly do."""
         sources = self._context.job.sources.values()
+        if sources and not any(each.has_log for each in sources):
+            return [each.taught.novel for each in sources]
         if sources and all(each.single for each in sources):
             return [(each.written_s(), each.taught.novel) for each in sources]
         return trio.current_time()

@@ -9,7 +9,6 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
-import trio
 from attrs import astuple
 
 from gossipfl.cluster.local.definition import is_table
@@ -27,6 +26,8 @@ from gossipfl.learning.quick.effect import Effect, find_effect
 from gossipfl.learning.quick.layer import CLASSES_MAX, VALUES_MAX, QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.learning.quick.outlook import LASTING, Outlook, stage_of
+from gossipfl.runtime.environment import run_inline
+from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.saved import QUICK_LAYER, UNREADABLE
 
@@ -57,7 +58,7 @@ class QuickKeeper:
         self._clock = context.environment.wall_clock
         self._started_s = self._clock()
         self._choose = choose
-        self._lock = trio.Lock()
+        self._lock = QuickLock()
         # That of release 0.10 can follow the order of the lessons. The layer computes it anew.
         self._is_outdated = inherited is not None and inherited.bounds is None
         self._inherited = None if self._is_outdated else inherited
@@ -179,7 +180,9 @@ class QuickKeeper:
                 await self._run_blocking(self._load, feed, model, None if lost else new, True)
                 feed.version = model
             if new is not None and not lost:
-                await self._run_blocking(feed.learn, machine, new)
+                # A thread would take longer than one step of the layer.
+                run = run_inline if len(new) == 1 else self._run_blocking
+                await run(feed.learn, machine, new)
             self._publish(feed)
 
     def _load(

@@ -1,0 +1,110 @@
+"""A steady stream of rows causes few passes over all rows, and its faults are still found soon."""
+
+import pytest
+import trio
+
+from gossipfl.common.backlog import PAUSE_MAX_S, Backlog
+from gossipfl.data.quality.finding import Cause
+from gossipfl.data.quality.screen import Screen
+from tests.simulation.cluster import until
+from tests.simulation.drafted import Drafted
+from tests.simulation.test_lessons import kept, only_calls, rooms, schema_of, teach
+
+KNOWN = 2000
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    return Drafted(tmp_path, monkeypatch)
+
+
+def found(cluster, **settings):
+    return cluster.found_by("hall", target="setpoint", **only_calls(cluster, "hall"), **settings)
+
+
+async def teach_history(hall, rng):
+    for _ in range(KNOWN // 1000):
+        await teach(hall, rooms(rng, 1000))
+    await until(lambda: schema_of(hall) and hall.agent.model.rounds > 3, within_s=60)
+
+
+async def stream(hall, lessons):
+    for lesson in lessons:
+        await teach(hall, [lesson])
+        await trio.sleep(1)
+
+
+def count_learnt(hall):
+    return len(hall.agent.training.inputs.train)
+
+
+def note_findings(monkeypatch):
+    """For each look of the screen: its time, and the causes that mark some."""
+    looks = []
+    look = Screen.look
+
+    def noting(screen, rows, new=None):
+        screened = look(screen, rows, new)
+        looks.append((trio.current_time(), {finding.cause for finding in screened.findings}))
+        return screened
+
+    monkeypatch.setattr(Screen, "look", noting)
+    return looks
+
+
+async def test_a_lesson_each_second_is_learnt_in_batches(autojump_clock, cluster, rng, monkeypatch):
+    looks = note_findings(monkeypatch)
+    hall = found(cluster)
+    async with cluster.open():
+        await teach_history(hall, rng)
+        inputs = hall.agent.training.inputs
+        looks.clear()
+        refreshes = inputs.refreshes
+        await stream(hall, rooms(rng, 60))
+        assert len(looks) < 15
+        assert inputs.refreshes - refreshes < 15
+        (rows,) = inputs.machines.values()
+        await until(lambda: count_learnt(hall) == rows.readings.places, within_s=PAUSE_MAX_S)
+        assert len(kept(hall)) == KNOWN + 60
+
+
+def with_other_unit(lessons):
+    for lesson in lessons:
+        lesson["readings"]["pressure"] *= 1000
+    return lessons
+
+
+def with_stuck_sensor(lessons):
+    """The sensor recovers, since only then can the labels show that it has harmed them."""
+    for lesson in lessons[:50]:
+        lesson["readings"]["outdoor"] = 4.5
+    return lessons
+
+
+@pytest.mark.parametrize(
+    ("spoil", "cause"), [(with_other_unit, Cause.FORMER_UNIT), (with_stuck_sensor, Cause.NONSENSE)]
+)
+async def test_a_fault_is_found_at_most_one_pause_later_than_with_a_look_in_each_round(
+    autojump_clock, tmp_path, rng, monkeypatch, spoil, cause
+):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    looks = note_findings(monkeypatch)
+    lessons = spoil(rooms(rng, 80))
+    delays_s = []
+    for name in "deferred", "each round":
+        (tmp_path / name).mkdir()
+        cluster = Drafted(tmp_path / name, monkeypatch)
+        hall = found(cluster)
+        async with cluster.open():
+            await teach_history(hall, rng)
+            await stream(hall, rooms(rng, 10))
+            start_s = trio.current_time()
+            looks.clear()
+            for lesson in lessons:
+                if not any(cause in causes for _, causes in looks):
+                    await stream(hall, [lesson])
+            delays_s.append(min(at_s for at_s, causes in looks if cause in causes) - start_s)
+        monkeypatch.setattr(Backlog, "is_due", lambda *_: True)
+    deferred_s, prompt_s = delays_s
+    assert deferred_s < prompt_s + 15
