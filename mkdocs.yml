@@ -205,6 +205,7 @@ nav:
           - design/definitions.md
           - design/gateway.md
       - Implementation:
+          - design/calls.md
           - design/storage.md
           - design/kernels.md
           - design/performance.md

@@ -270,6 +270,18 @@ def test_the_end_of_a_child_leaves_the_node_and_its_reading_program_running(stat
     subprocess.run([sys.executable, "-c", ENDING_CHILD], cwd=state.parent, check=True)
 
 
+def test_neither_a_child_nor_a_stopped_node_answers_from_its_copy(state, monkeypatch):
+    monkeypatch.setattr("gossipfl.jobs.calls.published.FRESH_S", 1e9)
+    with gossipfl.Node(state, target="setpoint", **OFFLINE) as node:
+        node.learn(ROOMS)
+        assert node.ask(COLD)["value"] == pytest.approx(21, abs=0.5)
+        with forked(lambda: node.ask(COLD)) as (_, take_step):
+            node.stop()
+            assert "no node runs" in take_step()
+    with pytest.raises(StateError, match="no node runs"):
+        node.ask(COLD)
+
+
 def test_an_error_that_ends_the_node_is_logged_and_each_call_names_it(state, monkeypatch, caplog):
     async def refuse(*_):
         raise DataError("the card is worn")

@@ -8,6 +8,7 @@ from datetime import date, timedelta
 import pytest
 
 import gossipfl
+from gossipfl.api import calling
 
 OFFLINE = {"listen": "127.0.0.1:0", "mdns": False}
 
@@ -60,6 +61,27 @@ def test_more_threads_than_the_queue_holds_wait_their_turn(node, monkeypatch):
     with ThreadPoolExecutor(40) as pool:
         replies = [*pool.map(node.learn, map(room, range(80)))]
     assert replies == [{"rows": 1}] * 80
+
+
+def test_plain_rows_need_no_call_of_the_nodes_thread_and_have_each_lesson(tmp_path, monkeypatch):
+    monkeypatch.setattr("gossipfl.jobs.calls.published.FRESH_S", 1e9)
+    rooms = [{"outdoor": x % 20, "setpoint": 22 - x % 20 / 4} for x in range(100)]
+    cold = {"outdoor": 4}
+    with gossipfl.Node(tmp_path / "node", target="setpoint", **OFFLINE) as node:
+        node.learn(rooms)
+        assert node.ask(cold)["value"] == pytest.approx(21, abs=0.5)
+        node.learn([row | {"setpoint": row["setpoint"] + 5} for row in rooms[:40]])
+        calls = []
+        call = calling.call
+        monkeypatch.setattr(calling, "call", lambda *given: calls.append(given) or call(*given))
+        with ThreadPoolExecutor(4) as pool:
+            values = [answer["value"] for answer in pool.map(node.ask, [cold] * 2000)]
+        assert min(values) > 24
+        assert len(calls) < 1000  # each thread makes one after a round
+        with pytest.raises(gossipfl.DataError, match="range"):
+            node.ask(cold, range=100)
+        with pytest.raises(gossipfl.DataError, match="task"):
+            node.ask(cold, task=[])
 
 
 def test_a_call_names_the_error_of_on_event_that_has_stopped_the_node(tmp_path):

@@ -5,6 +5,7 @@ A table of one row takes a hundred times as long. `make_features` gives the same
 
 import math
 from collections.abc import Mapping, Sequence
+from ctypes import c_float
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -68,7 +69,7 @@ class PlainRows:
             elif rule.kind == "flag":
                 inputs.append(cell != 0)
             else:  # rounded as in a table, since private clusters recognise a row by its bits
-                number = float(np.float32(cell)) if abs(cell) <= OFFSET_MIN else cell
+                number = c_float(cell).value if abs(cell) <= OFFSET_MIN else cell
                 inputs.append(number * factor + shift - rule.offset)
             if rule.marked:
                 inputs.append(0.0)

@@ -14,6 +14,7 @@ from attrs import evolve
 
 from gossipfl.cluster.trained import TRAINED_BYTES_MAX
 from gossipfl.common.limits import CALL_BYTES_MAX
+from gossipfl.common.systems import streams
 from gossipfl.monitoring.page.messages import (
     CALLS,
     Handler,
@@ -117,7 +118,8 @@ class Connection:
         if isinstance(answer, Response) and self._http.their_state is h11.DONE:
             body = b"" if request.method == "HEAD" else answer.body
             head = _written_head(answer.status, answer.kind, answer.headers, len(answer.body))
-            await self._write(head + body)
+            if rest := self._write_at_once(head + body):
+                await self._write(rest)
             return True
         if isinstance(answer, Response):
             await self._respond(answer, has_body=request.method != "HEAD")
@@ -212,6 +214,15 @@ class Connection:
     async def _send(self, *events: h11.Event) -> None:
         if data := b"".join(self._http.send(event) or b"" for event in events):
             await self._write(data)
+
+    def _write_at_once(self, data: bytes) -> bytes:
+        """Returns what has to wait. A deadline and a turn of the loop take as long as an answer."""
+        if not isinstance(self._stream, trio.SocketStream):
+            return data
+        try:
+            return data[streams.send(self._stream.socket.fileno(), data) :]
+        except OSError:  # `_write` waits, or reports it
+            return data
 
     async def _write(self, data: bytes) -> None:
         former_s = self._patience.deadline

@@ -57,6 +57,16 @@ async def test_a_route_answers_its_path_and_method() -> None:
         assert (missing.status, missing.headers["allow"]) == (405, "POST")
 
 
+async def test_an_answer_that_is_larger_than_the_buffers_of_the_socket_arrives_whole() -> None:
+    body = random.Random(0).randbytes(8 * 2**20).hex()
+
+    async def send_much(_: Request) -> Response:
+        return Response(body.encode())
+
+    async with serving({("GET", "/"): send_much}) as (_, port):
+        assert (await ask(port, "/")).text == body
+
+
 async def test_every_answer_forbids_scripts_and_parts_from_elsewhere() -> None:
     async with serving(ROUTES) as (_, port):
         for path in ("/", "/nothing", "/count"):
