@@ -267,7 +267,7 @@ class AnsweringModel:
         """It differs after a round, and with another model or correction. Any thread can ask."""
         has_trial = self._releases.in_use is not None
         releases = has_trial, self._release, self._progress.release
-        models = self._former, self._fitted, self.experience, self._model.rounds
+        models = self._former, self._fitted, self.experience, self.rounds
         return releases, models, self.quick.stamp()
 
     def withholds(self, machine: str) -> bool:
