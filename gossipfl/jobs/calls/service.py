@@ -67,24 +67,14 @@ class Load:
             raise Refusal("", f"{QUEUED_MAX} long calls are waiting: wait a moment", _BUSY)
         self._queued += 1
         try:
-            await self._take_turn()
-            try:
+            async with self._turn:
                 if self._free_s > trio.current_time() + PAUSE_MIN_S:
                     await trio.sleep_until(self._free_s)
                 start_s = trio.current_time()
                 yield
                 self._free_s = max(self._free_s, start_s) + 2 * (trio.current_time() - start_s)
-            finally:
-                self._turn.release()
         finally:
             self._queued -= 1
-
-    async def _take_turn(self) -> None:
-        """A free one costs no turn of the event loop."""
-        if self._turn.locked():
-            await self._turn.acquire()
-        else:
-            self._turn.acquire_nowait()
 
 
 class Calls:
