@@ -13,6 +13,7 @@ import numpy as np
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.numbers import OFFSET_MIN
 from gossipfl.data.cleaning.codes import CODES
+from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import clock_angle
@@ -20,6 +21,7 @@ from gossipfl.data.preprocessing.named_rows import MOMENT, SOURCE, Row, rows_nee
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
+from gossipfl.data.transforms.statistics import Scale
 
 _CODES: Final = frozenset(CODES)
 
@@ -47,6 +49,7 @@ class PlainRows:
     def __init__(self, schema: Schema, given: FileFormat, lanes: Mapping[str, Lane]) -> None:
         """lanes: those that the rows have, by the cluster's names."""
         self._zone = given.zone
+        self._known_codes = {code for _, code in given.known.codes}
         self._lanes: Sequence[Lane] = ()
         rules = schema.named_rules
         clocks = {name: Lane(MOMENT, rule) for name, rule in rules.items() if rule.kind == "clock"}
@@ -55,25 +58,39 @@ class PlainRows:
         if is_plain and schema.has_readings_as_inputs and found.keys() == rules.keys():
             self._lanes = [found[name] for name in rules]
 
-    def convert(self, row: Row) -> list[float] | None:
-        """None for a row that needs a table, such as one with a gap, a code or a new text."""
+    def convert(self, row: Row, scale: Scale | None = None) -> list[float] | None:
+        """None for a row that needs a table, such as one with a gap, a code or a new text.
+
+        scale: shows that a number such as 85 is a reading. Without one, it can be a code.
+        """
         inputs: list[float] = []
         for key, rule, factor, shift in self._lanes:
             cell = row[key]
             if cell in rule.values:
                 inputs += [cell == value for value in rule.values]
-            elif rule.values or not isinstance(cell, float) or cell in _CODES:
+            elif rule.values or not isinstance(cell, float):
                 return None
             elif rule.kind == "clock":
                 inputs += self._read_clock(cell, rule.unit)
             elif rule.kind == "flag":
+                if cell in _CODES:
+                    return None
                 inputs.append(cell != 0)
             else:  # rounded as in a table, since private clusters recognise a row by its bits
                 number = c_float(cell).value if abs(cell) <= OFFSET_MIN else cell
                 inputs.append(number * factor + shift - rule.offset)
+                if cell in _CODES and not self._is_reading(cell, inputs, scale):
+                    return None
             if rule.marked:
                 inputs.append(0.0)
         return inputs or None
+
+    def _is_reading(self, code: float, inputs: list[float], scale: Scale | None) -> bool:
+        """inputs: the last one is that of the code."""
+        if scale is None or code in self._known_codes:
+            return False
+        distances = scale.distances(np.array(inputs[-1:], np.float32), len(inputs) - 1)
+        return not lone_codes(np.array([code]), 0.0, distances)[0]
 
     def _read_clock(self, time_s: float, period: str) -> tuple[float, float]:
         offset = local_time(time_s, self._zone).utcoffset()

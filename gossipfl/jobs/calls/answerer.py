@@ -79,7 +79,7 @@ class Answerer:
         """The reply to a request with only these two fields, or None if it needs `answer`."""
         if self.assessor is None or type(readings) is not dict or not is_level(level):
             return None
-        read = self.reader.read_plain(readings, now_s)
+        read = self.reader.read_plain(readings, self._row_scale, now_s)
         if read is None:
             return None
         inputs, ignored = read

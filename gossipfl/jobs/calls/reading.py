@@ -87,11 +87,13 @@ class Reader:
     def read(self, question: Question, scale: Scale | None, now_s: float) -> Example:
         """scale: `UsableModel.row_scale`. Raises Refusal."""
         rows, plan = self._check(question, now_s)
-        if inputs := plan.plain.convert(rows[0]):
+        if inputs := plan.plain.convert(rows[0], scale):
             return Example(rows, np.array(inputs, np.float32), [], plan.ignored, True)
         return self._read_as_file(rows, plan, scale)
 
-    def read_plain(self, readings: Document, now_s: float) -> tuple[list[float], list[str]] | None:
+    def read_plain(
+        self, readings: Document, scale: Scale | None, now_s: float
+    ) -> tuple[list[float], list[str]] | None:
         """The inputs and the ignored keys of a plain `Example`, from any dict of a program.
 
         None for all other rows, and for those that `read` refuses.
@@ -110,7 +112,7 @@ class Reader:
                 row[MOMENT] = self._stated_time(readings) or now_s
         except Refusal:
             return None
-        inputs = plan.plain.convert(row) if plan.lanes else None
+        inputs = plan.plain.convert(row, scale) if plan.lanes else None
         return (inputs, plan.ignored) if inputs else None
 
     def _plan_if_small(self, keys: tuple[str, ...]) -> _Plan | None:

@@ -12,7 +12,10 @@ from attrs import evolve
 
 import gossipfl
 from gossipfl.cluster.assessing.one_row import RowAssessor, Units
-from gossipfl.data.format import PLAIN
+from gossipfl.data.cleaning.codes import CODES
+from gossipfl.data.format import PLAIN, FileFormat
+from gossipfl.data.known_format import KnownFormat
+from gossipfl.data.preprocessing.plain_rows import PlainRows
 from gossipfl.errors import DataError, LocalProtocolError
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.calls.answerer import Answerer
@@ -40,6 +43,7 @@ CASES = {
     "one logit": {"target": "is_hot", "loss_function": "binary"},
     "labels": {"target": ["is_hot", "is_wet"], "loss_function": "binary"},
 }
+WITH_QUICK_LAYER = [name for name in CASES if name not in ("layers", "one logit", "labels")]
 ODD_CELLS = (
     *(None, math.nan, math.inf, -math.inf, True, False, 0, 7, -999.0, 85.0, 1e12, -1e29, 1e31),
     *(10**40, 10**5000, "", "3.5", "n/a", "eco", "ECO", "new", "x" * 200, "x" * 300_000),
@@ -190,10 +194,8 @@ def test_both_ways_give_the_same_answers(model, variant):
 
 
 @pytest.mark.usefixtures("twin")
+@pytest.mark.parametrize("model", WITH_QUICK_LAYER, indirect=True)
 def test_a_correction_beside_the_model_answers_like_one_within_it(model):
-    spec = model.manifest.model()
-    if len(spec.layers) > 3 or spec.loss == "binary":
-        return  # these have no quick layer
     rng = np.random.default_rng(2)
     answerers = CorrectedAnswerers(open_answerer(model))
     for _ in range(12):
@@ -225,6 +227,20 @@ def test_a_plain_row_needs_neither_the_arrays_nor_the_whole_corrected_model(usua
     corrected = answerers.get(draw_correction(rng, usual.trained))
     readings = draw_readings(rng)
     assert corrected.answer_plain(readings, 90, NOW_S)["value"] != usual.ask(readings)["value"]
+
+
+@pytest.mark.parametrize("known", [(), (("air [°C]", 85.0),)])
+def test_a_possible_code_means_what_it_means_in_a_table(usual, monkeypatch, known):
+    given = FileFormat(known=KnownFormat(codes=known))
+    answerer = Answerer(usual.trained, Reader(usual.trained.manifest.schema, given))
+    rng = np.random.default_rng(0)
+    rows = [draw_readings(rng) | {key: x} for key in ("air [°C]", "wind", "door") for x in CODES]
+    replies = [answerer.answer_plain(row, 90, NOW_S) for row in rows]
+    assert replies[CODES.index(99.9)]["outside"] == ["air [°C]"]
+    monkeypatch.setattr(PlainRows, "convert", lambda *_: None)
+    for row, reply in zip(rows, replies, strict=True):
+        if reply is not None:
+            assert_alike(reply, ask_by_json(answerer, row, 90), 1e-4)
 
 
 def test_a_model_that_was_asked_can_be_copied_and_given_other_weights(usual):
