@@ -1,5 +1,6 @@
 """Training examples in memory."""
 
+import hashlib
 import re
 from collections import Counter
 from collections.abc import Sequence
@@ -9,7 +10,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Indices, distinct
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices, distinct
 from gossipfl.common.listing import first_names
 from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CALENDAR
@@ -22,6 +23,12 @@ PIECE_CELLS = 65_536
 STRETCH = 5
 RATIO_MAX = 1000.0  # largest ratio between the weights of two classes
 _OF_ROWS = ("recordings", "groups", "spans", "stamps")
+# The file of examples whose log was rotated. No later change concerns them.
+ROTATED = -1.0
+# Stands for the file of the lessons that calls have brought. No file has this name.
+LESSONS = "/lessons"
+# Numbers of examples begin here, so that none is taken for a time.
+FIRST_NUMBER = -(2.0**50)
 
 
 def _wide(targets: Targets) -> Targets:
@@ -46,7 +53,8 @@ class Dataset:
     groups: [n], the person or machine of each of these, if they are known.
     spans: f64[n, 2], the times of each example's first and last row, as in the file. Infinite if
         they are unknown. Only simulations and nodes of private clusters keep them.
-    stamps: f64[n, 2], the file and the moment of each example; see `data/sampling/stamps.py`.
+    stamps: f64[n, 2], the file and the moment of each example. The moment is a Unix time.
+        Examples without dates are numbered instead, in the order of arrival.
     Raises DataError if the parts do not fit together or there are no rows.
     """
 
@@ -319,3 +327,32 @@ def balanced_weights(dataset: Dataset, classes: int) -> tuple[float, ...]:
         )
     weights = np.minimum(counts.max() / counts, RATIO_MAX)
     return tuple(float(weight) for weight in weights)
+
+
+def file_number(name: str) -> float:
+    """A number of 48 bits for the name of a file."""
+    return float(int.from_bytes(hashlib.blake2b(name.encode(errors="replace")).digest()[:6]))
+
+
+def files_of(rows: Dataset) -> Exact:
+    """f64[n], a view."""
+    assert rows.stamps is not None
+    return rows.stamps[:, 0]
+
+
+def moments_of_rows(rows: Dataset) -> Exact:
+    """f64[n], a view."""
+    assert rows.stamps is not None
+    return rows.stamps[:, 1]
+
+
+def are_lessons(rows: Dataset) -> Flags:
+    """bool[n]: the rows that a program or a person has taught with their readings."""
+    if rows.stamps is None:
+        return np.zeros(len(rows), np.bool_)
+    return np.asarray(files_of(rows) == file_number(LESSONS))
+
+
+def is_time(moments: Exact) -> Flags:
+    """Which moments are Unix times."""
+    return moments > 0

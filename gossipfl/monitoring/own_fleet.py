@@ -25,7 +25,7 @@ from gossipfl.fleet.view import (
 )
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.gossip.links.peers import Peers
-from gossipfl.jobs.answering.quick.report import report_quick_layer
+from gossipfl.jobs.answering.quick_report import report_quick_layer
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.privacy_report import report_privacy
 from gossipfl.jobs.running import RunningJob

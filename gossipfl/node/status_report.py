@@ -27,7 +27,7 @@ from gossipfl.fleet.status import (
 )
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering.quick.report import report_quick_layer
+from gossipfl.jobs.answering.quick_report import report_quick_layer
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.dropped_report import report_dropped
 from gossipfl.jobs.privacy_report import report_privacy

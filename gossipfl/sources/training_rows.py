@@ -27,7 +27,7 @@ from gossipfl.data.recordings.media import medium_of
 from gossipfl.data.sampling.block import shares_of_files
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.sampling.readings import Readings
-from gossipfl.data.sampling.stamps import COMPARED_ROWS
+from gossipfl.data.sampling.rewrites import COMPARED_ROWS
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError, TooFewRows
 from gossipfl.fleet.states import UNKNOWN_ADVICE

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from gossipfl.cluster.protection import Protection
 from gossipfl.config import NodeConfig
-from gossipfl.data.sampling.stamps import moments_of_rows
+from gossipfl.data.dataset import moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.monitoring.home_assistant.call_rights import closed_calls, takes_calls

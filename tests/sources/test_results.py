@@ -7,10 +7,10 @@ import pytest
 from attrs import evolve
 
 from gossipfl.config import NodeConfig
+from gossipfl.data.dataset import moments_of_rows
 from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Result, find_rows
-from gossipfl.data.sampling.stamps import moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import StateError

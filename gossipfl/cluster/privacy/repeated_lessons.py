@@ -43,11 +43,10 @@ from gossipfl.cluster.privacy.twin_lessons import find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import Mark
 from gossipfl.data.sampling.days import days_of_times
-from gossipfl.data.sampling.stamps import moments_of_rows
 
 # A program teaches its stored rows within this time after a start.
 START_S: Final = 60.0

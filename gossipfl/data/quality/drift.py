@@ -8,8 +8,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.dataset import Dataset, joined_rows
-from gossipfl.data.sampling.stamps import moments_of_rows
+from gossipfl.data.dataset import Dataset, joined_rows, moments_of_rows
 
 SKETCH_ROWS = 1_000
 FEATURES_MAX = 256

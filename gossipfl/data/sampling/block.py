@@ -11,10 +11,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Exact, Floats, Indices, distinct
-from gossipfl.data.dataset import Dataset, out_of_reach
+from gossipfl.data.dataset import Dataset, moments_of_rows, out_of_reach
 from gossipfl.data.quality.law import WIDTH_MAX
 from gossipfl.data.quality.order import follows_target
-from gossipfl.data.sampling.stamps import moments_of_rows
 
 # Fewer values can rise or fall by chance.
 SORTED_MIN: Final = 8

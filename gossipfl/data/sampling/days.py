@@ -11,9 +11,9 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.dataset import Dataset, mixed_rows
+from gossipfl.data.dataset import Dataset, files_of, mixed_rows, moments_of_rows
 from gossipfl.data.sampling.origin import DATED_FROM_S
-from gossipfl.data.sampling.stamps import example_keys, files_of, moments_of_rows
+from gossipfl.data.sampling.rewrites import example_keys
 
 # Only the mean of a day is used, and its noise is far larger than the error of this sample.
 DAY_ROWS_MAX: Final = 128

@@ -11,23 +11,23 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Exact
-from gossipfl.data.dataset import Dataset, joined_rows
+from gossipfl.data.dataset import (
+    FIRST_NUMBER,
+    LESSONS,
+    ROTATED,
+    Dataset,
+    file_number,
+    files_of,
+    joined_rows,
+    moments_of_rows,
+)
 from gossipfl.data.known_rows import KnownRows
 from gossipfl.data.preprocessing.blanks import are_blank, without_blanks
 from gossipfl.data.sampling.days import DaySamples
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.reservoir import Reservoir
+from gossipfl.data.sampling.rewrites import are_among, find_changes
 from gossipfl.data.sampling.split import Correction, Splitter
-from gossipfl.data.sampling.stamps import (
-    FIRST_NUMBER,
-    LESSONS,
-    ROTATED,
-    are_among,
-    file_number,
-    files_of,
-    find_changes,
-    moments_of_rows,
-)
 from gossipfl.data.sampling.unanswered import Unanswered
 
 # Limit of the validation rows, in multiples of their share. Small files and classes have more than

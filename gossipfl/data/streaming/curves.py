@@ -12,13 +12,12 @@ from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import order
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.preprocessing.examples import without_sentinels
 from gossipfl.data.preprocessing.features import numbers_of
 from gossipfl.data.recipe import ColumnRule
-from gossipfl.data.sampling.stamps import moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError

@@ -10,9 +10,8 @@ import numpy as np
 from gossipfl.cluster.assessing.measuring import within_limits
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Floats, Vector
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
 from gossipfl.data.sampling.block import is_newest_block
-from gossipfl.data.sampling.stamps import is_time, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import Scale

@@ -14,8 +14,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
-from gossipfl.data.sampling.stamps import moments_of_rows
+from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.learning.own.training import FIRST_ROUND
 
 # The rounds that a shared model gets when it begins anew, unless the former one had fewer.

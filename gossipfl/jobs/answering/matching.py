@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, Indices
-from gossipfl.data.sampling.stamps import is_time, moments_of_rows
+from gossipfl.data.dataset import is_time, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.answers.record import Record

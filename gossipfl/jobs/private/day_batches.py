@@ -18,10 +18,10 @@ from gossipfl.cluster.privacy.ledger import ROUNDING
 from gossipfl.cluster.privacy.spending import reader_of
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Flags
-from gossipfl.data.dataset import Dataset, mixed_rows
+from gossipfl.data.dataset import Dataset, file_number, mixed_rows
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.sampling.days import days_of_rows
-from gossipfl.data.sampling.stamps import example_keys, file_number
+from gossipfl.data.sampling.rewrites import example_keys
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext

@@ -13,7 +13,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.common.records import define
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.quality.checks.jumps import Jump
 from gossipfl.data.quality.checks.nonsense import WILD_MIN
 from gossipfl.data.quality.checks.units import SETTLED_ROWS, OtherUnit
@@ -22,7 +22,6 @@ from gossipfl.data.quality.policy import POLICY, Action
 from gossipfl.data.quality.screen import Screen, Screened
 from gossipfl.data.quality.sizes import is_comparable, lanes_of, outgrown_ranges
 from gossipfl.data.sampling.readings import Readings
-from gossipfl.data.sampling.stamps import moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import OWNER_BYTES
 from gossipfl.errors import StateError

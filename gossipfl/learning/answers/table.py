@@ -10,8 +10,8 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.dataset import is_time
 from gossipfl.data.known_rows import mixed
-from gossipfl.data.sampling.stamps import is_time
 
 ROWS_MAX: Final = 1000
 # Models with many outputs keep fewer rows.
@@ -31,7 +31,7 @@ class Answers:
     """Answers in the order of their arrival. Values have their unit, and classes are logits.
 
     numbers: i64[n], ascending. They count all new rows, also those that are not in the table.
-    moments: f64[n], see `data/sampling/stamps.py`.
+    moments: f64[n], see `Dataset.stamps`.
     targets: f32[n, target columns].
     together, alone: f32[n, outputs] of the node and of its lone twin. NaN without a twin.
     is_lone: bool[n], where the node's own model did not use the shared one.

@@ -23,7 +23,7 @@ COARSENESS_MAX: Final = 0.04
 class Lessons:
     """In the order of time.
 
-    moments: f64[n], see `data/sampling/stamps.py`.  readings: f32[n, width].
+    moments: f64[n], see `Dataset.stamps`.  readings: f32[n, width].
     targets: f64[n, outputs], values or a 1 for the class.  keys: u64[n], see `keys_of`.
     """
 

@@ -8,9 +8,8 @@ import numpy as np
 
 from gossipfl.common.arrays import Floats, Indices
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset, pieces
+from gossipfl.data.dataset import Dataset, moments_of_rows, pieces
 from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.sampling.stamps import moments_of_rows
 
 # A log is the same if it still has this share of some rows, judged by some of their inputs.
 ROWS: Final = 32

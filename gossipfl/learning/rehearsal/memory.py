@@ -15,8 +15,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Indices
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
-from gossipfl.data.sampling.stamps import files_of, is_time, moments_of_rows
+from gossipfl.data.dataset import Dataset, files_of, is_time, moments_of_rows
 from gossipfl.learning.rehearsal.coverage import COMPARED_ROWS, TOLERANCE, are_inside
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.fingerprint import Fingerprint, checksum

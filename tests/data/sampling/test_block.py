@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import FIRST_NUMBER, Dataset
 from gossipfl.data.sampling.block import (
     Block,
     are_sorted,
@@ -12,7 +12,7 @@ from gossipfl.data.sampling.block import (
     is_newest_block,
     shares_of_files,
 )
-from gossipfl.data.sampling.stamps import FIRST_NUMBER, are_among, find_changes
+from gossipfl.data.sampling.rewrites import are_among, find_changes
 
 
 def rows_at(hours, *, is_dated=True) -> Dataset:

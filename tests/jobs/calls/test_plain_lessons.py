@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 
 from gossipfl.data.builder import ExampleBuilder
+from gossipfl.data.dataset import are_lessons, moments_of_rows
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.readings import Readings
-from gossipfl.data.sampling.stamps import are_lessons, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.sources.calls.examples import LessonExamples
 from gossipfl.sources.results.joining import Joiner

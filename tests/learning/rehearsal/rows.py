@@ -2,8 +2,7 @@
 
 import numpy as np
 
-from gossipfl.data.dataset import Dataset
-from gossipfl.data.sampling.stamps import FIRST_NUMBER
+from gossipfl.data.dataset import FIRST_NUMBER, Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.drawing import draw_rehearsal

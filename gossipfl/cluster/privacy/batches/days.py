@@ -19,8 +19,8 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Flags, Indices, distinct
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.dataset import file_number
 from gossipfl.data.known_rows import Keys
-from gossipfl.data.sampling.stamps import file_number
 
 # The size of a batch. Noise would hide fewer days.
 DAYS_MIN: Final = 30

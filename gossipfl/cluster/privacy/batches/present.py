@@ -8,12 +8,11 @@ from gossipfl.cluster.privacy.spending import Traces
 from gossipfl.cluster.privacy.used_rows import hash_cells
 from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, are_lessons, file_number, files_of, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.preprocessing.blanks import are_blank
 from gossipfl.data.sampling.origin import unique_keys
 from gossipfl.data.sampling.readings import RESULTS
-from gossipfl.data.sampling.stamps import are_lessons, file_number, files_of, moments_of_rows
 
 
 @frozen(eq=False)

@@ -14,7 +14,7 @@ from attrs import evolve
 
 from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.quality.finding import Cause, Check, Finding
 from gossipfl.data.quality.law import (
     EXCESS_MIN,
@@ -30,7 +30,6 @@ from gossipfl.data.quality.law import (
     spread,
     stretches,
 )
-from gossipfl.data.sampling.stamps import are_lessons, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
 

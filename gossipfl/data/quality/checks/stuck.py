@@ -16,14 +16,13 @@ from gossipfl.common.arrays import Flags, Indices, distinct
 from gossipfl.common.records import define
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.timeline import Timeline
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, are_lessons
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.quality.checks.nonsense import MENDED
 from gossipfl.data.quality.finding import Cause, Check, Finding, Reference
 from gossipfl.data.quality.law import FAR, FIRST_ROWS, WIDTH_MAX, Band, Law, spread
 from gossipfl.data.quality.sizes import COLUMNS_MAX, Lane
-from gossipfl.data.sampling.stamps import are_lessons
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table, count_rows
 

@@ -9,8 +9,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.arrays import Exact, Indices
-from gossipfl.data.dataset import Dataset
-from gossipfl.data.sampling.stamps import moments_of_rows
+from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.quick.lessons import Lessons, find_repeated

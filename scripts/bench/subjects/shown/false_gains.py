@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Floats
-from gossipfl.data.sampling.stamps import FIRST_NUMBER
+from gossipfl.data.dataset import FIRST_NUMBER
 from gossipfl.learning.answers.record import Record
 from gossipfl.learning.answers.scoring import Scorer
 from gossipfl.learning.models.layers import Dense

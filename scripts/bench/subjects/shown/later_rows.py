@@ -11,9 +11,8 @@ from gossipfl.cluster.assessing.measuring import Met, within_limits
 from gossipfl.cluster.own_models import recipe_of
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Floats, Indices
-from gossipfl.data.dataset import Dataset, joined_rows
+from gossipfl.data.dataset import FIRST_NUMBER, Dataset, joined_rows
 from gossipfl.data.sampling.block import Block
-from gossipfl.data.sampling.stamps import FIRST_NUMBER
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.jobs.answering.examiner import scorer_of
 from gossipfl.lab.gains.fleet import Fleet

@@ -1,59 +1,20 @@
-"""Marks each kept example with its file and its moment, and finds those that a file has lost.
+"""Recognises kept examples, and finds those that a rewritten file has lost."""
 
-The moment is a Unix time. Examples without dates are numbered instead, in the order of arrival.
-"""
-
-import hashlib
 from collections.abc import Iterable
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Flags, Floats
 from gossipfl.common.records import frozen
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.sampling.origin import Rewrite, unique_keys
 
-# The file of examples whose log was rotated. No later change concerns them.
-ROTATED: Final = -1.0
-# Stands for the file of the lessons that calls have brought. No file has this name.
-LESSONS: Final = "/lessons"
-# Numbers of examples begin here, so that none is taken for a time.
-FIRST_NUMBER: Final = -(2.0**50)
 # A file without dates is the same one if this many first rows have the same inputs or targets.
 # So it is if both versions share this many rows, and half of the shorter one, in the same order.
 COMPARED_ROWS: Final = 16
 IN_ORDER: Final = 0.9
-
-
-def file_number(name: str) -> float:
-    """A number of 48 bits for the name of a file."""
-    return float(int.from_bytes(hashlib.blake2b(name.encode(errors="replace")).digest()[:6]))
-
-
-def files_of(rows: Dataset) -> Exact:
-    """f64[n], a view."""
-    assert rows.stamps is not None
-    return rows.stamps[:, 0]
-
-
-def moments_of_rows(rows: Dataset) -> Exact:
-    """f64[n], a view."""
-    assert rows.stamps is not None
-    return rows.stamps[:, 1]
-
-
-def are_lessons(rows: Dataset) -> Flags:
-    """bool[n]: the rows that a program or a person has taught with their readings."""
-    if rows.stamps is None:
-        return np.zeros(len(rows), np.bool_)
-    return np.asarray(files_of(rows) == file_number(LESSONS))
-
-
-def is_time(moments: Exact) -> Flags:
-    """Which moments are Unix times."""
-    return moments > 0
 
 
 @frozen(eq=False)
