@@ -3,7 +3,7 @@
 Each candidate has a prior, and is judged by a cross-validation. The result is their mean, weighted
 by both. The priors prefer the shared model, because it knows conditions that the device has not
 met, which no row of the device can show. So another candidate has to be clearly better. For a
-table, only rows that the shared model has not learnt can add to that preference.
+table of values, only rows that the shared model has not learnt can add to that preference.
 """
 
 from typing import Final, Self
@@ -59,13 +59,6 @@ class Candidates:
             attrs.evolve(mix, prior=odds * mix.prior) if mix.shared else mix for mix in self.mixes
         ]
         return attrs.evolve(self, mixes=tuple(mix for mix in mixes if mix.prior))
-
-    def beside(self, of_shared: float, alone: float, rows: int) -> Self:
-        """With lower priors for a shared model that has a larger loss than the device alone.
-
-        A mix with a small share of that model hides this loss, and would keep its high prior.
-        """
-        return self.with_odds(min(1.0, alone / of_shared) ** self._weight_of(rows))
 
     @property
     def factors(self) -> Exact:
@@ -155,10 +148,9 @@ FOR_LONG_TABLE_VALUES: Final = attrs.evolve(
         Mix(0, 0, 0, line=1, prior=0.05),
     ),
 )
+# What a device has alone. With a shared model, tied.py makes no choice.
 FOR_TABLE_CLASSES: Final = attrs.evolve(
-    FOR_CLASSES,
-    mixes=(*FOR_CLASSES.mixes[:2], Mix(0, 0.2, 1, prior=0.2), *FOR_CLASSES.mixes[2:]),
-    doubts_learnt=True,
+    FOR_CLASSES, mixes=(Mix(0, 0.2, 1, prior=0.2), *FOR_CLASSES.mixes[2:])
 )
 # The factor for the priors of a shared model that no other device has taught.
 ALONE_ODDS: Final = 0.003
@@ -193,10 +185,11 @@ def candidates_for(
         return FOR_RIDGE_CLASSES
     if is_linear(spec):
         return FOR_LINEAR_VALUES if has_values else FOR_LINEAR_CLASSES
-    if recipe.has_base(spec):
-        is_long = has_values and rows > LONG_ROWS
-        for_values = FOR_LONG_TABLE_VALUES if is_long else FOR_TABLE_VALUES
-        candidates = for_values if has_values else FOR_TABLE_CLASSES
+    if recipe.has_base(spec) and not has_values:
+        candidates = FOR_TABLE_CLASSES
+    elif recipe.has_base(spec):
+        is_long = rows > LONG_ROWS
+        candidates = FOR_LONG_TABLE_VALUES if is_long else FOR_TABLE_VALUES
         if not (has_shared and has_company):
             candidates = candidates.with_odds(ALONE_ODDS if has_shared else 0.0)
         elif is_long and recipe.has_noised_summaries:

@@ -4,7 +4,8 @@
 
 The correction is a ridge regression at the device's own scale (basis.py). A cross-validation on
 stretches of the rows chooses the factors (choice.py). Without a shared model, a is 0, and for a
-table the result is then the lone twin.
+table the result is then the lone twin. The classes of a table use this sum only without the shared
+model, and tied.py with it.
 
 The result follows from the shared model and the rows, so a simulation can build it once, at its
 end. Nothing here changes the shared model or leaves the device.
@@ -32,6 +33,7 @@ from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
+from gossipfl.learning.own.tied import Tied, misleads
 from gossipfl.learning.own.unmet.credible import explains, is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.unmet.rare import find_rare, keep_rare, raise_small_classes
@@ -176,6 +178,8 @@ class _Fit:
         self._of_shared = shared.outputs(self.sample.features)
         self.trusts_shared = bool(self._of_shared.any())
         self._has_base = recipe.has_base(spec)
+        can_tie = self._has_base and has_company and not self._has_values
+        self._tied_table = recipe.table if can_tie else None
         self.operations = TABLE_OPERATIONS if self._has_base else 0
         self._candidates = candidates_for(
             spec, recipe, rows=len(history), has_shared=self.trusts_shared, has_company=has_company
@@ -198,22 +202,26 @@ class _Fit:
             self.operations += operations
 
     def solve(self) -> Term:
-        """The sum of the terms, with the mean factors of the candidates."""
-        loss = self.sample.spec.loss
+        """The own model, before the teachers of `keep_unmet`."""
         outputs = self._cross_validate()
-        if self.trusts_shared and self._has_base and loss != "binary":
+        if self.trusts_shared and self._has_base:
             outputs = self._drop_if_incredible(outputs)
         probabilities = self._weigh(outputs)
         reliance = self._candidates.reliance(probabilities)
         self.uses_shared = reliance > RELIANCE_MIN and self.trusts_shared
-        mean = np.tensordot(probabilities, outputs, 2).astype(np.float32)
-        if self._is_old.any():
-            self.validated = mean[~self._is_old]
-        if not self._has_values:
-            claims = self.sample.judge_outputs(mean).claims
-            self.claims = claims and attrs.evolve(claims, weights=self._sampled_weights)
-            self.new_errors = wrong_classes(self.sample, mean)[~self._is_old]
+        validated = np.tensordot(probabilities, outputs, 2)
         lone = Term.sum(self.lone).times(1 / PARTS)
+        if (tied := self._tie(validated)) is not None:
+            own, validated = tied
+            self.uses_shared = True
+        else:
+            own = self._sum(probabilities, lone)
+        self._record(validated.astype(np.float32))
+        has_classes = self.sample.spec.loss == "cross-entropy"
+        return self._with_rare(own, lone) if self._has_base and has_classes else own
+
+    def _sum(self, probabilities: Exact, lone: Term) -> Term:
+        """The sum of the terms, with the mean factors of the candidates."""
         line = Term.sum(self._lines).times(1 / PARTS)
         corrections = self._correct(self._mixed(lone, line), self._weights)
         shape = (*probabilities.shape, self.sample.spec.outputs)
@@ -222,8 +230,37 @@ class _Fit:
         offsets = np.tensordot(probabilities, corrections.offsets.reshape(shape), 2)
         of_shared, of_lone, of_line, _ = probabilities.sum(0) @ self._candidates.factors
         terms = self._shared.times(of_shared), lone.times(of_lone), line.times(of_line)
-        own = Term.sum([*terms, correction.plus(offsets)])
-        return self._with_rare(own, lone) if self._has_base and loss == "cross-entropy" else own
+        return Term.sum([*terms, correction.plus(offsets)])
+
+    def _tie(self, alone: Exact) -> tuple[Term, Exact] | None:
+        """The model of tied.py and its cross-validated outputs, unless the device is better alone.
+
+        alone: f64[n, outputs] of the cross-validation without the shared model.
+        """
+        if self._tied_table is None or not self.trusts_shared:
+            return None
+        tied = Tied(
+            self._shared,
+            self.sample,
+            self._tied_table,
+            basis=self._basis,
+            wanted=self._wanted,
+            is_old=self._is_old,
+        )
+        validated = tied.cross_validate(self._weights, self._parts)
+        is_misled = misleads(self._count_wrong(validated), self._count_wrong(alone))
+        result = None if is_misled else (tied.fit(self._weights), validated)
+        self.operations += tied.operations
+        return result
+
+    def _record(self, validated: Floats) -> None:
+        """Keep what the cross-validated outputs f32[n, outputs] of the result show."""
+        if self._is_old.any():
+            self.validated = validated[~self._is_old]
+        if not self._has_values:
+            claims = self.sample.judge_outputs(validated).claims
+            self.claims = claims and attrs.evolve(claims, weights=self._sampled_weights)
+            self.new_errors = wrong_classes(self.sample, validated)[~self._is_old]
 
     def _with_rare(self, own: Term, lone: Term) -> Term:
         """A correction outvotes a rare class. The lone networks decide, until a teacher does."""
@@ -265,23 +302,19 @@ class _Fit:
 
     def _drop_if_incredible(self, outputs: Exact) -> Exact:
         """The result of `_cross_validate` for the candidates that remain."""
+        if not self._has_values:  # no candidate has the shared model
+            if self.sample.spec.loss == "cross-entropy":
+                self.trusts_shared = is_credible(self._shared, outputs[0, 0], self.sample)
+            return outputs
         of_lone = outputs[:, self._candidates.factors[:, 0] == 0]
-        if self._has_values:
-            # It can still teach, because rows in calm conditions cannot judge it.
-            is_kept = explains(self._of_shared, of_lone.mean((0, 1)), self.sample)
-        else:
-            is_kept = is_credible(self._shared, of_lone[0, 0], self.sample)
-            self.trusts_shared = is_kept
-            of_shared = self._count_wrong(self._of_shared)
-            alone = self._count_wrong(of_lone.mean((0, 1)))
-            self._candidates = self._candidates.beside(of_shared, alone, len(self.sample))
-        if is_kept:
+        # It can still teach, because rows in calm conditions cannot judge it.
+        if explains(self._of_shared, of_lone.mean((0, 1)), self.sample):
             return outputs
         self._candidates = self._candidates.with_odds(0.0)
         return of_lone
 
     def _count_wrong(self, outputs: Exact) -> float:
-        return float(wrong_classes(self.sample, outputs) @ self._weights) + WRONG_ANSWERS_MIN
+        return float(wrong_classes(self.sample, outputs) @ self._weights)
 
     def _mixed(self, lone: Term, line: Term) -> Exact:
         """f64[mixes, n, outputs]: each mix without its correction."""

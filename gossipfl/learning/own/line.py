@@ -5,22 +5,21 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Exact, Flags, Indices
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
 from gossipfl.learning.own.history import PARTS
+from gossipfl.learning.own.logistic import fit_logistic
 from gossipfl.learning.own.lone import Frame
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import regress
-from gossipfl.learning.report import probabilities
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # From least squares to a constant.
 PENALTIES: Final = 0.03, 0.3, 3.0, 30.0, 3000.0
 # Of a logistic regression on standardised columns.
 LOGISTIC_PENALTY: Final = 1.0
-LOGISTIC_STEPS: Final = 20
 
 
 def fit_lines(
@@ -39,7 +38,11 @@ def fit_lines(
         factors = Frame.measure(sample, recipe).factors[: readings.shape[1]]
         basis = Basis(means=readings.mean(0), gains=factors)
         values = basis.values(readings)
-        fits = (_fit_logistic(values, sample, weights * (parts != part)) for part in range(PARTS))
+        penalties = np.full(values.shape[1] + 1, LOGISTIC_PENALTY)
+        fits = (
+            fit_logistic(values, sample, weights * (parts != part), penalties)
+            for part in range(PARTS)
+        )
         lines = [basis.term(fit[:-1]).plus(fit[-1]) for fit in fits]
     padding = (0, 0), (0, len(recipe.pieces))
     return [Term.linear(np.pad(line.slopes, padding), line.offsets) for line in lines]
@@ -65,24 +68,3 @@ def _fit_straight(
         fits.append((basis, regression))
     best = losses.argmin()
     return [basis.term(fit.coefficients[best]).plus(fit.offsets[best]) for basis, fit in fits]
-
-
-def _fit_logistic(values: Floats, sample: ModelRows, weights: Exact) -> Exact:
-    """f64[k + 1, outputs] for f32[n, k], the offsets last.
-
-    Newton steps with Böhning's fixed bound of the Hessian, and Nesterov's momentum.
-    """
-    spec = sample.spec
-    is_binary = spec.loss == "binary"
-    wanted = sample.targets if is_binary else sample.targets[:, :1] == np.arange(spec.outputs)
-    inputs = np.column_stack([values, np.ones(len(values))])
-    weighted = inputs.T * weights
-    inverse = np.linalg.inv(weighted @ inputs / 2 + LOGISTIC_PENALTY * np.eye(len(weighted)))
-    coefficients = ahead = np.zeros((len(weighted), spec.outputs))
-    for step in range(LOGISTIC_STEPS):
-        logits = (inputs @ ahead).astype(np.float32)
-        beliefs = (1 + np.tanh(logits / 2)) / 2 if is_binary else probabilities(logits)
-        moved = ahead + inverse @ (weighted @ (wanted - beliefs) - LOGISTIC_PENALTY * ahead)
-        ahead = moved + step / (step + 3) * (moved - coefficients)
-        coefficients = moved
-    return coefficients

@@ -21,7 +21,7 @@ import gossipfl
 from gossipfl.common.arrays import Exact
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.training import simulate_cluster
-from gossipfl.learning.own import basis, choice, fitting
+from gossipfl.learning.own import basis, choice, fitting, head, tied
 from gossipfl.learning.own.choice import Candidates
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.lone import train_lone_networks
@@ -62,10 +62,23 @@ def _with_equal_priors(candidates: Candidates) -> Candidates:
     return evolve(candidates, mixes=tuple(mixes))
 
 
+@contextlib.contextmanager
+def _without_correction() -> Iterator[None]:
+    with (
+        _candidates(lambda usual: evolve(usual, penalties={1e9: 1.0})),
+        patch.object(tied, "VOTES_PENALTY", 1e9),
+    ):
+        yield
+
+
 # What is left out -> a context in which own models are fitted without it.
 PARTS: Final[Mapping[str, Callable[[], Any]]] = {
     WHOLE: contextlib.nullcontext,
-    "correction": lambda: _candidates(lambda usual: evolve(usual, penalties={1e9: 1.0})),
+    "correction": _without_correction,
+    "head": lambda: patch.multiple(head, WEIGHT_PENALTY=1e9, OFFSET_PENALTY=1e9),
+    "noise": lambda: patch.object(head, "NOISE", 0.0),
+    "used columns": lambda: patch.object(tied, "USE_MIN", 1e3),
+    "guard": lambda: patch.object(tied, "WRONG_ROWS", np.inf),
     "relevance": lambda: patch.object(basis, "RELEVANCE_MIN", 1e3),
     "lone networks": lambda: _candidates(_without_lone),
     "preference": lambda: _candidates(_with_equal_priors),

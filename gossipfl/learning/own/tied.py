@@ -1,0 +1,110 @@
+"""The own model for the classes of a table, if other devices have taught the shared one:
+
+    own = SHARED_FACTOR * shared model + votes + head
+
+The votes are a ridge regression of the device's classes at its own scale (basis.py). They prefer
+the columns that the shared model uses. The head corrects the sum of both on the shared hidden units
+(head.py). All factors and priors are fixed, because a cross-validation on a newcomer's 20 rows
+cannot tell whom to trust. It only measures the temperature, and guards against a shared model that
+clearly misleads.
+"""
+
+from typing import Final
+
+import attrs
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.data.transforms.pieces import Pieces
+from gossipfl.learning.own.basis import Basis
+from gossipfl.learning.own.head import Head
+from gossipfl.learning.own.history import PARTS
+from gossipfl.learning.own.networks import CALL_OPERATIONS
+from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.regression import regress
+from gossipfl.learning.own.unmet.rare import raise_small_classes
+from gossipfl.learning.trainer.model_rows import ModelRows
+
+# The shared model is too sure on a device that it hardly knows. A head with many rows can raise it.
+SHARED_FACTOR: Final = 0.3
+VOTES_PENALTY: Final = 3.0
+# A column that the shared model hardly uses keeps this share of the mean use. It can matter here.
+USE_MIN: Final = 0.1
+# The shared model misleads if the device has more wrong answers with it than this factor times
+# those without it, and this number of rows.
+WRONG_FACTOR: Final = 1.2
+WRONG_ROWS: Final = 4.0
+
+
+class Tied:
+    """Fits that sum to a sample of the rows.
+
+    operations: the multiply-adds so far.
+    """
+
+    def __init__(
+        self,
+        shared: Term,
+        sample: ModelRows,
+        table: Pieces,
+        *,
+        basis: Basis,
+        wanted: Exact,
+        is_old: Flags,
+    ) -> None:
+        """wanted: f64[n, outputs], the votes for the right answers.  is_old: see `regress`."""
+        self.operations = 0
+        self._shared = shared
+        self._sample = sample
+        self._basis = _prefer_used(basis, shared, sample.features, table)
+        self._values = self._basis.values(sample.features)
+        self._wanted = wanted
+        self._is_old = is_old
+        self._head = Head(shared, sample, table)
+
+    def fit(self, weights: Exact) -> Term:
+        """weights: f64[n]. Rows with 0 are left out."""
+        if self._sample.spec.loss == "cross-entropy":
+            weights = raise_small_classes(self._wanted.argmax(1), weights)
+        regression = regress(self._values, self._wanted, weights, self._is_old, [VOTES_PENALTY])
+        votes = self._basis.term(regression.coefficients[0]).plus(regression.offsets[0])
+        base = Term.sum([self._shared.times(SHARED_FACTOR), votes])
+        size = min(self._values.shape)
+        self.operations += size * (self._values.size + size**2) + CALL_OPERATIONS
+        self.operations += self._head.operations
+        return Term.sum([base, self._head.fit(base, weights)]).merged()
+
+    def cross_validate(self, weights: Exact, parts: Indices) -> Exact:
+        """f64[n, outputs], by fits that have left the row's part out."""
+        outputs = np.empty(self._wanted.shape)
+        for part in range(PARTS):
+            is_judged = parts == part
+            term = self.fit(weights * ~is_judged)
+            outputs[is_judged] = term.outputs(self._sample.features[is_judged])
+        return outputs
+
+
+def _prefer_used(basis: Basis, shared: Term, features: Floats, table: Pieces) -> Basis:
+    """The basis, with gains that follow the size of each column's weights in the shared model.
+
+    Among many columns, some always correlate with the classes of a few rows by chance.
+    """
+    columns = np.concatenate([np.arange(len(table.knots)), table.columns])
+    uses = np.bincount(columns, np.square(shared.weights).sum(0))
+    is_known = uses > 0  # the shared model lacks the device's local columns
+    if not is_known.any():
+        return basis
+    uses = np.where(is_known, uses / uses[is_known].mean() + USE_MIN, 1.0)
+    gains = basis.gains * np.sqrt(uses)[columns]
+    variances = features.var(0, dtype=np.float64)
+    total = variances @ np.square(gains)
+    size = np.sqrt(variances @ np.square(basis.gains) / total) if total else 1.0
+    return attrs.evolve(basis, gains=(size * gains).astype(np.float32))
+
+
+def misleads(wrong_tied: float, wrong_alone: float) -> bool:
+    """Judges the wrong answers of two cross-validations.
+
+    The first is flattered, because the shared model has learnt most of these rows.
+    """
+    return wrong_tied > WRONG_FACTOR * wrong_alone + WRONG_ROWS

@@ -1,0 +1,111 @@
+"""For the classes of a table, fixed priors tie the own model to the shared one."""
+
+import numpy as np
+import pytest
+
+from gossipfl.learning.own import fitting, head, tied
+from gossipfl.learning.own.history import History
+from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.twin import fit_twin
+from gossipfl.learning.trainer.model_rows import ModelRows
+from tests.learning.own import devices
+from tests.learning.own.devices import judged, learnt
+from tests.learning.own.test_tables import PIECES, TABLE, table
+
+SPEC = table(devices.classes(4, 0)).spec
+
+
+def quadrants(x):
+    return (x[:, 0] > 0) + 2 * (x[:, 1] > 0)
+
+
+def rings(x):
+    """No sum of functions of single columns separates these classes."""
+    return (x[:, 0] * x[:, 1] > 0) + 2 * (x[:, 2] > 0)
+
+
+def rows_of(count, seed, law=quadrants) -> ModelRows:
+    readings = np.random.default_rng(seed).uniform(-1.7, 1.7, (count, devices.INPUTS))
+    features = PIECES.transform(readings.astype(np.float32))
+    return ModelRows(SPEC, features, law(readings).astype(np.float32)[:, None])
+
+
+def accuracy(rows, shared, law):
+    own = fitting.fit_own(History(rows), shared, TABLE)
+    return judged(own, rows_of(1000, 99, law)).accuracy
+
+
+def fit_head(rows, shared):
+    common = Term.of(SPEC, shared)
+    return head.Head(common, rows, PIECES).fit(common, np.ones(len(rows)))
+
+
+def test_no_newcomer_drops_a_shared_model_that_suits_it():
+    shared = learnt(rows_of(3000, 0, rings))
+    for seed in range(1, 9):
+        rows = rows_of(20, seed, rings)
+        rows.targets[:2] = (rows.targets[:2] + 1) % 4  # slips
+        alone = judged(fit_twin(History(rows), TABLE), rows_of(1000, 99, rings)).accuracy
+        assert accuracy(rows, shared, rings) > max(0.7, alone + 0.2)
+
+
+def test_few_rows_move_a_head_little_and_many_far():
+    shared = learnt(rows_of(3000, 0))
+    sizes = [
+        np.linalg.norm(fit_head(rows_of(count, 1, lambda x: quadrants(x + 0.5)), shared).heads)
+        for count in (10, 1000)
+    ]
+    assert 0 < 3 * sizes[0] < sizes[1]
+
+
+def test_a_head_leaves_a_class_alone_that_the_device_lacks():
+    rows = rows_of(400, 1)
+    rows = rows.take(np.flatnonzero(rows.targets[:, 0] < 3))
+    term = fit_head(rows, learnt(rows_of(3000, 0)))
+    assert np.abs(term.heads[3]).max() < 1e-6 < np.abs(term.heads[:3]).max()
+
+
+def test_the_head_gives_many_rows_the_sharp_borders_of_the_shared_model(monkeypatch):
+    def law(x):
+        return rings(x) * (x[:, 3] > -0.5)
+
+    shared = learnt(rows_of(3000, 0, law))
+    rows = rows_of(1000, 1, law)
+    with_head = 1 - accuracy(rows, shared, law)
+    monkeypatch.setattr(head, "WEIGHT_PENALTY", 1e9)
+    assert with_head < 0.9 * (1 - accuracy(rows, shared, law))
+
+
+def test_a_device_with_a_law_of_its_own_answers_as_it_would_alone(monkeypatch):
+    def law(x):
+        return np.where(x[:, 4] * x[:, 5] > 0.7, 3 - quadrants(x), quadrants(x))
+
+    shared = learnt(rows_of(3000, 0))
+    rows = rows_of(1500, 1, law)
+    own = fitting.fit_own(History(rows), shared, TABLE)
+    assert own.trusts_shared
+    assert not own.uses_shared
+    assert own.vector == pytest.approx(fit_twin(History(rows), TABLE).model.vector)
+    guarded = accuracy(rows, shared, law)
+    monkeypatch.setattr(tied, "WRONG_ROWS", np.inf)
+    assert guarded > accuracy(rows, shared, law) + 0.03
+
+
+def test_a_column_that_the_shared_model_lacks_still_counts(monkeypatch):
+    def law(x):
+        return np.where(x[:, 5] > 1.0, 0, quadrants(x))
+
+    shared = learnt(rows_of(3000, 0))
+    first_weights, _ = SPEC.layer_tensors(shared)[0]
+    first_weights[:, TABLE.columns(SPEC.inputs) == 5] = 0
+    monkeypatch.setattr(tied, "WRONG_ROWS", np.inf)
+    own = fitting.fit_own(History(rows_of(150, 1, law)), shared, TABLE)
+    later = rows_of(3000, 2, law)
+    decided = later.take(np.flatnonzero(later.features[:, 5] > 1.2))
+    assert judged(own, decided).accuracy > 0.75
+
+
+def test_the_result_has_no_more_units_than_the_shared_model():
+    own = fitting.fit_own(History(rows_of(60, 1)), learnt(rows_of(3000, 0)), TABLE)
+    assert own.uses_shared
+    assert len(own.term.biases) <= 32
