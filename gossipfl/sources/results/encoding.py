@@ -66,6 +66,7 @@ class Codec:
         self._numbers: dict[str, int] = {}
         self._name_numbers: set[int] = set()
         self._last = 0
+        self._form: tuple[tuple[int | str, ...], list[str]] = (), []  # of the latest row
         # `pack` makes a new packer for each call, and each start checks all rows.
         self._pack = msgpack.Packer(unicode_errors=_ERRORS).pack
 
@@ -125,16 +126,21 @@ class Codec:
         known = self._name_numbers
         return known.issuperset(keys) or all(key in known or isinstance(key, str) for key in keys)
 
+    def _names_of(self, keys: tuple[int | str, ...]) -> list[str]:
+        """Successive rows mostly have the same ones. Raises KeyError."""
+        if keys != self._form[0]:
+            self._form = keys, [self._names[key] for key in keys]
+        return self._form[1]
+
     def decode(self, row: Sequence[Any]) -> Result | None:
         """None if the row is damaged."""
         name, until_s, since_s, body, checksum = row
-        name_of = self._names.__getitem__
         try:
             if _checksum(name, until_s, since_s, body) != checksum:
                 return None
             values, given_s, units, rows, numbers, time_s, *further = unpack(body)
-            readings = [dict(zip(map(name_of, keys), cells, strict=True)) for keys, cells in rows]
-            spellings = tuple(map(name_of, numbers))
+            readings = [dict(zip(self._names_of(keys), cells, strict=True)) for keys, cells in rows]
+            spellings = tuple(map(self._names.__getitem__, numbers))
         except (KeyError, TypeError, struct.error):
             return None
         return Result(
