@@ -383,7 +383,7 @@ class NodeConfig(Sensitivity, FormatFields):
     checkpoint_interval_s: float = setting(
         5.0,
         "Seconds between checkpoints in memory. A crash loses at most this much local training, "
-        "or 12 times as much while the rounds slow down because the model no longer improves. "
+        "or 32 rounds once the model no longer improves. "
         "Models above 200 kB are stored less often, in proportion to their size.",
         gt(0),
     )

@@ -132,6 +132,11 @@ class LearningPace:
         """Whether the model no longer improves, but the rounds are still quicker than usual."""
         return self._trickle.shortest_s < self._choose()[0] < self._usual_s
 
+    @property
+    def has_converged(self) -> bool:
+        """Whether the rounds slow down, or are slow, because the model no longer improves."""
+        return self._choose()[1] == CONVERGED
+
     def _restart(self, reason: str) -> None:
         self._reason = reason
         self._resuming.rounds_left = 0

@@ -135,8 +135,8 @@ class Rounds:
             self._observer.emit("training.started", samples=self._learner.samples)
 
     @property
-    def _is_slowing(self) -> bool:
-        return self._pace is not None and self._pace.is_slowing
+    def _has_converged(self) -> bool:
+        return self._pace is not None and self._pace.has_converged and not self._why_steady()
 
     def _rounds_done(self) -> int:
         return self._mixer.replica.rounds
@@ -155,7 +155,7 @@ class Rounds:
         if self._pace is not None and self._progress.pause is None:
             self._pace.note_round()
         await self._releases.attend()  # first: it waits until no exchange is open
-        self._checkpoints.note_round(is_slowing=self._is_slowing)
+        self._checkpoints.note_round(has_converged=self._has_converged)
         await self._exchange(nursery, is_quiet=self._pauses.is_quiet)
         if self._public_pace is not None:
             has_steps = self._private is not None and self._private.steps_left.total > 0
@@ -342,7 +342,8 @@ class Rounds:
 
     async def _evaluate(self) -> None:
         """Judge the model and report the round, at most once a second unless an app trains."""
-        interval_s = SLOWING_EVALUATION_S if self._is_slowing else EVALUATION_INTERVAL_S
+        is_slowing = self._pace is not None and self._pace.is_slowing
+        interval_s = SLOWING_EVALUATION_S if is_slowing else EVALUATION_INTERVAL_S
         if self._app is None and trio.current_time() - self._evaluated_s < interval_s:
             return
         self._evaluated_s = trio.current_time()

@@ -20,8 +20,8 @@ from gossipfl.runtime.context import Context
 from gossipfl.runtime.state.saved import Kept, ModelCheckpoint, Save
 
 LINKS_INTERVAL_S: Final = 300.0
-# Rounds that no longer improve the model are worth less, so their checkpoints are this much rarer.
-SLOWING_FACTOR: Final = 12
+# A model that no longer improves needs this many rounds for a checkpoint. A quick one has 64.
+CONVERGED_ROUNDS: Final = 32
 ROWS_MAX: Final = 2_000
 ROWS_BYTES_MAX: Final = 16_000_000
 # Each round of a seed writes a row for every client.
@@ -93,7 +93,7 @@ class Checkpoints:
             self._save_s = LONG_SAVE_S if self._is_long else SAVE_S
         self._model_s = self._links_s = self._saved_s = trio.current_time()
         self._links_position = self._journal.position
-        self._saved_rounds = mixer.replica.rounds
+        self._model_rounds = self._saved_rounds = mixer.replica.rounds
         self._first_round_s = math.inf
         self._save_position = 0
 
@@ -102,14 +102,14 @@ class Checkpoints:
         """A time by which a round has to end, so that a power cut loses no more than usual."""
         return self._saved_s + self._save_s + self._interval_s
 
-    def note_round(self, *, is_slowing: bool = False) -> None:
-        """Write what is due at the end of a round.  is_slowing: see `LearningPace`."""
+    def note_round(self, *, has_converged: bool = False) -> None:
+        """Write what is due at the end of a round."""
         now_s = trio.current_time()
         replica = self._mixer.replica
         if self._is_long:
             self._trace.add(replica.rounds, replica.parameters[::TRACE_STRIDE].copy())
         else:
-            self._write_to_memory(now_s, self._interval_s * (SLOWING_FACTOR if is_slowing else 1))
+            self._write_to_memory(now_s, CONVERGED_ROUNDS if has_converged else 0)
         self._first_round_s = min(self._first_round_s, now_s)
         first_s = self._first_round_s
         due_s = first_s + next_save_s(self._saved_s - first_s, self._interval_s, self._save_s)
@@ -126,10 +126,11 @@ class Checkpoints:
         """Returns once no save holds copies of a long vector, which training would add to."""
         await self._journal.wait_written(self._save_position)
 
-    def _write_to_memory(self, now_s: float, interval_s: float) -> None:
+    def _write_to_memory(self, now_s: float, rounds_min: int) -> None:
         replica = self._mixer.replica
         self._trace.add(replica.rounds, replica.parameters)
-        if now_s - self._model_s >= interval_s:
+        has_rounds = not rounds_min or replica.rounds - self._model_rounds >= rounds_min
+        if has_rounds and now_s - self._model_s >= self._interval_s:
             self.write_model()
         rows = self._journal.position - self._links_position
         rows_max = max(self._rows_max, ROWS_A_LINK * self._mixer.links)
@@ -153,6 +154,7 @@ class Checkpoints:
         """Queue the whole model in its present state."""
         self._model_s = trio.current_time()
         replica = self._mixer.replica
+        self._model_rounds = replica.rounds
         vectors = [replica.parameters, replica.control, replica.average]
         if self._is_long:
             vectors = [copy_vector(replica.parameters), copy_vector(replica.average)]
