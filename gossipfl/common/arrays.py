@@ -40,7 +40,14 @@ def distinct(labels: NDArray[Any]) -> NDArray[Any]:
 def quantiles(values: ArrayLike, shares: Sequence[float]) -> Exact:
     """`numpy.quantile` of finite values, likewise without masked arrays."""
     ordered = np.sort(values)
-    return np.asarray(np.interp(shares, np.linspace(0, 1, len(ordered)), ordered))
+    return np.asarray(np.interp(shares, _shares_of_places(len(ordered)), ordered))
+
+
+def _shares_of_places(count: int) -> Exact:
+    """`numpy.linspace` from 0 to 1, which would take longer than to sort a few hundred values."""
+    shares = np.arange(count) * (1 / max(count - 1, 1))
+    shares[1:][-1:] = 1
+    return shares
 
 
 def stretches(flags: Flags) -> list[tuple[int, int]]:

@@ -8,8 +8,8 @@ from typing import Final
 
 from gossipfl.common.records import define
 
-# New rows never wait once they are this share of all. So each row costs at most 20 passes over it.
-GROWTH: Final = 0.05
+# New rows never wait once they are this share of all. So each row costs at most 10 passes over it.
+GROWTH: Final = 0.1
 # Otherwise the passes get this many rows for each second, which is about 0.2 % of a core.
 ROWS_A_SECOND: Final = 200.0
 PAUSE_MAX_S: Final = 30.0

@@ -25,7 +25,7 @@ def test_a_steady_stream_waits_in_proportion_to_all_rows_up_to_a_limit(
 
 
 def test_rows_without_a_pause_cause_passes_in_proportion_to_their_growth() -> None:
-    assert len(times_of_passes(1000, [0.0] * 1000)) == pytest.approx(17, abs=1)
+    assert len(times_of_passes(1000, [0.0] * 1000)) == pytest.approx(10, abs=1)
 
 
 def test_a_burst_leaves_no_debt_beyond_one_pause() -> None:

@@ -16,6 +16,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.fleet.view import Condition
 from gossipfl.gossip.links import membership
 from gossipfl.gossip.loop import pace
+from gossipfl.gossip.mixing.checkpoints import Checkpoints
 from gossipfl.learning import plateau
 from gossipfl.learning.learner import NOT_JUDGED, Fit
 from gossipfl.learning.settings import TrainingSettings
@@ -505,3 +506,17 @@ async def test_a_node_that_slows_down_evaluates_only_every_five_seconds(
         before = device.count("round")
         assert await rounds_in(10, device) > 6
         assert device.count("round") - before in (1, 2)
+
+
+async def test_a_converged_model_gets_few_checkpoints(autojump_clock, tmp_path, rng, monkeypatch):
+    cluster = cluster_of(tmp_path, rng, 1)
+    (device,) = cluster.devices
+    written = []
+    write = Checkpoints.write_model
+    monkeypatch.setattr(Checkpoints, "write_model", lambda own: written.append(1) or write(own))
+    async with cluster.open():
+        await cluster.start(device)
+        await become_quiet(device)
+        written.clear()
+        rounds = await rounds_in(3 * HOUR_S, device)
+    assert 10 < len(written) < rounds / 2  # those for the disk, every 15 minutes

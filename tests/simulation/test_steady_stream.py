@@ -9,6 +9,7 @@ from gossipfl.data.quality.screen import Screen
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted
 from tests.simulation.test_lessons import kept, only_calls, rooms, schema_of, teach
+from tests.simulation.unlike import Device, proposal
 
 KNOWN = 2000
 
@@ -108,3 +109,24 @@ async def test_a_fault_is_found_at_most_one_pause_later_than_with_a_look_in_each
         monkeypatch.setattr(Backlog, "is_due", lambda *_: True)
     deferred_s, prompt_s = delays_s
     assert deferred_s < prompt_s + 15
+
+
+async def test_the_last_rows_of_a_quick_log_are_screened_without_a_round(
+    autojump_clock, cluster, monkeypatch
+):
+    monkeypatch.setattr("gossipfl.sources.folder.GROWN_SHARE", 0.0)
+    looks = note_findings(monkeypatch)
+    usual = Device("a")
+    data = usual.write(cluster.folder, KNOWN)
+    settings = {"interval_s": 10_000, "folder_interval_s": 0.5}
+    hall = cluster.found_by("a", data=data, target=usual.target, **settings)
+    async with cluster.open():
+        await until(lambda: schema_of(hall) and hall.agent.model.rounds, within_s=60)
+        looks.clear()
+        for _ in range(8):
+            usual.write(cluster.folder, 2)
+            await trio.sleep(2)
+        assert 0 < len(looks) < 6
+        Device("a", factors={"outside": 1000}).write(cluster.folder, 30)
+        await until(lambda: proposal(hall), within_s=PAUSE_MAX_S)
+        assert hall.agent.model.rounds == 1

@@ -46,7 +46,9 @@ class Lessons:
         return self.moments, self.readings, self.targets, self.keys
 
     def take(self, places: Indices | Flags | slice) -> Self:
-        return type(self)(*[column[places] for column in self._columns])
+        return type(self)(
+            self.moments[places], self.readings[places], self.targets[places], self.keys[places]
+        )
 
     def joined(self, later: Self) -> Self:
         pairs = zip(self._columns, later._columns, strict=True)

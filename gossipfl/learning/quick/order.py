@@ -137,14 +137,16 @@ def _is_change(values: Exact, answers: Exact, stored_values: Exact, stored_answe
     low, high = quantiles(values, [1 - WITHIN, WITHIN])
     margin = high - low
     is_other = (stored_values < low - margin) | (stored_values > high + margin)
-    if is_other.sum() < OTHER_ROWS:
+    if np.count_nonzero(is_other) < OTHER_ROWS:
         return False
     # A model that has learnt a part of the change gives the former law at a smaller size.
-    moments = np.cov(stored_values[is_other], stored_answers[is_other])
+    pairs = np.array([stored_values[is_other], stored_answers[is_other]])
+    centred = pairs - pairs.mean(1, keepdims=True)
+    moments = centred @ centred.T
     is_lawful = moments[0, 1] ** 2 > LAWFUL * moments[0, 0] * moments[1, 1]
     slope = moments[0, 1] / moments[1, 1] if is_lawful else 1.0
-    others = (stored_values - slope * stored_answers)[is_other]
+    others = pairs[0] - slope * pairs[1]
     (middle,) = quantiles(others, [0.5])
     (band,) = quantiles(np.abs(others - middle), [WITHIN])
     is_far = np.abs(values - slope * answers - middle) > FAR * band
-    return bool(is_far.mean() >= FAR_SHARE)
+    return bool(np.count_nonzero(is_far) / len(is_far) >= FAR_SHARE)

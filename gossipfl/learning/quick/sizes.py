@@ -4,11 +4,12 @@ Otherwise the filters would make up the difference. They would keep the weight t
 after the change has passed, and then only follow noise.
 """
 
+from functools import lru_cache
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.kernels.reference.quick import LOOSENESS
 
 # The newest rows that count.
@@ -31,12 +32,18 @@ class Sizes:
         """Scales those of `Changes.learn`.  tents: f64[n, knots].  errors: f64[n, outputs]."""
         self._tents = np.concatenate([self._tents[-ROWS:], tents])
         self._errors = np.concatenate([self._errors[-ROWS:], errors])
-        numbers = np.arange(len(self._errors))
-        ages = numbers[-len(errors) :, None, None] - numbers[:, None]
         changes = self._tents @ heights  # what each state says about each row
         left = self._errors - changes
         # The other rows are slips, or from before a change began or ended.
         fits = np.abs(left) < 2 * LOOSENESS * np.abs(changes)
-        changes *= fits & (ages >= 0) & (ages < ROWS)
+        changes *= fits & _find_recent(len(self._errors), len(errors))
         factors: Exact = 1 + (changes * left).sum(1) / (np.square(changes).sum(1) + self._prior)
         return heights * factors[:, None]
+
+
+@lru_cache(maxsize=4)
+def _find_recent(rows: int, new: int) -> Flags:
+    """bool[new, rows, 1]: the rows that count for each of the new ones, which are the last."""
+    numbers = np.arange(rows)
+    ages = numbers[-new:, None, None] - numbers[:, None]
+    return np.asarray((ages >= 0) & (ages < ROWS))

@@ -14,9 +14,10 @@ from attrs import astuple
 from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
+from gossipfl.jobs.answering.quick.outputs import ModelOutputs
 from gossipfl.jobs.answering.quick.rows import NewestRows
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
@@ -242,14 +243,14 @@ class _Feed:
         without: Dataset | None,
     ) -> None:
         self.layer = QuickLayer(
-            partial(_outputs, model), has_classes=self._has_classes, clocks=self._clocks
+            ModelOutputs(model), has_classes=self._has_classes, clocks=self._clocks
         )
         if lessons is not None:
             self.layer.restart(lessons, first, self.rows.read_stored(without))
 
     def follow(self, model: TrainedModel) -> None:
         assert self.layer is not None
-        self.layer.follow(partial(_outputs, model))
+        self.layer.follow(ModelOutputs(model))
 
     def learn(self, machine: str, rows: Dataset) -> None:
         layer = self.layer
@@ -259,11 +260,6 @@ class _Feed:
             layer.forget(repeated)
         if new is not None:
             layer.learn(new)
-
-
-def _outputs(model: TrainedModel, readings: Floats) -> Exact:
-    with np.errstate(all="ignore"):
-        return model.outputs(readings).astype(np.float64)
 
 
 def _first_answers(outlook: Outlook | None) -> dict[int, Exact]:
