@@ -20,6 +20,7 @@ TABLES: Final = {
     "links": ("peer", "body"),
     "journal": ("id", "body"),
 }
+_FURTHER_COLUMNS: Final = {"journal": ("peer",), "model": ("position",), "links": ("position",)}
 
 
 def recover(db: sqlite3.Connection, path: Path) -> None:
@@ -64,7 +65,16 @@ def copy_tables(db: sqlite3.Connection, source: str, target: str, tables: Iterab
             f"SELECT new.{key} FROM {new} AS new LEFT JOIN {old} AS old USING ({key}) "
             f"WHERE new.{content} IS NOT old.{content}"
         ).fetchall()
-        db.executemany(f"INSERT OR REPLACE INTO {old} SELECT * FROM {new} WHERE {key}=?", changed)
+        copy = f"INSERT INTO {old} SELECT * FROM {new} WHERE {key}=? {overwriting(table)}"
+        db.executemany(copy, changed)
+
+
+def overwriting(table: str) -> str:
+    """Ends an INSERT. Unlike REPLACE, it writes only the pages that change, if the size stays."""
+    key, content = TABLES[table]
+    columns = [content, *_FURTHER_COLUMNS.get(table, ())]
+    changes = ", ".join(f"{column}=excluded.{column}" for column in columns)
+    return f"ON CONFLICT({key}) DO UPDATE SET {changes}"
 
 
 def mark(db: sqlite3.Connection, name: str) -> bytes:

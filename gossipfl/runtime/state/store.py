@@ -42,7 +42,7 @@ from gossipfl.runtime.state.reading import (
     load,
     translated,
 )
-from gossipfl.runtime.state.recovery import recover
+from gossipfl.runtime.state.recovery import overwriting, recover
 from gossipfl.runtime.state.saved import (
     UNREADABLE,
     Item,
@@ -64,6 +64,8 @@ from gossipfl.runtime.state.saved import (
 CACHE_KB: Final = 128
 PAGE_BYTES: Final = 4096
 SCHEMA_VERSION: Final = 2
+# Larger models are written in parts.
+WHOLE_BYTES_MAX: Final = 100_000
 _TABLES: Final = """
 CREATE TABLE IF NOT EXISTS meta(key TEXT PRIMARY KEY, value BLOB NOT NULL);
 CREATE TABLE IF NOT EXISTS journal(id INTEGER PRIMARY KEY, peer BLOB NOT NULL, body BLOB NOT NULL);
@@ -208,11 +210,15 @@ class Store:
             self._forget_old_rows()
 
     def _write_model(self, item: ModelCheckpoint) -> None:
-        """Writes the model in parts. SQLite would copy a single value of 20 MB several times."""
+        """Writes a large model in parts. SQLite would copy a single value of 20 MB several times."""
         parts = encode_model(item, item.position)
         if item.trail is not None:
             note_rounds(self._db, item.trail, parts, is_known=self._knows_model)
         size = sum(map(len, parts))
+        if size <= WHOLE_BYTES_MAX:
+            row = item.position, b"".join(parts)
+            self._db.execute(f"INSERT INTO model VALUES(1,?,?) {overwriting('model')}", row)
+            return
         self._db.execute(
             "INSERT OR REPLACE INTO model VALUES(1,?,zeroblob(?))", (item.position, size)
         )
@@ -237,7 +243,7 @@ class Store:
 
     def _write_meta(self, key: str, value: object) -> None:
         blob = with_checksum(msgpack.packb(value))
-        self._db.execute("INSERT OR REPLACE INTO meta VALUES(?, ?)", (key, blob))
+        self._db.execute(f"INSERT INTO meta VALUES(?, ?) {overwriting('meta')}", (key, blob))
 
     def _write_links(self, item: LinksCheckpoint) -> None:
         self._db.execute("DELETE FROM links")
