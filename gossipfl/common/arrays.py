@@ -45,7 +45,7 @@ def quantiles(values: ArrayLike, shares: Sequence[float]) -> Exact:
 
 def _shares_of_places(count: int) -> Exact:
     """`numpy.linspace` from 0 to 1, which would take longer than to sort a few hundred values."""
-    shares = np.arange(count) * (1 / max(count - 1, 1))
+    shares: Exact = np.arange(count, dtype=np.float64) * (1 / max(count - 1, 1))
     shares[1:][-1:] = 1
     return shares
 

@@ -210,7 +210,7 @@ class Store:
             self._forget_old_rows()
 
     def _write_model(self, item: ModelCheckpoint) -> None:
-        """Writes a large model in parts. SQLite would copy a single value of 20 MB several times."""
+        """A large one goes in parts. SQLite would copy a single value of 20 MB several times."""
         parts = encode_model(item, item.position)
         if item.trail is not None:
             note_rounds(self._db, item.trail, parts, is_known=self._knows_model)
