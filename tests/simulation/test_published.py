@@ -5,8 +5,10 @@ import trio
 
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
+from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.calls.limits import RATE_MAX, Refusal
 from gossipfl.jobs.calls.published import FRESH_S
+from gossipfl.jobs.rollouts.releases import Releases
 from tests.simulation.test_lessons import ask, call, teach
 from tests.simulation.test_quick_layer import (
     DAY_S,
@@ -24,8 +26,8 @@ from tests.simulation.test_quick_layer import (
 __all__ = ["cluster", "later"]
 
 
-def ask_published(machine):
-    return machine.agent.parts.calls.built.answer_plain(EVENING, 90, "", "")
+def ask_published(machine, task=""):
+    return machine.agent.parts.calls.built.answer_plain(EVENING, 90, task, "")
 
 
 async def test_it_follows_lessons_models_and_time(autojump_clock, cluster, later, rng):
@@ -69,6 +71,48 @@ async def test_it_keeps_warnings_the_time_of_calls_and_the_limit(
         assert ask_published(hall)
         assert context.job.source.taught.called_s == context.environment.wall_clock()
 
+        for _ in range(RATE_MAX // 4):
+            ask_published(hall)
+        replies = [await ask(hall, EVENING) for _ in range(RATE_MAX * 3 // 4)]
+        assert "value" in replies[-100]
+        assert replies[-1]["status"] == 429
+
+
+async def test_a_thread_that_asks_without_a_pause_leaves_room_for_batches(
+    autojump_clock, cluster, later, rng
+):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        await ask(hall, EVENING)
         with pytest.raises(Refusal, match="requests a second"):
-            [ask_published(hall) for _ in range(RATE_MAX + 1)]
-        assert (await call(hall, "predict", {"readings": EVENING}))["status"] == 429
+            [ask_published(hall) for _ in range(RATE_MAX)]
+        assert (await ask(hall, EVENING))["value"] == USUAL
+        replies = await call(hall, "learn", days(rng, 10))
+        assert replies == [{"rows": 1}] * 50
+
+
+async def test_it_follows_the_trial_of_a_release_between_rounds(
+    autojump_clock, cluster, later, rng, monkeypatch
+):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        parameters = reported(hall, shared=True).parameters
+        monkeypatch.setattr(AnsweringModel, "fixed", None)  # as without an own model
+        before = await ask(hall, EVENING)
+        monkeypatch.setattr(Releases, "in_use", 0 * parameters)
+        assert ask_published(hall) is None
+        value = (await ask(hall, EVENING))["value"]
+        assert value == pytest.approx(value_of(reported(hall)), abs=1e-4)
+        assert value != pytest.approx(before["value"], abs=0.1)
+
+
+async def test_a_lesson_renews_only_what_was_asked_since_the_last_one(
+    autojump_clock, cluster, later, rng
+):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        await ask(hall, EVENING, task="setpoint")
+        await teach(hall, days(rng, 1))
+        assert ask_published(hall, "setpoint")
+        await teach(hall, days(rng, 1))
+        await ask(hall, EVENING)
+        await teach(hall, days(rng, 1))
+        assert ask_published(hall)
+        assert ask_published(hall, "setpoint") is None

@@ -264,11 +264,10 @@ class AnsweringModel:
         return max(self._model.rounds, before)
 
     def stamp(self) -> object:
-        """It differs after a round, and with another model or correction. Any thread can ask."""
+        """It differs with another fixed model, release or experience. Any thread can ask."""
         has_trial = self._releases.in_use is not None
         releases = has_trial, self._release, self._progress.release
-        models = self._former, self._fitted, self.experience, self.rounds
-        return releases, models, self.quick.stamp()
+        return releases, self._former, self._fitted, self.experience
 
     def withholds(self, machine: str) -> bool:
         """Whether a machine gets no answers. A model that stands alone needs no common meaning."""

@@ -97,7 +97,8 @@ class PresentAnswerer:
         )
 
     def _read_stamp(self) -> object:
-        return self._answering.stamp(), self._concerns.changes
+        answering = self._answering
+        return answering.stamp(), answering.rounds, answering.quick.stamp(), self._concerns.changes
 
     def get(self) -> Answerer:
         """Raises Refusal without a model."""
@@ -114,7 +115,7 @@ class PresentAnswerer:
         answering = self._answering
         fixed = answering.fixed_in_use
         # Exchanges change the shared model also between rounds. They leave a fixed one as it is.
-        version = fixed or (answering.rounds, answering.fixed), answering.experience
+        version = answering.stamp(), fixed or answering.rounds
         now_s = self._clock()
         answerer = self._answerer
         is_same = answerer is not None and version == self._version

@@ -35,6 +35,10 @@ SAVE_S: Final = 60.0
 PAUSE_MIN_S: Final = 0.05
 # The spellings of tasks and machines for which an answerer is published.
 ADDRESSES_MAX: Final = 256
+# Seconds of requests that a burst can have. Answers in other threads leave half of them to the rest.
+BURST_S: Final = 1.0
+THREADS_BURST_S: Final = 0.5
+Address = tuple[str, str]  # task and machine, as given
 Reply = Document | list[Document]
 Served = Endpoint | EarlyEndpoint
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
@@ -51,12 +55,12 @@ class Load:
         self._queued = 0
         self._free_s = -math.inf
 
-    def admit(self, requests: int) -> None:
-        """A burst can have the requests of one second. Any thread can call this."""
+    def admit(self, requests: int, burst_s: float = BURST_S) -> None:
+        """Any thread can call this."""
         now_s = self._now_s()
         with self._paying:
             paid_s = max(self._paid_s, now_s) + requests / RATE_MAX
-            if paid_s > now_s + 1:
+            if paid_s > now_s + burst_s:
                 raise Refusal("", f"more than {RATE_MAX:,} requests a second: wait a moment", _BUSY)
             self._paid_s = paid_s
 
@@ -87,27 +91,30 @@ class Calls:
         self._endpoints: dict[tuple[RunningJob, str], Served] = {}
         self._load = Load()
         self._clock = jobs[0].context.environment.wall_clock
-        self._published: dict[tuple[str, str], Published] = {}  # by task and machine, as given
-        self._is_asked = False  # since the last lesson
+        self._published: dict[Address, Published] = {}
+        self._asked: set[Address] = set()  # since the last lesson
         self._was_asked = trio.Event()
         self._calls = {"predict": self._predict, "learn": self._learn, "describe": self._describe}
 
-    def answer_plain(self, readings: Any, level: Any, task: Any, machine: Any) -> Document | None:
+    def answer_plain(
+        self, readings: Any, level: Any, task: Any, machine: Any, burst_s: float = THREADS_BURST_S
+    ) -> Document | None:
         """The reply of a published answerer, in any thread. None if the request needs `call`.
 
         Raises Refusal only for the load.
         """
         if type(task) is not str or type(machine) is not str:
             return None
-        published = self._published.get((task, machine))
+        address = task, machine
+        published = self._published.get(address)
         now_s = self._clock()
         if published is None or not published.is_present(now_s):
             return None
         reply = published.answerer.answer_plain(readings, level, now_s)
         if reply is None:
             return None
-        self._load.admit(1)
-        self._is_asked = True
+        self._load.admit(1, burst_s)
+        self._asked.add(address)
         if published.taught is not None:
             published.taught.called_s = now_s
         if published.warnings:
@@ -134,11 +141,12 @@ class Calls:
             return None
         level = request.get("range", USUAL_LEVEL)
         address = request.get("task", ""), request.get("machine", "")
-        return self.answer_plain(request.get("readings"), level, *address)
+        return self.answer_plain(request.get("readings"), level, *address, BURST_S)
 
-    def _publish(self, address: tuple[str, str], endpoint: Served) -> None:
+    def _publish(self, address: Address, endpoint: Served) -> None:
         if len(self._published) >= ADDRESSES_MAX:
             self._published = {}
+            self._asked = set()
         if (published := endpoint.publish()) is None:
             self._published.pop(address, None)
         else:
@@ -146,13 +154,12 @@ class Calls:
 
     def _publish_lessons(self) -> None:
         """Before their reply. A program that only teaches is spared the corrections."""
-        former = self._published
+        asked = [*self._asked]  # other threads can add to it
+        self._asked = set()
         self._published = {}
-        if self._is_asked:
-            for address in former:
-                with suppress(Refusal):
-                    self._publish(address, self._endpoint_at(*address))
-        self._is_asked = False
+        for address in asked:
+            with suppress(Refusal):
+                self._publish(address, self._endpoint_at(*address))
 
     def queries(self) -> dict[str, Query]:
         """That of the status socket. Its answer has "reply"."""
@@ -194,7 +201,8 @@ class Calls:
             return [refusal.reply(requests[0])]
         if is_plain_question(requests[0]):
             self._publish(address, endpoint)
-            self._is_asked = True
+            if address in self._published:
+                self._asked.add(address)
         return replies
 
     async def _learn(self, requests: list[Any]) -> list[Document]:

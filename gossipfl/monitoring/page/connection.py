@@ -128,6 +128,8 @@ class Connection:
         return bool(self._http.our_state is self._http.their_state is h11.DONE)
 
     async def _receive(self) -> Request | None:
+        if self._unparsed:  # requests that arrive together must not hold the loop
+            await trio.lowlevel.checkpoint()
         received = self._unparsed or await self._read()
         head, end, rest = received.partition(_HEAD_END)
         if end and head in self._accepted:

@@ -67,6 +67,23 @@ async def test_an_answer_that_is_larger_than_the_buffers_of_the_socket_arrives_w
         assert (await ask(port, "/")).text == body
 
 
+async def test_other_tasks_run_between_requests_that_arrive_together() -> None:
+    turns = []
+
+    async def note(_: Request) -> Response:
+        turns.append("answer")
+        trio.lowlevel.current_trio_token().run_sync_soon(turns.append, "other")
+        return Response(b"")
+
+    head = b"GET / HTTP/1.1\r\nhost: localhost\r\n"
+    async with serving({("GET", "/"): note}) as (_, port):
+        async with await trio.open_tcp_stream("127.0.0.1", port) as stream:
+            await stream.send_all(50 * (head + b"\r\n"))
+            await stream.send_eof()
+            assert b"".join([part async for part in stream]).count(b"200 OK") == 50
+    assert "other" in turns[:10]
+
+
 async def test_every_answer_forbids_scripts_and_parts_from_elsewhere() -> None:
     async with serving(ROUTES) as (_, port):
         for path in ("/", "/nothing", "/count"):
