@@ -16,6 +16,7 @@ from gossipfl.protocol import compression
 from gossipfl.runtime.compiling import ReportProgress, compile_missing
 from gossipfl.runtime.compiling_bar import REPORT_S, CompilingBar
 from gossipfl.runtime.observer import Observer
+from gossipfl.tasks.registry import has_plain_outputs
 
 EXCHANGES: Final = (
     engine.WIDTH_KERNEL.name,
@@ -81,7 +82,7 @@ def warm_kernels(
 
 def prepare_model(model: Manifest) -> None:
     """Compiles the kernels of a model for training and predictions, with progress on a terminal."""
-    _compile([*_to_train(model), *([ANSWER] if model.schema.is_tabular else [])])
+    _compile([*_to_train(model), *_to_answer(model)])
 
 
 def prepare_window_classifier() -> None:
@@ -127,9 +128,18 @@ def _to_train(model: Manifest | None) -> list[str]:
     return names
 
 
+def _to_answer(model: Manifest | None) -> list[str]:
+    """Otherwise the first question would compile it, in the event loop."""
+    if model is None:
+        return [ANSWER]
+    schema = model.schema
+    has_single_rows = schema.has_readings_as_inputs and schema.inputs == schema.width
+    return [ANSWER] if has_single_rows and has_plain_outputs(schema) else []
+
+
 def _for_node(model: Manifest | None) -> list[str]:
     is_table = model is None or model.schema.is_tabular
-    return [*_to_train(model), *((*QUICK_LAYER, ANSWER) if is_table else ())]
+    return [*_to_train(model), *(QUICK_LAYER if is_table else ()), *_to_answer(model)]
 
 
 def _parts_of(model: Manifest | None) -> list[native.Kernel]:

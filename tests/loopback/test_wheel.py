@@ -63,6 +63,17 @@ def test_it_trains_and_predicts(tmp_path: Path) -> None:
     assert len(rows.splitlines()) > 700
 
 
+def test_it_answers_a_plain_row_with_its_kernel(tmp_path: Path) -> None:
+    code = f"""
+import gossipfl
+from gossipfl.kernels.entry_points.answers import ROW_KERNEL
+model = gossipfl.train({str(READINGS)!r}, target="activity", epochs=1)
+answer = model.ask(dict.fromkeys(model.inputs, 0.5))
+print(answer["class"] in model.classes, "call" in vars(ROW_KERNEL))
+"""
+    assert run("python", "-c", code, folder=tmp_path) == "True True\n"
+
+
 async def test_its_node_and_one_of_this_checkout_agree_to_the_bit(tmp_path: Path) -> None:
     await agree_to_the_bit(tmp_path, [str(DEVICE / "gossipfl")])
 

@@ -75,7 +75,7 @@ class PlainRows:
             elif rule.kind == "flag":
                 if cell in _CODES:
                     return None
-                inputs.append(cell != 0)
+                inputs.append(c_float(cell).value != 0)
             else:  # rounded as in a table, since private clusters recognise a row by its bits
                 number = c_float(cell).value if abs(cell) <= OFFSET_MIN else cell
                 inputs.append(number * factor + shift - rule.offset)

@@ -35,7 +35,7 @@ SAVE_S: Final = 60.0
 PAUSE_MIN_S: Final = 0.05
 # The spellings of tasks and machines for which an answerer is published.
 ADDRESSES_MAX: Final = 256
-# Seconds of requests that a burst can have. Answers in other threads leave half of them to the rest.
+# Seconds of requests that a burst can have. Answers in callers' threads leave room for batches.
 BURST_S: Final = 1.0
 THREADS_BURST_S: Final = 0.5
 Address = tuple[str, str]  # task and machine, as given

@@ -27,6 +27,7 @@ from gossipfl.kernels.entry_points import answers as compiled
 from gossipfl.kernels.reference import answers as reference
 from gossipfl.learning.quick.clocks import PHASE_KNOTS
 from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve
+from gossipfl.runtime import kernels
 
 NOW_S = 1.8e9
 MODES = "eco", "boost", "off"
@@ -241,6 +242,20 @@ def test_a_possible_code_means_what_it_means_in_a_table(usual, monkeypatch, know
     for row, reply in zip(rows, replies, strict=True):
         if reply is not None:
             assert_alike(reply, ask_by_json(answerer, row, 90), 1e-4)
+
+
+def test_a_switch_is_rounded_as_in_a_table(usual, monkeypatch):
+    readings = draw_readings(np.random.default_rng(0)) | {"door": 1e-60}
+    reply = usual.ask(readings)
+    monkeypatch.setattr(PlainRows, "convert", lambda *_: None)
+    assert_alike(reply, usual.ask(readings), 1e-4)
+
+
+def test_a_node_compiles_the_kernel_before_the_first_question(model, monkeypatch):
+    names = []
+    monkeypatch.setattr(kernels, "compile_missing", lambda wanted, _: names.extend(wanted))
+    kernels.compile_model(model.manifest, None)
+    assert compiled.ROW_KERNEL.name in names
 
 
 def test_a_model_that_was_asked_can_be_copied_and_given_other_weights(usual):

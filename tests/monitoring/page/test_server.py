@@ -77,7 +77,8 @@ async def test_other_tasks_run_between_requests_that_arrive_together() -> None:
 
     head = b"GET / HTTP/1.1\r\nhost: localhost\r\n"
     async with serving({("GET", "/"): note}) as (_, port):
-        async with await trio.open_tcp_stream("127.0.0.1", port) as stream:
+        stream = await trio.open_tcp_stream("127.0.0.1", port)
+        async with stream:
             await stream.send_all(50 * (head + b"\r\n"))
             await stream.send_eof()
             assert b"".join([part async for part in stream]).count(b"200 OK") == 50
