@@ -7,9 +7,10 @@ from gossipfl.learning.own import fitting, head, tied
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.twin import fit_twin
+from gossipfl.learning.own.unmet.keeping import Elsewhere
 from gossipfl.learning.trainer.model_rows import ModelRows
 from tests.learning.own import devices
-from tests.learning.own.devices import judged, learnt
+from tests.learning.own.devices import joined, judged, learnt
 from tests.learning.own.test_tables import PIECES, TABLE, table
 
 SPEC = table(devices.classes(4, 0)).spec
@@ -109,3 +110,40 @@ def test_the_result_has_no_more_units_than_the_shared_model():
     own = fitting.fit_own(History(rows_of(60, 1)), learnt(rows_of(3000, 0)), TABLE)
     assert own.uses_shared
     assert len(own.term.biases) <= 32
+
+
+def faults(count, seed, column) -> ModelRows:
+    """Rows of class 3, which lie far out in this column and the next."""
+    readings = np.random.default_rng(seed).uniform(-1.7, 1.7, (count, devices.INPUTS))
+    readings[:, column : column + 2] = readings[:, column : column + 2] / 4 + 3
+    features = PIECES.transform(readings.astype(np.float32))
+    return ModelRows(SPEC, features, np.full((count, 1), 3, np.float32))
+
+
+def healthy(count, seed) -> ModelRows:
+    return rows_of(count, seed, lambda x: x[:, 0] > 0)
+
+
+def assert_finds_as_many_as_alone(own, rows):
+    later = faults(200, 3, 2)
+    alone = judged(fit_twin(History(rows), TABLE), later).accuracy
+    assert judged(own, later).accuracy > alone - 0.05 > 0.4
+
+
+@pytest.mark.parametrize("has_company", [False, True])
+def test_a_device_finds_its_rare_fault_although_the_shared_model_does_not(has_company):
+    rows = joined(healthy(900, 1), faults(12, 2, 2))
+    shared = learnt(healthy(3000, 0))
+    own = fitting.fit_own(
+        History(rows), shared, TABLE, elsewhere=Elsewhere(has_company=has_company)
+    )
+    assert_finds_as_many_as_alone(own, rows)
+    assert judged(own, healthy(1000, 4)).accuracy > 0.95
+
+
+def test_its_own_kind_of_a_fault_does_not_cost_a_device_that_of_others():
+    rows = joined(healthy(900, 1), faults(12, 2, 2))
+    shared = learnt(joined(healthy(3000, 0), faults(300, 5, 4)))
+    own = fitting.fit_own(History(rows), shared, TABLE, elsewhere=Elsewhere(faults(200, 6, 4)))
+    assert_finds_as_many_as_alone(own, rows)
+    assert judged(own, faults(200, 7, 4)).accuracy > 0.7

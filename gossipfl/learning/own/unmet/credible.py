@@ -19,6 +19,10 @@ TELLING_SHARE: Final = 0.2
 COARSE_SHARE: Final = 0.15
 # It knows a class if the median drawn row looks more like that than this share of the own rows.
 APART_SHARE: Final = 0.75
+# It misses a class if it finds less than this share of the rows that the device finds by itself.
+# Fewer rows than the second number can be wrong labels that the device has learnt by heart.
+FOUND_SHARE: Final = 0.5
+FOUND_ROWS_MIN: Final = 3
 # Weights that differ by less than this share of the largest one differ only by rounding.
 ROUNDING: Final = 1e-5
 
@@ -91,6 +95,21 @@ def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rar
         usual = np.median(at_drawn[drawn.targets[:, 0] == code, code])
         is_known[code] = np.mean(at_own[:, code] < usual) >= APART_SHARE
     return is_known
+
+
+def find_missed(teacher: Term, own: Term, sample: ModelRows) -> Flags:
+    """bool[classes]: those of which the device has rows, and finds far more than the teacher.
+
+    Weight decay removes a class with a dozen rows from the shared model of a small cluster.
+    """
+    classes = sample.targets[:, 0].astype(np.int64)
+
+    def hits(term: Term) -> Exact:
+        is_right = term.outputs(sample.features).argmax(1) == classes
+        return np.asarray(np.bincount(classes, is_right, sample.spec.outputs), np.float64)
+
+    by_own = hits(own)
+    return (by_own >= FOUND_ROWS_MIN) & (hits(teacher) < FOUND_SHARE * by_own)
 
 
 def _find_present(teacher: Term) -> Flags:

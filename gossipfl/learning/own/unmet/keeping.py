@@ -15,7 +15,7 @@ from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.classes import keep_classes
-from gossipfl.learning.own.unmet.credible import find_known, has_news, knows_values
+from gossipfl.learning.own.unmet.credible import find_known, find_missed, has_news, knows_values
 from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, draw_ranges, quantiles_of
 from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
@@ -147,6 +147,7 @@ class _Pupil:
             )
         if self.table is not None and sample.spec.loss == "cross-entropy":
             is_known = is_known & find_known(teacher, sample, drawn, self.is_rare)
+            is_known &= ~(self.is_rare & find_missed(teacher, own, sample))
         if self.is_rare.any():
             own = keep_rare(own, teacher, sample, self.is_rare, is_known)
         if sample.spec.loss == "binary":
