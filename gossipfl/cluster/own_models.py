@@ -77,6 +77,7 @@ def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:
         table=basis if isinstance(basis, Pieces) else None,
         groups=groups if manifest.basis == "identity" else 0,
         has_prior=is_private or _has_prior(manifest),
+        is_private=is_private,
         has_noised_summaries=manifest.promises_privacy and manifest.shares_summaries,
         first_scale=manifest.first_scale,
         newest=newest,

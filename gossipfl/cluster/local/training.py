@@ -69,7 +69,11 @@ class LocalTraining:
         self._translated: tuple[Encoding, Translation] | None = None
         self._drawn: tuple[ModelRows, ModelRows] | None = None
         is_noised = cluster is not None and cluster.promises_privacy and cluster.shares_summaries
-        recipe = evolve(recipe_of(encoding.manifest, newest), has_noised_summaries=is_noised)
+        recipe = evolve(
+            recipe_of(encoding.manifest, newest),
+            is_private=cluster is not None and cluster.promises_privacy,
+            has_noised_summaries=is_noised,
+        )
         terms = Terms(recipe=recipe, first_round=0)
         self.own = OwnTraining(lambda: self._rows, terms, self._draw, self._teachers)
 

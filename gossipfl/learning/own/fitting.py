@@ -33,7 +33,7 @@ from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
-from gossipfl.learning.own.tied import Tied, misleads
+from gossipfl.learning.own.tied import Tied, misleads, prefer_used
 from gossipfl.learning.own.unmet.credible import explains, is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.unmet.rare import find_rare, keep_rare, raise_small_classes
@@ -178,8 +178,8 @@ class _Fit:
         self._of_shared = shared.outputs(self.sample.features)
         self.trusts_shared = bool(self._of_shared.any())
         self._has_base = recipe.has_base(spec)
-        can_tie = self._has_base and has_company and not self._has_values
-        self._tied_table = recipe.table if can_tie else None
+        self._can_tie = self._has_base and has_company and not self._has_values
+        self._recipe = recipe
         self.operations = TABLE_OPERATIONS if self._has_base else 0
         self._candidates = candidates_for(
             spec, recipe, rows=len(history), has_shared=self.trusts_shared, has_company=has_company
@@ -237,15 +237,14 @@ class _Fit:
 
         alone: f64[n, outputs] of the cross-validation without the shared model.
         """
-        if self._tied_table is None or not self.trusts_shared:
+        table = self._recipe.table
+        if table is None or not (self._can_tie and self.trusts_shared):
             return None
+        basis = self._basis
+        if not self._recipe.is_private:
+            basis = prefer_used(basis, self._shared, self.sample.features, table)
         tied = Tied(
-            self._shared,
-            self.sample,
-            self._tied_table,
-            basis=self._basis,
-            wanted=self._wanted,
-            is_old=self._is_old,
+            self._shared, self.sample, table, basis=basis, wanted=self._wanted, is_old=self._is_old
         )
         validated = tied.cross_validate(self._weights, self._parts)
         is_misled = misleads(self._count_wrong(validated), self._count_wrong(alone))

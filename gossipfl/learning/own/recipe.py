@@ -20,6 +20,7 @@ class Recipe:
     groups: number of scales that the inputs owe to the cluster, see `groups_of`. 0 without any.
     has_prior: whether the shared model has the weight decay of `prior_decay`.
     first_scale: see `Sequential.initial`.
+    is_private: whether the shared model learns with the noise of differential privacy.
     has_noised_summaries: whether the rehearsed rows are drawn from such.
     newest: number of rows at the end to prefer, as the `Trainer` does.
     start: f32[d], the trained model with which the cluster began, if any. A device alone would have
@@ -32,6 +33,7 @@ class Recipe:
     groups: int = 0
     has_prior: bool = False
     first_scale: float = 1.0
+    is_private: bool = False
     has_noised_summaries: bool = False
     newest: int = 0
     start: Vector | None = attrs.field(default=None, eq=False)

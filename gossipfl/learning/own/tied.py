@@ -56,8 +56,8 @@ class Tied:
         self.operations = 0
         self._shared = shared
         self._sample = sample
-        self._basis = _prefer_used(basis, shared, sample.features, table)
-        self._values = self._basis.values(sample.features)
+        self._basis = basis
+        self._values = basis.values(sample.features)
         self._wanted = wanted
         self._is_old = is_old
         self._head = Head(shared, sample, table)
@@ -84,10 +84,11 @@ class Tied:
         return outputs
 
 
-def _prefer_used(basis: Basis, shared: Term, features: Floats, table: Pieces) -> Basis:
+def prefer_used(basis: Basis, shared: Term, features: Floats, table: Pieces) -> Basis:
     """The basis, with gains that follow the size of each column's weights in the shared model.
 
     Among many columns, some always correlate with the classes of a few rows by chance.
+    Not for a private model: the sizes of its weights are mostly noise.
     """
     columns = np.concatenate([np.arange(len(table.knots)), table.columns])
     uses = np.bincount(columns, np.square(shared.weights).sum(0))

@@ -1,5 +1,6 @@
 """For the classes of a table, fixed priors tie the own model to the shared one."""
 
+import attrs
 import numpy as np
 import pytest
 
@@ -104,6 +105,18 @@ def test_a_column_that_the_shared_model_lacks_still_counts(monkeypatch):
     later = rows_of(3000, 2, law)
     decided = later.take(np.flatnonzero(later.features[:, 5] > 1.2))
     assert judged(own, decided).accuracy > 0.75
+
+
+def test_a_newcomer_prefers_the_columns_that_the_cluster_uses_unless_that_is_private():
+    def slope_of_unused(recipe):
+        own = fitting.fit_own(History(rows_of(24, 1)), shared, recipe)
+        return np.linalg.norm(own.term.slopes[:, is_unused])
+
+    is_unused = TABLE.columns(SPEC.inputs) >= 2
+    shared = learnt(rows_of(3000, 0))
+    first_weights, _ = SPEC.layer_tensors(shared)[0]
+    first_weights[:, is_unused] /= 100
+    assert 2 * slope_of_unused(TABLE) < slope_of_unused(attrs.evolve(TABLE, is_private=True))
 
 
 def test_the_result_has_no_more_units_than_the_shared_model():
