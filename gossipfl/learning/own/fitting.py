@@ -13,7 +13,7 @@ end. Nothing here changes the shared model or leaves the device.
 
 import math
 from collections.abc import Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import Final
 
 import attrs
@@ -190,9 +190,6 @@ class _Fit:
         self._values = self._basis.values(self.sample.features)
         if self._has_values:
             self._weights = self._robust_weights(has_habits=recipe.table is not None)
-        self._lines = [Term.sum([shared.times(0.0)])] * PARTS
-        if any(mix.line for mix in self._candidates.mixes):
-            self._lines = fit_lines(self.sample, self._parts, self._weights, self._is_old, recipe)
         self.lone = lone
         if is_linear(spec):
             self.lone = [shared.times(0.0)] * PARTS
@@ -203,22 +200,37 @@ class _Fit:
 
     def solve(self) -> Term:
         """The own model, before the teachers of `keep_unmet`."""
-        outputs = self._cross_validate()
-        if self.trusts_shared and self._has_base:
-            outputs = self._drop_if_incredible(outputs)
-        probabilities = self._weigh(outputs)
-        reliance = self._candidates.reliance(probabilities)
-        self.uses_shared = reliance > RELIANCE_MIN and self.trusts_shared
-        validated = np.tensordot(probabilities, outputs, 2)
+        has_classes = self.sample.spec.loss == "cross-entropy"
+        if self.trusts_shared and self._has_base and has_classes:
+            self.trusts_shared = is_credible(self._shared, lambda: self._outputs[0, 0], self.sample)
         lone = Term.sum(self.lone).times(1 / PARTS)
-        if (tied := self._tie(validated)) is not None:
+        if (tied := self._tie()) is not None:
             own, validated = tied
-            self.uses_shared = True
         else:
+            probabilities, validated = self._choice
+            reliance = self._candidates.reliance(probabilities)
+            self.uses_shared = reliance > RELIANCE_MIN and self.trusts_shared
             own = self._sum(probabilities, lone)
         self._record(validated.astype(np.float32))
-        has_classes = self.sample.spec.loss == "cross-entropy"
         return self._with_rare(own, lone) if self._has_base and has_classes else own
+
+    @cached_property
+    def _lines(self) -> Sequence[Term]:
+        if not any(mix.line for mix in self._candidates.mixes):
+            return [Term.sum([self._shared.times(0.0)])] * PARTS
+        return fit_lines(self.sample, self._parts, self._weights, self._is_old, self._recipe)
+
+    @cached_property
+    def _choice(self) -> tuple[Exact, Exact]:
+        """The probabilities of the candidates, and their mean `_outputs` f64[n, outputs].
+
+        A tied model that is nearly always right needs neither.
+        """
+        outputs = self._outputs
+        if self.trusts_shared and self._has_base and self._has_values:
+            outputs = self._drop_if_incredible(outputs)
+        probabilities = self._weigh(outputs)
+        return probabilities, np.tensordot(probabilities, outputs, 2)
 
     def _sum(self, probabilities: Exact, lone: Term) -> Term:
         """The sum of the terms, with the mean factors of the candidates."""
@@ -232,11 +244,8 @@ class _Fit:
         terms = self._shared.times(of_shared), lone.times(of_lone), line.times(of_line)
         return Term.sum([*terms, correction.plus(offsets)])
 
-    def _tie(self, alone: Exact) -> tuple[Term, Exact] | None:
-        """The model of tied.py and its cross-validated outputs, unless the device is better alone.
-
-        alone: f64[n, outputs] of the cross-validation without the shared model.
-        """
+    def _tie(self) -> tuple[Term, Exact] | None:
+        """The model of tied.py and its cross-validated outputs. None if it is better alone."""
         table = self._recipe.table
         if table is None or not (self._can_tie and self.trusts_shared):
             return None
@@ -247,7 +256,9 @@ class _Fit:
             self._shared, self.sample, table, basis=basis, wanted=self._wanted, is_old=self._is_old
         )
         validated = tied.cross_validate(self._weights, self._parts)
-        is_misled = misleads(self._count_wrong(validated), self._count_wrong(alone))
+        wrong = self._count_wrong(validated)
+        can_lose = misleads(wrong, wrong_alone=0.0)
+        is_misled = can_lose and misleads(wrong, self._count_wrong(self._choice[1]))
         result = None if is_misled else (tied.fit(self._weights), validated)
         self.operations += tied.operations
         return result
@@ -282,7 +293,8 @@ class _Fit:
             return np.maximum(weights, weigh(np.zeros_like(self._of_shared)))
         return weights
 
-    def _cross_validate(self) -> Exact:
+    @cached_property
+    def _outputs(self) -> Exact:
         """f64[penalties, mixes, n, outputs], by terms that have left the row's part out.
 
         The shared model is the exception: it has learnt all rows but the held-out ones.
@@ -300,11 +312,7 @@ class _Fit:
         return outputs
 
     def _drop_if_incredible(self, outputs: Exact) -> Exact:
-        """The result of `_cross_validate` for the candidates that remain."""
-        if not self._has_values:  # no candidate has the shared model
-            if self.sample.spec.loss == "cross-entropy":
-                self.trusts_shared = is_credible(self._shared, outputs[0, 0], self.sample)
-            return outputs
+        """The `_outputs` of the candidates for values that remain."""
         of_lone = outputs[:, self._candidates.factors[:, 0] == 0]
         # It can still teach, because rows in calm conditions cannot judge it.
         if explains(self._of_shared, of_lone.mean((0, 1)), self.sample):
@@ -346,7 +354,7 @@ class _Fit:
         return np.asarray(shares[None] @ errors)
 
     def _weigh(self, outputs: Exact) -> Exact:
-        """The probabilities f64[penalties, mixes] for the result of `_cross_validate`."""
+        """The probabilities f64[penalties, mixes] for `_outputs`."""
         if self._has_values:
             errors = outputs - self._wanted
             # Each value counts alike, whatever its size on this device.

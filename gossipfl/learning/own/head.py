@@ -32,8 +32,6 @@ NOISY_ROWS: Final = 20
 COPIES: Final = 1024
 # The most inputs beside the units. A fit takes time by the square of their number.
 UNKNOWN_INPUTS_MAX: Final = 128
-# This logit leaves a class out of the loss.
-ABSENT: Final = -30.0
 # Multiply-adds that take as long as a step takes for each output of each copy.
 STEP_OPERATIONS: Final = 400
 
@@ -48,34 +46,42 @@ class Head:
         repeats = max(1, COPIES // (2 * len(sample)) * 2)
         self._places: Indices = np.arange(len(sample)).repeat(repeats)
         self._shared = shared
-        self._copies = _noisy_copies(sample, self._places, table)
+        copies = _noisy_copies(sample, self._places, table)
+        self._features = copies.features
         self._unknown = np.flatnonzero(~shared.weights.any(0))[:UNKNOWN_INPUTS_MAX]
-        features = self._copies.features
-        self._values = np.hstack([shared.hidden(features), features[:, self._unknown] / table.size])
+        unknown = self._features[:, self._unknown] / table.size
+        values = np.hstack([shared.hidden(self._features), unknown])
+        self._values = attrs.evolve(copies, features=values)
+        self._of_shared = shared.outputs(self._features)
         self._size = table.size
         self._repeats = repeats
         self.operations = STEPS * STEP_OPERATIONS * len(self._places) * sample.spec.outputs
 
-    def fit(self, base: Term, weights: Exact) -> Term:
-        """What to add to `base`.  weights: f64[n] of the sample. Rows with 0 are left out."""
+    def fit(self, votes: Term, weights: Exact) -> Term:
+        """The shared model with the head that suits its sum with `votes`.
+
+        weights: f64[n] of the sample. Rows with 0 are left out.
+        """
         of_copies = weights[self._places] / self._repeats
         used = np.flatnonzero(of_copies)
-        copies = self._copies.take(used)
+        copies = self._values.take(used)
         if not copies:
-            return self._shared.times(0.0)
-        logits = base.outputs(copies.features)
-        if copies.spec.loss == "cross-entropy":
-            # Otherwise the head would suppress the classes that only other devices have met.
-            logits[:, copies.class_counts() == 0] += ABSENT
-        values = self._values[used]
-        middle = values.mean(0)
+            return self._shared
+        logits = self._of_shared + votes.outputs(self._features)
+        # With all classes, the head would suppress those that only other devices have met.
+        is_met = copies.class_counts() > 0 if copies.spec.loss == "cross-entropy" else None
+        middle = copies.features.mean(0)
         penalties = np.append(np.full(len(middle), WEIGHT_PENALTY), OFFSET_PENALTY)
-        fitted = fit_logistic(values - middle, copies, of_copies[used], penalties, base=logits)
+        values = copies.features - middle
+        fitted = fit_logistic(
+            values, copies, of_copies[used], penalties, base=logits[used], is_fitted=is_met
+        )
         coefficients = fitted[:-1].T
-        heads, of_unknown = np.hsplit(coefficients, [len(self._shared.biases)])
-        slopes = np.zeros_like(self._shared.slopes)
-        slopes[:, self._unknown] = of_unknown / self._size
-        offsets = fitted[-1] - coefficients @ middle
+        added, of_unknown = np.hsplit(coefficients, [len(self._shared.biases)])
+        heads = self._shared.heads + added
+        slopes = self._shared.slopes.copy()
+        slopes[:, self._unknown] += of_unknown / self._size
+        offsets = self._shared.offsets + fitted[-1] - coefficients @ middle
         return attrs.evolve(self._shared, heads=heads, slopes=slopes, offsets=offsets)
 
 

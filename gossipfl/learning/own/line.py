@@ -39,13 +39,11 @@ def fit_lines(
         basis = Basis(means=readings.mean(0), gains=factors)
         values = basis.values(readings)
         penalties = np.full(values.shape[1] + 1, LOGISTIC_PENALTY)
-        fits = (
-            fit_logistic(values, sample, weights * (parts != part), penalties)
-            for part in range(PARTS)
-        )
+        is_learnt = parts != np.arange(PARTS)[:, None]
+        fits = fit_logistic(values, sample, weights * is_learnt, penalties)
         lines = [basis.term(fit[:-1]).plus(fit[-1]) for fit in fits]
-    padding = (0, 0), (0, len(recipe.pieces))
-    return [Term.linear(np.pad(line.slopes, padding), line.offsets) for line in lines]
+    of_pieces = np.zeros((sample.spec.outputs, len(recipe.pieces)))
+    return [Term.linear(np.hstack([line.slopes, of_pieces]), line.offsets) for line in lines]
 
 
 def _fit_straight(

@@ -165,10 +165,13 @@ class _Run:
 
     def draw(self, places: Indices, count: int) -> Indices:
         """Random ones of these rows, by their weights."""
+        return places[self._draw_indices(places, count)]
+
+    def _draw_indices(self, places: Indices, count: int) -> Indices:
         if not self._history.recent:
-            return places[self._rng.integers(len(places), size=count)]
+            return self._rng.integers(len(places), size=count)
         weights = self._history.weights[places]
-        return self._rng.choice(places, count, p=weights / weights.sum())
+        return self._rng.choice(len(places), count, p=weights / weights.sum())
 
     def step(self, steps: int) -> bool:
         """Take steps on random rows, and update the mean. Returns whether it is finite."""
@@ -202,7 +205,7 @@ class _Run:
             order = np.concatenate([self._rng.permutation(count) for _ in range(self._passes)])
         else:  # one copy has all rows
             self._copy = self._copy or self._history.take(self._places)
-            order = np.searchsorted(self._places, self.draw(self._places, CHECK_STEPS_MAX * batch))
+            order = self._draw_indices(self._places, CHECK_STEPS_MAX * batch)
         self._batches = order.reshape(-1, batch)
 
     def _take_settings(self, steps: int) -> Exact:

@@ -9,6 +9,7 @@ hold what other devices have taught.
 """
 
 from collections.abc import Callable, Iterator
+from functools import cache
 from typing import Final
 
 import attrs
@@ -17,6 +18,7 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.history import History
+from gossipfl.learning.own.logistic import softmax
 from gossipfl.learning.own.own_model import OwnModel, Term
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.probes import draw_between, draw_combinations, quantiles_of
@@ -47,8 +49,8 @@ BEYOND: Final = 3.0
 # Of the regression, for each row.
 PENALTY: Final = 1e-7
 
-# Gives the size of the changes f64[n, outputs] between two outputs, in multiples of the limit.
-Measure = Callable[[Exact, Exact], Exact]
+# Turns outputs f64[n, outputs] into answers whose unit is the limit of a change.
+Measure = Callable[[Exact], Exact]
 
 
 def prune(model: OwnModel, history: History, recipe: Recipe, drawn: ModelRows | None) -> OwnModel:
@@ -63,21 +65,22 @@ def prune(model: OwnModel, history: History, recipe: Recipe, drawn: ModelRows | 
     if drawn:
         real = np.concatenate([real, drawn.features[:: 1 + len(drawn) // DRAWN_ROWS]])
     made_up = _make_up(real, recipe.table)
-    features = np.concatenate([real, made_up])
-    limits = np.repeat([1.0, MADE_UP], [len(real), len(made_up)])[:, None]
     measure = _measure_for(term, sample)
-    wanted = term.outputs(features)
+    at_real = measure(term.outputs(real))
     # The odd made-up rows are not fitted, so they show a result that only suits the fitted ones.
-    fitted = np.r_[: len(real), len(real) : len(features) : 2]
-    for smaller in _reductions(term, features[fitted], 1 / limits[fitted]):
-        changes = measure(wanted, smaller.outputs(features)) / limits
-        if all(map(_is_small, np.split(changes, [len(real)]))):
+    fitted = np.concatenate([real, made_up[::2]])
+    weights = np.repeat([1.0, 1 / MADE_UP], [len(real), len(fitted) - len(real)])[:, None]
+    at_made_up = cache(lambda: measure(term.outputs(made_up)))
+    for smaller in _reductions(term, fitted, weights):
+        if not _is_small(measure(smaller.outputs(real)) - at_real):
+            continue
+        if _is_small((measure(smaller.outputs(made_up)) - at_made_up()) / MADE_UP):
             return attrs.evolve(model, vector=smaller.parameters(model.spec), term=smaller)
     return model
 
 
 def _is_small(changes: Exact) -> bool:
-    return bool(np.square(changes).mean(0).max() <= 1 and changes.max() <= LARGEST)
+    return bool(np.square(changes).mean(0).max() <= 1 and np.abs(changes).max() <= LARGEST)
 
 
 def _make_up(real: Floats, table: Pieces) -> Floats:
@@ -94,18 +97,18 @@ def _make_up(real: Floats, table: Pieces) -> Floats:
 
 def _measure_for(term: Term, sample: ModelRows) -> Measure:
     if sample.spec.loss == "cross-entropy":
-        return lambda old, new: np.abs(_softmax(new) - _softmax(old)) / PROBABILITY_CHANGE
+        return lambda logits: _softmax(logits) / PROBABILITY_CHANGE
     if sample.spec.loss == "binary":
-        return lambda old, new: np.abs(np.tanh(new / 2) - np.tanh(old / 2)) / 2 / PROBABILITY_CHANGE
+        return lambda logits: np.tanh(logits / 2) / 2 / PROBABILITY_CHANGE
     errors = np.abs(term.outputs(sample.features) - sample.targets)
     usual = np.maximum(NORMAL_FACTOR * np.median(errors, 0), ERROR_MIN * sample.targets.std(0))
     limit = VALUE_CHANGE * usual + np.finfo(np.float32).tiny
-    return lambda old, new: np.abs(new - old) / limit
+    return lambda values: values / limit
 
 
 def _softmax(logits: Exact) -> Exact:
-    powers = np.exp(logits - logits.max(1, keepdims=True))
-    return np.asarray(powers / powers.sum(1, keepdims=True))
+    by_class = np.ascontiguousarray(logits.T, np.float32)
+    return softmax(by_class, axis=0).T.astype(np.float64)
 
 
 def _reductions(term: Term, features: Floats, weights: Exact) -> Iterator[Term]:

@@ -54,13 +54,12 @@ class Tied:
     ) -> None:
         """wanted: f64[n, outputs], the votes for the right answers.  is_old: see `regress`."""
         self.operations = 0
-        self._shared = shared
         self._sample = sample
         self._basis = basis
         self._values = basis.values(sample.features)
         self._wanted = wanted
         self._is_old = is_old
-        self._head = Head(shared, sample, table)
+        self._head = Head(shared.times(SHARED_FACTOR), sample, table)
 
     def fit(self, weights: Exact) -> Term:
         """weights: f64[n]. Rows with 0 are left out."""
@@ -68,11 +67,10 @@ class Tied:
             weights = raise_small_classes(self._wanted.argmax(1), weights)
         regression = regress(self._values, self._wanted, weights, self._is_old, [VOTES_PENALTY])
         votes = self._basis.term(regression.coefficients[0]).plus(regression.offsets[0])
-        base = Term.sum([self._shared.times(SHARED_FACTOR), votes])
         size = min(self._values.shape)
         self.operations += size * (self._values.size + size**2) + CALL_OPERATIONS
         self.operations += self._head.operations
-        return Term.sum([base, self._head.fit(base, weights)]).merged()
+        return Term.sum([self._head.fit(votes, weights), votes])
 
     def cross_validate(self, weights: Exact, parts: Indices) -> Exact:
         """f64[n, outputs], by fits that have left the row's part out."""

@@ -39,7 +39,9 @@ def accuracy(rows, shared, law):
 
 def fit_head(rows, shared):
     common = Term.of(SPEC, shared)
-    return head.Head(common, rows, PIECES).fit(common, np.ones(len(rows)))
+    no_votes = Term.linear(common.slopes, 0 * common.offsets)
+    fitted = head.Head(common, rows, PIECES).fit(no_votes, np.ones(len(rows)))
+    return fitted.heads - common.heads
 
 
 def test_no_newcomer_drops_a_shared_model_that_suits_it():
@@ -54,7 +56,7 @@ def test_no_newcomer_drops_a_shared_model_that_suits_it():
 def test_few_rows_move_a_head_little_and_many_far():
     shared = learnt(rows_of(3000, 0))
     sizes = [
-        np.linalg.norm(fit_head(rows_of(count, 1, lambda x: quadrants(x + 0.5)), shared).heads)
+        np.linalg.norm(fit_head(rows_of(count, 1, lambda x: quadrants(x + 0.5)), shared))
         for count in (10, 1000)
     ]
     assert 0 < 3 * sizes[0] < sizes[1]
@@ -63,8 +65,8 @@ def test_few_rows_move_a_head_little_and_many_far():
 def test_a_head_leaves_a_class_alone_that_the_device_lacks():
     rows = rows_of(400, 1)
     rows = rows.take(np.flatnonzero(rows.targets[:, 0] < 3))
-    term = fit_head(rows, learnt(rows_of(3000, 0)))
-    assert np.abs(term.heads[3]).max() < 1e-6 < np.abs(term.heads[:3]).max()
+    added = fit_head(rows, learnt(rows_of(3000, 0)))
+    assert np.abs(added[3]).max() < 1e-6 < np.abs(added[:3]).max()
 
 
 def test_the_head_gives_many_rows_the_sharp_borders_of_the_shared_model(monkeypatch):

@@ -1,5 +1,6 @@
 """Finds what a teacher knows. An untrained or noisy one must teach nothing."""
 
+from collections.abc import Callable
 from typing import Final
 
 import numpy as np
@@ -27,10 +28,10 @@ FOUND_ROWS_MIN: Final = 3
 ROUNDING: Final = 1e-5
 
 
-def is_credible(teacher: Term, alone: Exact, sample: ModelRows) -> bool:
+def is_credible(teacher: Term, alone: Callable[[], Exact], sample: ModelRows) -> bool:
     """Whether a teacher tells the usual classes of a device apart, as far as they can be.
 
-    alone: f64[n, classes], the outputs of a cross-validation without the teacher.
+    alone: returns f64[n, classes], the outputs of a cross-validation without the teacher.
     """
     has_class = _find_present(teacher)
     is_rare = find_rare(sample.spec, sample.targets)
@@ -45,13 +46,16 @@ def is_credible(teacher: Term, alone: Exact, sample: ModelRows) -> bool:
         hits = np.bincount(classes, answers == classes, len(is_rare))
         return float((hits[is_judged] / counts[is_judged]).mean() - 1 / is_judged.sum())
 
-    return skill(teacher.outputs(sample.features)) >= SKILL_SHARE * skill(alone)
+    of_teacher = skill(teacher.outputs(sample.features))
+    perfect = float(1 - 1 / is_judged.sum())
+    return of_teacher >= SKILL_SHARE * perfect or of_teacher >= SKILL_SHARE * skill(alone())
 
 
 def explains(of_teacher: Exact, alone: Exact, sample: ModelRows) -> bool:
     """Whether a teacher explains some of the values that a device can explain alone.
 
-    of_teacher, alone: f64[n, values], the second as in `is_credible`. Levels do not count.
+    Levels do not count.
+    of_teacher, alone: f64[n, values], the second of a cross-validation without the teacher.
     """
     variance = sample.targets.var(0, dtype=np.float64).sum()
     by_teacher = variance - (of_teacher - sample.targets).var(0).sum()
