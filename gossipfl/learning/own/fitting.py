@@ -255,13 +255,12 @@ class _Fit:
         tied = Tied(
             self._shared, self.sample, table, basis=basis, wanted=self._wanted, is_old=self._is_old
         )
-        validated = tied.cross_validate(self._weights, self._parts)
+        own, validated = tied.fit(self._weights, self._parts)
+        self.operations += tied.operations
         wrong = self._count_wrong(validated)
         can_lose = misleads(wrong, wrong_alone=0.0)
         is_misled = can_lose and misleads(wrong, self._count_wrong(self._choice[1]))
-        result = None if is_misled else (tied.fit(self._weights), validated)
-        self.operations += tied.operations
-        return result
+        return None if is_misled else (own, validated)
 
     def _record(self, validated: Floats) -> None:
         """Keep what the cross-validated outputs f32[n, outputs] of the result show."""

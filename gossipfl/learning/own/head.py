@@ -10,12 +10,13 @@ head learns copies with noise on the readings. Each row then teaches its neighbo
 """
 
 import math
+from collections.abc import Sequence
 from typing import Final
 
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.logistic import STEPS, fit_logistic
 from gossipfl.learning.own.own_model import Term
@@ -32,6 +33,8 @@ NOISY_ROWS: Final = 20
 COPIES: Final = 1024
 # The most inputs beside the units. A fit takes time by the square of their number.
 UNKNOWN_INPUTS_MAX: Final = 128
+# This logit leaves a class out of the loss.
+ABSENT: Final = -30.0
 # Multiply-adds that take as long as a step takes for each output of each copy.
 STEP_OPERATIONS: Final = 400
 
@@ -39,50 +42,58 @@ STEP_OPERATIONS: Final = 400
 class Head:
     """Fits heads on the hidden units of `shared`, for some of the rows of `sample`.
 
-    operations: about the multiply-adds of one `fit`.
+    operations: about the multiply-adds of one head.
     """
 
     def __init__(self, shared: Term, sample: ModelRows, table: Pieces) -> None:
         repeats = max(1, COPIES // (2 * len(sample)) * 2)
         self._places: Indices = np.arange(len(sample)).repeat(repeats)
         self._shared = shared
-        copies = _noisy_copies(sample, self._places, table)
-        self._features = copies.features
+        self._copies = _noisy_copies(sample, self._places, table)
         self._unknown = np.flatnonzero(~shared.weights.any(0))[:UNKNOWN_INPUTS_MAX]
-        unknown = self._features[:, self._unknown] / table.size
-        values = np.hstack([shared.hidden(self._features), unknown])
-        self._values = attrs.evolve(copies, features=values)
-        self._of_shared = shared.outputs(self._features)
         self._size = table.size
         self._repeats = repeats
         self.operations = STEPS * STEP_OPERATIONS * len(self._places) * sample.spec.outputs
 
-    def fit(self, votes: Term, weights: Exact) -> Term:
-        """The shared model with the head that suits its sum with `votes`.
+    def fit(self, votes: Sequence[Term], weights: Exact) -> list[Term]:
+        """For each of the votes, the shared model with the head that suits their sum.
 
-        weights: f64[n] of the sample. Rows with 0 are left out.
+        weights: f64[votes, n] of the sample. Rows with 0 are left out.
         """
-        of_copies = weights[self._places] / self._repeats
-        used = np.flatnonzero(of_copies)
-        copies = self._values.take(used)
-        if not copies:
-            return self._shared
-        logits = self._of_shared + votes.outputs(self._features)
-        # With all classes, the head would suppress those that only other devices have met.
-        is_met = copies.class_counts() > 0 if copies.spec.loss == "cross-entropy" else None
-        middle = copies.features.mean(0)
-        penalties = np.append(np.full(len(middle), WEIGHT_PENALTY), OFFSET_PENALTY)
-        values = copies.features - middle
-        fitted = fit_logistic(
-            values, copies, of_copies[used], penalties, base=logits[used], is_fitted=is_met
-        )
-        coefficients = fitted[:-1].T
-        added, of_unknown = np.hsplit(coefficients, [len(self._shared.biases)])
-        heads = self._shared.heads + added
-        slopes = self._shared.slopes.copy()
+        copies = self._copies
+        features = copies.features
+        of_copies = weights[:, self._places] / self._repeats
+        is_used = of_copies > 0
+        of_shared = self._shared.outputs(features)
+        logits = np.array([(of_shared + term.outputs(features)).T for term in votes], np.float32)
+        is_fitted = None
+        if copies.spec.loss == "cross-entropy":
+            # Otherwise the head would suppress the classes that only other devices have met.
+            has_class = copies.targets[:, :1] == np.arange(copies.spec.outputs)
+            logits[~(is_used @ has_class)] += ABSENT
+            is_fitted = has_class.any(0)
+        values = np.hstack([self._shared.hidden(features), features[:, self._unknown] / self._size])
+        middle = values.mean(0)
+        values -= middle
+        precision = np.array([_precision(values, used) for used in is_used])
+        fits = fit_logistic(values, copies, of_copies, precision, base=logits, is_fitted=is_fitted)
+        return [self._corrected(fit[:-1].T, fit[-1] - middle @ fit[:-1]) for fit in fits]
+
+    def _corrected(self, coefficients: Exact, offsets: Exact) -> Term:
+        """coefficients: f64[outputs, units + unknown inputs]."""
+        shared = self._shared
+        heads, of_unknown = np.hsplit(coefficients, [len(shared.biases)])
+        slopes = shared.slopes.copy()
         slopes[:, self._unknown] += of_unknown / self._size
-        offsets = self._shared.offsets + fitted[-1] - coefficients @ middle
-        return attrs.evolve(self._shared, heads=heads, slopes=slopes, offsets=offsets)
+        return attrs.evolve(shared, heads=shared.heads + heads, slopes=slopes).plus(offsets)
+
+
+def _precision(values: Floats, is_used: Flags) -> Exact:
+    """See `fit_logistic`. The prior of the offsets holds at the mean of the used values."""
+    shares = is_used / max(1, is_used.sum())
+    middle = np.append(shares.astype(np.float32) @ values, 1.0)
+    of_weights = np.diag(np.append(np.full(values.shape[1], WEIGHT_PENALTY), 0.0))
+    return np.asarray(of_weights + OFFSET_PENALTY * np.outer(middle, middle))
 
 
 def _noisy_copies(sample: ModelRows, places: Indices, table: Pieces) -> ModelRows:

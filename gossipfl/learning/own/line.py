@@ -38,9 +38,9 @@ def fit_lines(
         factors = Frame.measure(sample, recipe).factors[: readings.shape[1]]
         basis = Basis(means=readings.mean(0), gains=factors)
         values = basis.values(readings)
-        penalties = np.full(values.shape[1] + 1, LOGISTIC_PENALTY)
+        precision = LOGISTIC_PENALTY * np.eye(values.shape[1] + 1)
         is_learnt = parts != np.arange(PARTS)[:, None]
-        fits = fit_logistic(values, sample, weights * is_learnt, penalties)
+        fits = fit_logistic(values, sample, weights * is_learnt, precision)
         lines = [basis.term(fit[:-1]).plus(fit[-1]) for fit in fits]
     of_pieces = np.zeros((sample.spec.outputs, len(recipe.pieces)))
     return [Term.linear(np.hstack([line.slopes, of_pieces]), line.offsets) for line in lines]

@@ -14,17 +14,18 @@ def fit_logistic(
     values: Floats,
     rows: ModelRows,
     weights: Exact,
-    penalties: Exact,
+    precision: Exact,
     *,
-    base: Exact | None = None,
+    base: Floats | None = None,
     is_fitted: Flags | None = None,
 ) -> Exact:
-    """The coefficients f64[..., k + 1, outputs] for the values f32[n, k], the offsets last.
+    """The coefficients f64[fits, k + 1, outputs] for the values f32[n, k], the offsets last.
 
     It takes Newton steps with Böhning's fixed bound of the Hessian, and Nesterov's momentum.
-    weights: f64[..., n] of the rows. Leading axes stand for separate fits.
-    penalties: f64[k + 1], the inverse variances of the prior.
-    base: f64[n, outputs], logits to which the result is added.
+    Several fits at once take little longer than one.
+    weights: f64[fits, n] of the rows.
+    precision: f64[k + 1, k + 1], the inverse covariance of the prior, or one for each fit.
+    base: f32[fits, outputs, n], logits to which the result is added.
     is_fitted: bool[outputs]. The loss leaves the others out, and their coefficients are 0.
     """
     spec = rows.spec
@@ -33,20 +34,23 @@ def fit_logistic(
     targets = rows.targets if is_binary else rows.targets[:, :1] == np.arange(spec.outputs)
     # The rows are the last axis, because NumPy reduces a short last axis very slowly.
     wanted = np.ascontiguousarray(targets.T[fitted], np.float32)
-    start = np.float32(0) if base is None else np.ascontiguousarray(base.T[fitted], np.float32)
-    inputs = np.ones((len(penalties), len(values)), np.float32)
+    start = np.float32(0) if base is None else np.ascontiguousarray(base[:, fitted])
+    factors = weights[:, None].astype(np.float32)
+    inputs = np.ones((values.shape[1] + 1, len(values)), np.float32)
     inputs[:-1] = values.T
-    gains, kept = _newton_step(inputs, weights, penalties)
-    coefficients = np.zeros((*weights.shape[:-1], len(wanted), len(inputs)), np.float32)
-    ahead = coefficients
+    scaled = (inputs * np.sqrt(of_fit / 2) for of_fit in weights)
+    inverse = np.linalg.inv(np.array([each @ each.T for each in scaled]) + precision)
+    coefficients = ahead = np.zeros((len(weights), len(wanted), len(inputs)))
     for step in range(STEPS):
-        logits = ahead @ inputs + start
-        beliefs = (1 + np.tanh(logits / 2)) / 2 if is_binary else softmax(logits, axis=-2)
-        moved = ahead @ kept + (wanted - beliefs) @ gains
+        logits = _multiply(ahead.astype(np.float32), inputs) + start
+        beliefs = (1 + np.tanh(logits / 2)) / 2 if is_binary else softmax(logits, axis=1)
+        errors = np.asarray(factors * (wanted - beliefs), np.float32)
+        descent = _multiply(errors, inputs.T) - ahead @ precision
+        moved = ahead + descent @ inverse
         ahead = moved + step / (step + 3) * (moved - coefficients)
         coefficients = moved
-    result = np.zeros((*weights.shape[:-1], len(inputs), spec.outputs))
-    result[..., fitted] = coefficients.swapaxes(-1, -2)
+    result = np.zeros((len(weights), len(inputs), spec.outputs))
+    result[..., fitted] = coefficients.swapaxes(1, 2)
     return result
 
 
@@ -56,12 +60,7 @@ def softmax(logits: Floats, axis: int) -> Floats:
     return np.asarray(powers)
 
 
-def _newton_step(inputs: Floats, weights: Exact, penalties: Exact) -> tuple[Floats, Floats]:
-    """A step for the inputs f32[m, n] is linear in the errors and in the former coefficients.
-
-    Returns both matrices, f32[..., n, m] and f32[..., m, m].
-    """
-    weighted = inputs.T * weights[..., None]
-    inverse = np.linalg.inv(inputs.astype(np.float64) @ weighted / 2 + np.diag(penalties))
-    kept = np.eye(len(inputs)) - penalties[:, None] * inverse
-    return (weighted @ inverse).astype(np.float32), kept.astype(np.float32)
+def _multiply(stack: Floats, matrix: Floats) -> Floats:
+    """`stack @ matrix` as one product. NumPy would read the matrix again for each fit."""
+    product: Floats = stack.reshape(-1, len(matrix)) @ matrix
+    return product.reshape(*stack.shape[:-1], -1)

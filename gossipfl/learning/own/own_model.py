@@ -157,9 +157,8 @@ class Term:
             return self
         units = np.column_stack([self.weights, self.biases])
         firsts: dict[bytes, int] = {}
-        heads = np.zeros_like(self.heads)
-        for place, unit in enumerate(units):
-            heads[:, firsts.setdefault(unit.tobytes(), place)] += self.heads[:, place]
+        places = [firsts.setdefault(unit.tobytes(), place) for place, unit in enumerate(units)]
+        heads = np.array([np.bincount(places, head, len(units)) for head in self.heads])
         return self.sum([attrs.evolve(self, heads=heads)])
 
     def hidden(self, features: Floats) -> Floats:

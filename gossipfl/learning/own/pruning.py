@@ -10,12 +10,13 @@ hold what other devices have taught.
 
 from collections.abc import Callable, Iterator
 from functools import cache
+from itertools import islice
 from typing import Final
 
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.logistic import softmax
@@ -122,9 +123,11 @@ def _reductions(term: Term, features: Floats, weights: Exact) -> Iterator[Term]:
     # Each unit is a line, which costs nothing, and a bend.
     lines = np.linalg.solve(line.T @ line + penalty * np.eye(line.shape[1]), shared)
     products = hidden.T @ hidden - shared.T @ lines + penalty * np.eye(units)
-    ranked = _rank(products, term.heads, widths[-1])
+    ranking = _rank(products, term.heads)
+    ranked: list[int] = []
     for width in widths:
-        kept = ranked[:width]
+        ranked += islice(ranking, width - len(ranked))
+        kept = np.array(ranked, np.int64)
         heads = np.linalg.solve(products[np.ix_(kept, kept)], products[kept] @ term.heads.T).T
         lost = term.heads @ lines.T - heads @ lines[:, kept].T
         yield Term(
@@ -136,15 +139,15 @@ def _reductions(term: Term, features: Floats, weights: Exact) -> Iterator[Term]:
         )
 
 
-def _rank(products: Exact, heads: Exact, count: int) -> Indices:
+def _rank(products: Exact, heads: Exact) -> Iterator[int]:
     """Units in the order in which each explains most of the rest.  products: of their bends."""
     rest = products.copy()
     ranked: list[int] = []
-    for _ in range(count):
+    for _ in range(len(products)):
         sizes = np.maximum(rest.diagonal(), np.finfo(np.float32).tiny)
         gains = np.square(heads @ rest).sum(0) / sizes
         gains[ranked] = -1
         best = int(gains.argmax())
         ranked.append(best)
+        yield best
         rest -= np.outer(rest[best], rest[best] / sizes[best])
-    return np.array(ranked, np.int64)

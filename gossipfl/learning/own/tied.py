@@ -61,25 +61,29 @@ class Tied:
         self._is_old = is_old
         self._head = Head(shared.times(SHARED_FACTOR), sample, table)
 
-    def fit(self, weights: Exact) -> Term:
-        """weights: f64[n]. Rows with 0 are left out."""
+    def fit(self, weights: Exact, parts: Indices) -> tuple[Term, Exact]:
+        """The sum, and its outputs f64[n, outputs] by fits that have left the row's part out.
+
+        weights: f64[n]. Rows with 0 are left out.
+        """
+        of_fits = [weights, *(weights * (parts != part) for part in range(PARTS))]
         if self._sample.spec.loss == "cross-entropy":
-            weights = raise_small_classes(self._wanted.argmax(1), weights)
+            of_fits = [raise_small_classes(self._wanted.argmax(1), each) for each in of_fits]
+        votes = [self._fit_votes(each) for each in of_fits]
+        corrected = self._head.fit(votes, np.array(of_fits))
+        self.operations += len(votes) * self._head.operations
+        whole, *partial = (Term.sum(pair) for pair in zip(corrected, votes, strict=True))
+        validated = np.empty(self._wanted.shape)
+        for part, term in enumerate(partial):
+            is_judged = parts == part
+            validated[is_judged] = term.outputs(self._sample.features[is_judged])
+        return whole, validated
+
+    def _fit_votes(self, weights: Exact) -> Term:
         regression = regress(self._values, self._wanted, weights, self._is_old, [VOTES_PENALTY])
-        votes = self._basis.term(regression.coefficients[0]).plus(regression.offsets[0])
         size = min(self._values.shape)
         self.operations += size * (self._values.size + size**2) + CALL_OPERATIONS
-        self.operations += self._head.operations
-        return Term.sum([self._head.fit(votes, weights), votes])
-
-    def cross_validate(self, weights: Exact, parts: Indices) -> Exact:
-        """f64[n, outputs], by fits that have left the row's part out."""
-        outputs = np.empty(self._wanted.shape)
-        for part in range(PARTS):
-            is_judged = parts == part
-            term = self.fit(weights * ~is_judged)
-            outputs[is_judged] = term.outputs(self._sample.features[is_judged])
-        return outputs
+        return self._basis.term(regression.coefficients[0]).plus(regression.offsets[0])
 
 
 def prefer_used(basis: Basis, shared: Term, features: Floats, table: Pieces) -> Basis:

@@ -40,7 +40,7 @@ def accuracy(rows, shared, law):
 def fit_head(rows, shared):
     common = Term.of(SPEC, shared)
     no_votes = Term.linear(common.slopes, 0 * common.offsets)
-    fitted = head.Head(common, rows, PIECES).fit(no_votes, np.ones(len(rows)))
+    (fitted,) = head.Head(common, rows, PIECES).fit([no_votes], np.ones((1, len(rows))))
     return fitted.heads - common.heads
 
 
@@ -162,3 +162,17 @@ def test_its_own_kind_of_a_fault_does_not_cost_a_device_that_of_others():
     own = fitting.fit_own(History(rows), shared, TABLE, elsewhere=Elsewhere(faults(200, 6, 4)))
     assert_finds_as_many_as_alone(own, rows)
     assert judged(own, faults(200, 7, 4)).accuracy > 0.7
+
+
+def test_heads_that_are_fitted_together_equal_those_fitted_alone():
+    rows = rows_of(60, 1)
+    common = Term.of(SPEC, learnt(rows_of(3000, 0)))
+    heads = head.Head(common, rows, PIECES)
+    votes = [Term.linear(common.slopes + slope, common.offsets) for slope in (0.0, 0.1, 0.2)]
+    weights = np.array([np.ones(len(rows)), rows.targets[:, 0] < 3, np.zeros(len(rows))])
+    together = heads.fit(votes, weights)
+    for term, own_votes, own_weights in zip(together, votes, weights, strict=True):
+        (alone,) = heads.fit([own_votes], own_weights[None])
+        assert term.outputs(rows.features) == pytest.approx(alone.outputs(rows.features), abs=1e-4)
+    assert together[1].heads[3] == pytest.approx(common.heads[3], abs=1e-6)
+    assert (together[2].heads == common.heads).all()
