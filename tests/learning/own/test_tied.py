@@ -156,6 +156,18 @@ def test_a_device_finds_its_rare_fault_although_the_shared_model_does_not(has_co
     assert judged(own, healthy(1000, 4)).accuracy > 0.95
 
 
+def test_a_device_with_opposite_labels_still_finds_the_fault_of_others():
+    def opposite(count, seed):
+        return rows_of(count, seed, lambda x: x[:, 0] < 0)
+
+    shared = learnt(joined(healthy(3000, 0), faults(300, 5, 4)))
+    elsewhere = Elsewhere(joined(healthy(400, 8), faults(100, 6, 4)))
+    own = fitting.fit_own(History(opposite(20, 1)), shared, TABLE, elsewhere=elsewhere)
+    assert not own.trusts_shared
+    assert judged(own, faults(200, 7, 4)).accuracy > 0.9
+    assert judged(own, opposite(1000, 2)).accuracy > 0.85
+
+
 def test_its_own_kind_of_a_fault_does_not_cost_a_device_that_of_others():
     rows = joined(healthy(900, 1), faults(12, 2, 2))
     shared = learnt(joined(healthy(3000, 0), faults(300, 5, 4)))

@@ -1,6 +1,7 @@
 """Finds what a teacher knows. An untrained or noisy one must teach nothing."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 import numpy as np
@@ -20,6 +21,8 @@ TELLING_SHARE: Final = 0.2
 COARSE_SHARE: Final = 0.15
 # It knows a class if the median drawn row looks more like that than this share of the own rows.
 APART_SHARE: Final = 0.75
+# It recognises a class if its recall and precision on the drawn rows exceed this.
+RECOGNISED_SHARE: Final = 0.75
 # It misses a class if it finds less than this share of the rows that the device finds by itself.
 # Fewer rows than the second number can be wrong labels that the device has learnt by heart.
 FOUND_SHARE: Final = 0.5
@@ -99,6 +102,15 @@ def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rar
         usual = np.median(at_drawn[drawn.targets[:, 0] == code, code])
         is_known[code] = np.mean(at_own[:, code] < usual) >= APART_SHARE
     return is_known
+
+
+def find_recognised(teacher: Term, drawn: ModelRows) -> Flags:
+    """bool[classes]: those of which a teacher recognises most drawn rows, without many mistakes."""
+    classes = drawn.targets[:, 0].astype(np.int64)
+    answers = teacher.outputs(drawn.features).argmax(1)
+    count = partial(np.bincount, minlength=drawn.spec.outputs)
+    hits = count(classes[answers == classes])
+    return np.asarray(hits > RECOGNISED_SHARE * np.maximum(count(classes), count(answers)))
 
 
 def find_missed(teacher: Term, own: Term, sample: ModelRows) -> Flags:

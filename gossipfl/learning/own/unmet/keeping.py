@@ -15,7 +15,13 @@ from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.classes import keep_classes
-from gossipfl.learning.own.unmet.credible import find_known, find_missed, has_news, knows_values
+from gossipfl.learning.own.unmet.credible import (
+    find_known,
+    find_missed,
+    find_recognised,
+    has_news,
+    knows_values,
+)
 from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, draw_ranges, quantiles_of
 from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
@@ -98,6 +104,30 @@ def keep_unmet(
             probes = draw_probes(sample.features, table, teacher.quantiles)
             own = pupil.learn(own, teacher.term, probes, teacher.is_known)
     return own.plus(-find_handicaps(own, sample, is_rare)) if is_rare.any() else own
+
+
+def keep_faults(
+    own: Term, doubted: Term, history: History, recipe: Recipe, drawn: ModelRows | None
+) -> Term:
+    """The own model with the rare classes of a shared model that does not suit the usual ones.
+
+    An unusual wearer still falls like the others. The drawn rows have to confirm each such class.
+    """
+    spec = history.spec
+    if not drawn or spec.loss != "cross-entropy" or not recipe.has_base(spec):
+        return own
+    places, _ = history.sample()
+    sample = history.take(places)
+    is_rare = find_rare(spec, history.targets)
+    is_known = find_recognised(doubted, drawn) & find_known(doubted, sample, drawn, is_rare)
+    classes = drawn.targets[:, 0].astype(np.int64)
+    faults = drawn.take(np.flatnonzero((is_rare & is_known)[classes]))
+    usual = drawn.take(np.flatnonzero(~is_rare[classes]))
+    if not faults:
+        return own
+    # Not `keep_rare`: it needs both models to agree on the usual classes.
+    kept = joined(sample, _some(usual)) if usual else sample
+    return keep_classes(own, doubted, kept, _some(faults))
 
 
 def is_taught(before: Term, after: Term, history: History, elsewhere: Elsewhere) -> bool:
