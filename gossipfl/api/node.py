@@ -67,6 +67,7 @@ LOOK_S: Final = 0.05
 BUSY_S: Final = 0.02
 # Seconds for which `start(wait=False)` only asks for the admission.
 FIRST_UNWAITED_S: Final = 1.0
+UNTRAINED_MODEL: Final = "the model has learnt nothing yet: call `wait(1)` first"
 
 Time = datetime | float | str | None
 T = TypeVar("T")
@@ -412,6 +413,8 @@ class Node:
             agreement = running.get(answer.get("manifest", ""), agreement)
         model = former or answered_model(answer, agreement, shared=shared)
         warn_caller(() if shared else answered_warnings(answer))
+        if not shared and answer.get("own") is None and former is None and model.is_initial:
+            warn_caller([UNTRAINED_MODEL])
         folder = home.of_job(agreement.id) if name else home.path
         return Model(with_known_format(model, home, folder, answer.get("machine", ONLY)), given)
 

@@ -17,6 +17,7 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, StateError
+from gossipfl.gossip.loop.rounds import Rounds
 from gossipfl.jobs import defined
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.node import dropped_files
@@ -80,6 +81,15 @@ def test_a_thread_runs_a_node_that_learns_answers_and_frees_its_directory(device
     with node:
         assert node.status()["rounds"] >= 30
     assert not [each for each in threading.enumerate() if each.name == "gossipfl node"]
+
+
+def test_a_model_from_before_the_first_round_comes_with_a_warning(device, monkeypatch):
+    async def never(*_):
+        await trio.sleep_forever()
+
+    monkeypatch.setattr(Rounds, "_run_round", never)
+    with gossipfl.Node(**device("a")) as node, pytest.warns(UserWarning, match="learnt nothing"):
+        node.model()
 
 
 def test_two_nodes_of_one_program_exchange_models(device):
