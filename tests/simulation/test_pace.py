@@ -520,3 +520,19 @@ async def test_a_converged_model_gets_few_checkpoints(autojump_clock, tmp_path, 
         written.clear()
         rounds = await rounds_in(3 * HOUR_S, device)
     assert 10 < len(written) < rounds / 2  # those for the disk, every 15 minutes
+
+
+async def test_a_given_checkpoint_interval_holds_for_a_converged_model(
+    autojump_clock, tmp_path, rng, monkeypatch
+):
+    cluster = cluster_of(tmp_path, rng, 1, checkpoint_interval_s=5.0)
+    (device,) = cluster.devices
+    written = []
+    write = Checkpoints.write_model
+    monkeypatch.setattr(Checkpoints, "write_model", lambda own: written.append(1) or write(own))
+    async with cluster.open():
+        await cluster.start(device)
+        await become_quiet(device)
+        written.clear()
+        rounds = await rounds_in(HOUR_S, device)
+    assert len(written) >= rounds > 10

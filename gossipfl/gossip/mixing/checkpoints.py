@@ -20,7 +20,7 @@ from gossipfl.runtime.context import Context
 from gossipfl.runtime.state.saved import Kept, ModelCheckpoint, Save
 
 LINKS_INTERVAL_S: Final = 300.0
-# A model that no longer improves needs this many rounds for a checkpoint. A quick one has 64.
+# By default, a converged model needs this many rounds for a checkpoint. A quick one has 64.
 CONVERGED_ROUNDS: Final = 32
 ROWS_MAX: Final = 2_000
 ROWS_BYTES_MAX: Final = 16_000_000
@@ -83,13 +83,14 @@ class Checkpoints:
         self._progress = context.progress
         self._trace = Trace()
         slower = max(1.0, context.agreement.parameters / PARAMETERS_ADVISED)
-        self._interval_s = slower * context.config.checkpoint_interval_s
+        self._interval_s = slower * context.config.usual_checkpoint_s
+        self._converged_rounds = 0 if context.config.checkpoint_interval_s else CONVERGED_ROUNDS
         self._links_interval_s = slower * LINKS_INTERVAL_S
         self._rows_max = min(ROWS_MAX, ROWS_BYTES_MAX // context.agreement.exchange_bytes)
         self._save_s = save_interval_s(context.agreement.parameters)
         self._is_long = context.agreement.has_long_vector
         if isinstance(context.agreement, ForeignManifest):
-            self._interval_s = min(slower, APP_SLOWER_MAX) * context.config.checkpoint_interval_s
+            self._interval_s = min(slower, APP_SLOWER_MAX) * context.config.usual_checkpoint_s
             self._save_s = LONG_SAVE_S if self._is_long else SAVE_S
         self._model_s = self._links_s = self._saved_s = trio.current_time()
         self._links_position = self._journal.position
@@ -109,7 +110,7 @@ class Checkpoints:
         if self._is_long:
             self._trace.add(replica.rounds, replica.parameters[::TRACE_STRIDE].copy())
         else:
-            self._write_to_memory(now_s, CONVERGED_ROUNDS if has_converged else 0)
+            self._write_to_memory(now_s, self._converged_rounds if has_converged else 0)
         self._first_round_s = min(self._first_round_s, now_s)
         first_s = self._first_round_s
         due_s = first_s + next_save_s(self._saved_s - first_s, self._interval_s, self._save_s)

@@ -15,10 +15,10 @@ from typing import Final
 import attrs
 import numpy as np
 import trio
-from attrs import evolve, fields, frozen
+from attrs import evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.config import NodeConfig
+from gossipfl.config import USUAL_CHECKPOINT_S
 from gossipfl.data.schema import Schema
 from gossipfl.gossip.mixing.checkpoints import next_save_s, save_interval_s
 from gossipfl.lab.swarm.member import Member
@@ -194,7 +194,7 @@ def _save_times(members: list[Member]) -> list[int]:
 
 def saves_a_day(manifest: Manifest) -> int:
     """Number of saves in a day that begins with a start of the node."""
-    shortest_s = fields(NodeConfig).checkpoint_interval_s.default
+    shortest_s = USUAL_CHECKPOINT_S
     saves = 0
     saved_s = 0.0
     while saved_s < DAY_S:
