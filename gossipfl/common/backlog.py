@@ -25,6 +25,11 @@ class Backlog:
     _rows: int = 0
     _paid_s: float = -math.inf
 
+    @property
+    def due_s(self) -> float:
+        """The time from which no row has to wait."""
+        return self._paid_s
+
     def add(self, rows: int) -> None:
         self._new += rows
 

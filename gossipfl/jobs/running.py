@@ -195,6 +195,7 @@ class RunningJob:
             self.sharing if self.sharing.pooled else None,
             self.summaries,
             self.local,
+            rows_of(self.training),
             *open_watchers(self.context, rows_of(self.training), self._open_late_results),
             task_status=task_status,
         )

@@ -70,6 +70,25 @@ async def test_a_lesson_each_second_is_learnt_in_batches(autojump_clock, cluster
         assert len(kept(hall)) == KNOWN + 60
 
 
+async def test_the_last_lessons_of_a_stream_are_screened_without_a_round(
+    autojump_clock, cluster, rng, monkeypatch
+):
+    looks = note_findings(monkeypatch)
+    hall = found(cluster, interval_s=10_000)
+    async with cluster.open():
+        for _ in range(KNOWN // 1000):
+            await teach(hall, rooms(rng, 1000))
+        await until(lambda: schema_of(hall) and hall.agent.model.rounds, within_s=60)
+        await trio.sleep(4 * PAUSE_MAX_S)
+        await stream(hall, rooms(rng, 25))
+        await teach(hall, rooms(rng, 1))
+        last_s = trio.current_time()
+        stirred = hall.agent.context.progress.stirred
+        await trio.sleep(PAUSE_MAX_S)
+        assert looks[-1][0] >= last_s
+        assert stirred.is_set()
+
+
 def with_other_unit(lessons):
     for lesson in lessons:
         lesson["readings"]["pressure"] *= 1000

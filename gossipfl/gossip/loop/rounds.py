@@ -145,7 +145,7 @@ class Rounds:
         await self._wait_for_round()
         await self._checkpoints.wait_for_memory()
         await self._fallback.ready()
-        if self._progress.news.is_set():
+        if self._progress.news.is_set() and not self._inputs.defers_rows:
             self._progress.news = trio.Event()
             self._best.stale = 0
             self._is_stale = False  # there is something to learn again

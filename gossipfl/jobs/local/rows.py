@@ -119,7 +119,7 @@ class LocalReader:
             for name, rows in self.job.rows.items()
             if rows.folder is not None
         )
-        await run_together(*watchers)
+        await run_together(self.inputs, *watchers)
 
     def close(self) -> None:
         _close(self.job)

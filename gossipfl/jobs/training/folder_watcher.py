@@ -62,7 +62,6 @@ class FolderWatcher:
         # A recording can get a stamped message at any time.
         self._late = None if context.job.recorder is None else open_late(context.machine)
         self._is_edited = False
-        self._has_unscreened = False
         self._job_progress = job_progress
         self._context = context
         self._folder = folder
@@ -98,16 +97,13 @@ class FolderWatcher:
         with FileWatch(context.watched_paths, context.config.folder_interval_s) as watch:
             while True:
                 # The correction of a step waits for rounds, which news can bring.
-                is_busy = self._folder.is_waiting or self._has_unscreened
-                await watch.wait(self._job_progress.stirred.wait, is_busy=is_busy)
+                await watch.wait(self._job_progress.stirred.wait, is_busy=self._folder.is_waiting)
                 await self._look()
 
     async def _look(self) -> None:
         for name in (names := await self._fresh()):
             await self._take(name)
             self._read_s = trio.current_time()
-        if names or self._has_unscreened:  # a quiet node's next round would be too late
-            self._has_unscreened = await self._inputs.screen_if_due()
         if self._context.job.recorder is not None and len(names) > 2:  # more than a new day
             return_unused()
         if self._rows.has_results:

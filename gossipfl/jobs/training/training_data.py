@@ -124,6 +124,8 @@ class TrainingData(Inputs):
         self._to_announce = Backlog()
         self._to_screen = Backlog()
         self._to_learn = Backlog()
+        self._backlogs = self._to_announce, self._to_screen, self._to_learn
+        self._has_waiting = trio.Event()
         # Groups and private steps count the rows of each round.
         self._may_defer = not manifest.protection.measures
         # A cluster with a file has its first model for ever, so that one can sum all rows.
@@ -266,7 +268,7 @@ class TrainingData(Inputs):
 
     @property
     def defers_rows(self) -> bool:
-        return not self._is_due(self._to_learn)
+        return self._grown and not self._is_due(self._to_learn)
 
     def is_settled(self, settle_s: float) -> bool:
         assert self._sharing is not None
@@ -284,11 +286,15 @@ class TrainingData(Inputs):
             await self._follow_if_due()
         return new
 
-    async def screen_if_due(self) -> bool:
-        """Screen the rows that have waited long enough. Returns whether some still wait."""
-        async with self._changing:
-            await self._follow_if_due()
-            return bool(self._unscreened)
+    async def run(self) -> None:
+        """Screen and announce the last rows of a stream, until cancelled. No later row would."""
+        while True:
+            await self._has_waiting.wait()
+            await trio.sleep_until(max(each.due_s for each in self._backlogs))
+            if all(map(self._is_due, self._backlogs)):  # otherwise a pass has begun meanwhile
+                async with self._using_rows():
+                    self._has_waiting = trio.Event()
+                    self._announce()
 
     async def change_soon(
         self, change: Callable[[], Dataset | None], machine: str, *, is_brief: bool = False
@@ -310,10 +316,12 @@ class TrainingData(Inputs):
         earlier = self._unscreened.get(machine, 0)
         is_appended = earlier is not None and not has_removed
         self._unscreened[machine] = (earlier or 0) + len(new or ()) if is_appended else None
-        for backlog in self._to_announce, self._to_screen, self._to_learn:
+        for backlog in self._backlogs:
             backlog.add(len(new or ()))
             if has_removed:
                 backlog.hurry()
+        if not all(map(self._is_due, self._backlogs)):
+            self._has_waiting.set()
         self._changed.add(machine)
         self._progress.news.set()
         if new is not None or has_removed:
@@ -472,7 +480,7 @@ class TrainingData(Inputs):
         return None if self._sharing is None else self._sharing.moments.digest()
 
     async def _refresh_rows(self) -> None:
-        has_new_rows = self._grown and not self.defers_rows
+        has_new_rows = self._grown and self._is_due(self._to_learn)
         has_news = has_new_rows or self._digest() != self._used
         if not has_news and (self._has_refreshed or self.before_learning is None):
             return
