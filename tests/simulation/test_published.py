@@ -3,12 +3,16 @@
 import pytest
 import trio
 
+from gossipfl.data.format import FileFormat
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.jobs.answering.quick.keeper import QuickKeeper
 from gossipfl.jobs.calls.limits import RATE_MAX, Refusal
-from gossipfl.jobs.calls.published import FRESH_S
+from gossipfl.jobs.calls.published import FRESH_S, LASTS_S
 from gossipfl.jobs.rollouts.releases import Releases
+from gossipfl.learning.quick.outlook import LASTING
+from gossipfl.sources.calls.source import CallSource
 from tests.simulation.test_lessons import ask, call, teach
 from tests.simulation.test_quick_layer import (
     DAY_S,
@@ -52,6 +56,31 @@ async def test_it_follows_lessons_models_and_time(autojump_clock, cluster, later
         calls = hall.agent.parts.calls.built
         await cluster.stop(hall)
         assert calls.answer_plain(EVENING, 90, "", "") is None
+
+
+async def test_a_caller_with_pauses_checks_it_itself(
+    autojump_clock, cluster, later, rng, monkeypatch
+):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        await teach(hall, days(rng, 4, 2.5))
+        answer = await ask(hall, EVENING)
+        later(2 * FRESH_S)
+        hall.agent.model.mixer.replica.rounds += 1
+        assert ask_published(hall) == answer
+        later(LASTS_S)
+        assert ask_published(hall) is None
+
+        for owner, name, changed in (
+            (QuickKeeper, "stage", lambda _: LASTING),
+            (AnsweringModel, "fixed", None),
+            (CallSource, "own_format", property(lambda _: FileFormat(separator=";"))),
+        ):
+            assert await ask(hall, EVENING) == ask_published(hall)
+            later(2 * FRESH_S)
+            with monkeypatch.context() as patch:
+                patch.setattr(owner, name, changed)
+                assert ask_published(hall) is None
+            later(LASTS_S)
 
 
 async def test_it_keeps_warnings_the_time_of_calls_and_the_limit(

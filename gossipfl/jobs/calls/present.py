@@ -87,18 +87,42 @@ class PresentAnswerer:
 
     def publish(self, warnings: list[str], taught: Taught | None) -> Published:
         """See `Published`. Raises Refusal without a model."""
+        stage = self._answering.quick.stage()  # first, because it can change meanwhile
+        answerer = self.get()
+        # Rounds change no fixed model, and only the first one ends a warning.
+        is_settled = self._answering.fixed_in_use is not None and self._answering.rounds > 0
+        read_stamp = self._read_stamp if is_settled else self._read_stamp_with_rounds
         return Published(
-            answerer=self.get(),
+            answerer=answerer,
             warnings=warnings,
             taught=taught,
-            read_stamp=self._read_stamp,
-            stamp=self._read_stamp(),
+            read_stamp=read_stamp,
+            stamp=read_stamp(),
             since_s=self._since_s,
+            has_lasted=partial(
+                self._has_lasted, self._answering.local, answerer.reader.given, stage
+            ),
+            checked_s=self._since_s,
         )
+
+    def _has_lasted(self, local: object, given: FileFormat, stage: int | None) -> bool:
+        """Any thread can ask."""
+        answering = self._answering
+        if answering.fixed_in_use is None:  # exchanges can change the shared model at any time
+            return False
+        if answering.local is not local:
+            return False
+        source = self.source
+        if source is None or (source.is_live and source.has_log):
+            return False  # only the node's thread may match sensors to columns
+        return answering.quick.stage() == stage and source.own_format == given
 
     def _read_stamp(self) -> object:
         answering = self._answering
-        return answering.stamp(), answering.rounds, answering.quick.stamp(), self._concerns.changes
+        return answering.stamp(), answering.quick.stamp(), self._concerns.changes
+
+    def _read_stamp_with_rounds(self) -> object:
+        return self._read_stamp(), self._answering.rounds
 
     def get(self) -> Answerer:
         """Raises Refusal without a model."""

@@ -3,19 +3,22 @@
 from collections.abc import Callable
 from typing import Final
 
-from gossipfl.common.records import frozen
+from gossipfl.common.records import define
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.sources.taught import Taught
 
 # Seconds after which the node looks again for what no stamp shows, such as a fading correction.
 FRESH_S: Final = 1.0
+# For this time, a caller can look itself. That takes a tenth of a trip to the node's thread.
+LASTS_S: Final = 30.0
 
 
-@frozen(eq=False, kw_only=True)
+@define(eq=False, kw_only=True)
 class Published:
     """warnings: go with each answer.  taught: notes the time of each answer, if that counts.
 
     stamp, since_s: the result of `read_stamp`, and the Unix time, when it was published.
+    has_lasted: whether all that no stamp shows is as it was.  checked_s: when that last held.
     """
 
     answerer: Answerer
@@ -24,6 +27,12 @@ class Published:
     read_stamp: Callable[[], object]
     stamp: object
     since_s: float
+    has_lasted: Callable[[], bool]
+    checked_s: float
 
     def is_present(self, now_s: float) -> bool:
-        return 0 <= now_s - self.since_s < FRESH_S and self.read_stamp() == self.stamp
+        if not 0 <= now_s - self.checked_s < FRESH_S:
+            if not (0 <= now_s - self.since_s < LASTS_S and self.has_lasted()):
+                return False
+            self.checked_s = now_s
+        return self.read_stamp() == self.stamp

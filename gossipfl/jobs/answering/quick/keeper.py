@@ -111,6 +111,11 @@ class QuickKeeper:
         """It differs whenever `correction` does, unless that only fades. Any thread can ask."""
         return self._outlook, self._inherited
 
+    def stage(self) -> int | None:
+        """It differs whenever `correction` fades. Any thread can ask."""
+        outlook = self._outlook
+        return None if outlook is None else self._stage(outlook.lessons)
+
     def effect(self) -> Effect | None:
         """That of the present correction."""
         outlook = self._outlook
