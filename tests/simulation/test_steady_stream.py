@@ -89,6 +89,17 @@ async def test_the_last_lessons_of_a_stream_are_screened_without_a_round(
         assert stirred.is_set()
 
 
+async def test_a_lesson_each_second_brings_a_quiet_node_few_rounds(autojump_clock, cluster, rng):
+    hall = found(cluster, interval_s=None)
+    async with cluster.open():
+        await teach_history(hall, rng)
+        progress = hall.agent.context.progress
+        await until(lambda: progress.interval_s > 2 * PAUSE_MAX_S, within_s=3600)
+        rounds = hall.agent.model.rounds
+        await stream(hall, rooms(rng, 120))
+        assert hall.agent.model.rounds - rounds <= 3
+
+
 def with_other_unit(lessons):
     for lesson in lessons:
         lesson["readings"]["pressure"] *= 1000

@@ -390,7 +390,7 @@ class AnsweringModel:
             return False
         parts = []
         for machine in inputs.machines:
-            parts += await inputs.read(partial(_sample, inputs, machine), machine)
+            parts += await inputs.glance(partial(_sample, inputs, machine), machine)
         ratios = await self._context.run_blocking(compare, successor, former.whole(), parts)
         if rounds >= self._handover.ready_round:  # the patience of a quiet node ends as soon
             rounds += self._progress.spared_rounds

@@ -389,7 +389,8 @@ class TrainingData(Inputs):
         """Screen the rows with what the cluster knows now. The next `refresh` follows that."""
         screening = self.screening
         async with self._changing:
-            await self._follow_if_due()
+            if not self.defers_rows:  # otherwise the `refresh` that takes them would screen again
+                await self._follow_if_due()
             if screening.wants_model(rounds):
                 await self._follow_changes()
                 await self._run_blocking(screening.review, complete, rounds)
@@ -410,6 +411,13 @@ class TrainingData(Inputs):
     async def read(self, function: Callable[[Readings], T], machine: str = ONLY) -> T:
         """What a function finds in the rows of a machine, which do not change meanwhile."""
         return await self.hold(lambda: function(self._readings[machine]))
+
+    async def glance(self, function: Callable[[Readings], T], machine: str = ONLY) -> T:
+        """Like `read`, but the screen's findings can lack the rows that wait in its backlog."""
+        async with self._changing, self._bulk:
+            await self._follow_if_due()
+            result: T = await self._run_blocking(function, self._readings[machine])
+            return result
 
     async def hold(self, function: Callable[[], T]) -> T:
         """The result of a blocking function, during which no rows change."""
