@@ -73,3 +73,26 @@ async def test_the_first_new_row_wakes_a_resting_node(autojump_clock, tmp_path, 
         rows = clouds(rng, 2)
         np.savez(folder / "new", X=rows.features, y=rows.targets)
         await until(lambda: first.status()["state"] == "training", within_s=15)
+
+
+async def test_rows_that_have_waited_in_a_backlog_end_a_rest(autojump_clock, tmp_path, rng):
+    folder = tmp_path / "data"
+    folder.mkdir()
+    settings = SETTINGS | {"interval_s": 0.5, "stop_after": 1, "folder_interval_s": 0.5}
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 6000)], **settings)
+    (device,) = cluster.devices
+    device.folder = folder
+    async with cluster.open():
+        await cluster.start()
+        await until(lambda: device.status()["state"] == "resting", within_s=HOUR_S)
+        await trio.sleep(60)
+        inputs = device.running.training.inputs
+        for number in range(5):
+            rows = clouds(rng, 2)
+            np.savez(folder / f"new{number}", X=rows.features, y=rows.targets)
+            await trio.sleep(2)
+        await until(lambda: device.status()["state"] == "resting", within_s=10)
+        assert inputs.defers_rows
+        resumed = device.count("training.resumed")
+        await until(lambda: device.count("training.resumed") > resumed, within_s=40)
+        assert len(inputs.train) == inputs.places

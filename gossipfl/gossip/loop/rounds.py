@@ -94,6 +94,7 @@ class Rounds:
         self._evaluated_s = -EVALUATION_INTERVAL_S
         self._app = self._learner if isinstance(self._learner, CountsRounds) else None
         self._until_finished = trio.CancelScope()
+        self._has_news = False  # that no round has taken
         self.has_finished = False
         self.last_error: str | None = None
         # A reduced rate that was saved has been reported before the restart.
@@ -145,8 +146,11 @@ class Rounds:
         await self._wait_for_round()
         await self._checkpoints.wait_for_memory()
         await self._fallback.ready()
-        if self._progress.news.is_set() and not self._inputs.defers_rows:
+        if self._progress.news.is_set():
             self._progress.news = trio.Event()
+            self._has_news = True
+        if self._has_news and not self._inputs.defers_rows:
+            self._has_news = False
             self._best.stale = 0
             self._is_stale = False  # there is something to learn again
         await self._pauses.measure()

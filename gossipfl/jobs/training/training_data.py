@@ -294,6 +294,8 @@ class TrainingData(Inputs):
             if all(map(self._is_due, self._backlogs)):  # otherwise a pass has begun meanwhile
                 async with self._using_rows():
                     self._has_waiting = trio.Event()
+                    if self._grown:  # a round can have passed them over
+                        self._progress.news.set()
                     self._announce()
 
     async def change_soon(
