@@ -4,7 +4,7 @@ late     the error with labels that come six hours late, divided by that with th
 cost     processor time of `ask` in Python, also with `learn`, beside river's adaptive forest
 paced    processor time and written bytes with both calls once a second, beside the last release
 speed    single requests a second over HTTP while the node trains, beside FastAPI
-memory   what a node that is never asked needs more than before it had the calls
+memory   what a node that is never asked needs more than in the last release
 lessons  the error after 30, 300 and 3,000 lessons, divided by that with the same rows in a file
 orders   the error after a history in three orders and three ways, divided by that with a file
 stream   the error of each next row on three devices that begin without rows, beside river

@@ -1,32 +1,18 @@
-"""Compares the private memory of a node with a page, which no program asks, with earlier code."""
+"""Compares the private memory of a node with a page that no program asks with the last release."""
 
 import re
-import subprocess
 from pathlib import Path
 from statistics import median
 from typing import Final
 
-from scripts.bench.common.environments import INSTALLED, ONE_THREAD, ROOT
-from scripts.bench.common.figures import SMOKE, Figures, Unavailable, small
+from scripts.bench.common.environments import ONE_THREAD, ROOT
+from scripts.bench.common.figures import SMOKE, Figures, small
+from scripts.bench.common.versions import unpack
 from scripts.bench.subjects.calls.speed import count_rounds
+from scripts.last_release.history import last_release
 from tests.loopback.computers import Computer, until
 
-# A commit without calls, intervals and reasons.
-BEFORE: Final = "c2ce1a88"
 ROUNDS: Final = small(40, 2)
-
-
-def _earlier_code() -> Path:
-    folder = INSTALLED / BEFORE
-    if not (folder / "gossipfl").exists():
-        archive = subprocess.run(
-            ["git", "archive", BEFORE, "gossipfl"], cwd=ROOT, capture_output=True
-        )
-        if archive.returncode:
-            raise Unavailable(f"a clone with the commit {BEFORE}")
-        folder.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    return folder
 
 
 def _megabytes(computer: Computer, file: Path, target: str) -> float:
@@ -41,7 +27,7 @@ def _megabytes(computer: Computer, file: Path, target: str) -> float:
 
 def measure(figures: Figures, files: list[Path], target: str, place: Path, is_quick: bool) -> None:
     sizes = {}
-    for name, code in ("before", ROOT if SMOKE else _earlier_code()), ("now", ROOT):
+    for name, code in ("before", ROOT if SMOKE else unpack(last_release(ROOT))), ("now", ROOT):
         computer = Computer(place / name)
         computer.variables |= {**ONE_THREAD, "PYTHONPATH": str(code)}
         # The first start makes the cluster, and compiles.
