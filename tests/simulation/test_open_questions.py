@@ -81,11 +81,12 @@ async def test_an_answer_before_the_first_round_of_a_joined_device_warns(
         await trio.sleep(60)
         b = join(cluster, Device("b", names=IN_KW))
         await until(lambda: b.agent and b.agent.mixer.applied >= FETCHING_EXCHANGES, within_s=120)
-        assert "warnings" not in await ask(b)
         # Real exchanges come first while the kernels load, which takes no virtual time.
-        monkeypatch.setattr(AnsweringModel, "rounds", 0)
-        (warning,) = (await ask(b))["warnings"]
+        with monkeypatch.context() as patch:
+            patch.setattr(AnsweringModel, "rounds", 0)
+            (warning,) = (await ask(b))["warnings"]
         assert warning.startswith("this device has not trained yet")
+        assert "warnings" not in await ask(b)
 
 
 async def test_a_question_about_labels_keeps_the_clusters_classes(cluster, autojump_clock):
