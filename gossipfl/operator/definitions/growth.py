@@ -11,6 +11,7 @@ import trio
 from gossipfl.cluster.additions import Additions, open_additions
 from gossipfl.cluster.draft import Definition, Step, prevailing
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.releases.release import open_release
 from gossipfl.common.files import read_present, write_private
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import find_name, without_unit
@@ -22,11 +23,12 @@ from gossipfl.node.device import Device
 from gossipfl.operator.definitions.changes import changes
 from gossipfl.operator.definitions.chips import note_served_chips, outdated_chips
 from gossipfl.operator.definitions.collecting import Collecting
-from gossipfl.operator.definitions.released_settings import describe_losses
+from gossipfl.operator.definitions.released_settings import describe_losses, note_adoption
 from gossipfl.operator.definitions.task_list import Task, define, extended, schemas_of, tasks_of
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.ledger import Member
 from gossipfl.operator.places import NODES, cluster_flag
+from gossipfl.protocol.wire.releases import SETTINGS
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.state.home import Home
 
@@ -114,6 +116,9 @@ class Growth:
         usual = await self._usual_readings() if any(x.columns or x.lacking for _, x in due) else {}
         spent = self._read_spent()
         command = f"gossipfl cluster define{cluster_flag(self._operator.path)}"
+        # The directory follows the node with a delay, and can lack a recent adoption of settings.
+        if (known := self._device.definitions.releases.get(SETTINGS)) is not None:
+            await self._run(_note_adoption, self._operator, *known)
         tasks = former = tasks_of(self._operator)
         for member, additions in due:
             count, names = spent.get(member.serial, (0, 0))
@@ -227,6 +232,12 @@ async def define_by_itself(
     for warning in losses:
         device.observer.emit("data.warning", warning=warning)
     return newest
+
+
+def _note_adoption(operator: Operator, signed: bytes, is_adopted: bool) -> None:
+    release = open_release(signed, operator.authority.public)
+    with operator.locked():
+        note_adoption(operator, release, is_adopted=is_adopted)
 
 
 def _means(manifest: Manifest, moments: MomentSet) -> dict[str, float]:
