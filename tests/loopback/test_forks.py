@@ -2,12 +2,16 @@
 
 import multiprocessing
 import os
+import signal
 import socket
 import stat
 import subprocess
 import sys
 import threading
+import time
 from contextlib import contextmanager, suppress
+from functools import cached_property
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -15,10 +19,11 @@ import trio
 
 import gossipfl
 from gossipfl.common.addresses import parse_source_address
-from gossipfl.common.systems import system
+from gossipfl.common.systems import forks, system
 from gossipfl.common.systems.forks import postponing_forks, withhold
 from gossipfl.errors import DataError, GossipFLError, StateError
 from gossipfl.node.device import Device
+from gossipfl.runtime.environment import run_inline
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.live.listener import Listener
 from gossipfl.transports.interfaces import Interface
@@ -36,6 +41,8 @@ ROOMS = [{"outdoor": x % 20, "setpoint": 22 - x % 20 / 4} for x in range(60)]
 COLD = {"outdoor": 4}
 ENDING_CHILD = """
 import os, sys, time, gossipfl
+from functools import cached_property
+from importlib import import_module
 from pathlib import Path
 
 reader = Path("reader")
@@ -132,6 +139,41 @@ def test_a_child_teaches_and_asks_while_the_node_defines_its_model(state):
             take_step()
             node.wait(1, PATIENCE_S)
             assert [take_step(), take_step()] == pytest.approx([21, 21], abs=0.5)
+
+
+@pytest.mark.parametrize("kind", ["import", "property"])
+def test_a_child_inherits_no_lock_of_a_thread_that_loads_something(kind, tmp_path, monkeypatch):
+    has_begun = threading.Event()
+
+    def load():
+        if not has_begun.is_set():
+            has_begun.set()
+            time.sleep(0.2)
+        return 1
+
+    class Lazy:
+        value = cached_property(lambda _: load())
+
+    (tmp_path / f"slow_{kind}.py").write_text("import sys\nvalue = sys.load()")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "load", load, raising=False)
+    monkeypatch.setattr(forks, "PATIENCE_S", PATIENCE_S)
+
+    def use():
+        return (import_module(f"slow_{kind}") if kind == "import" else Lazy()).value
+
+    def use_in_time():
+        signal.signal(signal.SIGALRM, lambda *_: os._exit(1))
+        signal.alarm(30)
+        return use()
+
+    # Only the threads of the package count.
+    thread = threading.Thread(target=trio.run, args=(run_inline, use))
+    thread.start()
+    has_begun.wait()
+    with forked(use_in_time) as (_, take_step):
+        assert take_step() == 1
+    thread.join()
 
 
 def test_a_child_starts_no_node_in_its_parents_directory_and_puts_no_readings(state):

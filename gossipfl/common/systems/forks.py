@@ -5,13 +5,21 @@ after the node's end.
 
 A child inherits none of SQLite's locks, but SQLite's memory of them. Other programs would not see
 that it uses those databases, and could delete the log with its writes. So it runs no node there.
+
+It also inherits the locks of threads that it lacks, and would wait for them for ever. So a fork
+waits until no other thread of this package imports a module, or computes a lazy attribute.
 """
 
 import os
+import sys
 import threading
+import time
+import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
+from types import FrameType
 from typing import Final, Protocol, TypeVar, runtime_checkable
 from weakref import WeakKeyDictionary
 
@@ -20,6 +28,9 @@ from gossipfl.errors import StateError
 T = TypeVar("T")
 # Seconds for which `postponing_forks` can delay one. Its block may wait for a name server.
 PATIENCE_S: Final = 2.0
+LOOK_S: Final = 0.001
+# These modules hold a lock of the whole process while they run other code.
+_LOCKING: Final = {"importlib._bootstrap", "gossipfl.common.records"}
 
 
 @runtime_checkable
@@ -74,6 +85,24 @@ def postponing_forks() -> Iterator[None]:
 def _before_fork() -> None:
     _changed.acquire()
     _changed.wait_for(lambda: {*_postponing_threads} <= {threading.get_ident()}, PATIENCE_S)
+    end_s = time.monotonic() + PATIENCE_S
+    while any(map(_holds_lock, _other_threads())) and time.monotonic() < end_s:
+        time.sleep(LOOK_S)
+
+
+def _other_threads() -> list[FrameType]:
+    frames = sys._current_frames()
+    return [frame for thread, frame in frames.items() if thread != threading.get_ident()]
+
+
+def _holds_lock(innermost: FrameType) -> bool:
+    frames = [frame for frame, _ in traceback.walk_stack(innermost)]
+    modules = {str(frame.f_globals.get("__name__")) for frame in frames}
+    if not any(name.startswith("gossipfl.") for name in modules):
+        return False
+    # Python 3.11 has one lock for all instances of a cached property.
+    is_caching = any(frame.f_code is cached_property.__get__.__code__ for frame in frames)
+    return is_caching or not modules.isdisjoint(_LOCKING)
 
 
 def _in_parent() -> None:
