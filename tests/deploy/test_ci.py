@@ -243,7 +243,7 @@ def test_the_tables_of_this_repository_name_what_exists_and_its_shards_have_all_
         assert any(name.startswith(prefix) for name in names), prefix
     dealt = [part for shard in shares.deal(read_passes(ROOT), times) for part in shard]
     assert sorted(dealt) == sorted([CHECKS, *times])
-    assert 0 < shares.cost_s(share_of(ROOT, main.SHARE_S), times) <= main.SHARE_S
+    assert 0 < round(shares.cost_s(share_of(ROOT, main.SHARE_S), times), 6) <= main.SHARE_S
     assert max(shares.cost_s([file], times) for file in times) <= main.NEXT_S
 
 

@@ -143,9 +143,9 @@ def running_pump(reader: Reader, newest: float = 2.0, **settings: Any) -> None:
     """Clogging shows in the pressure only at times. The last ten rows have no label."""
     make_it_noon(reader)
     rng = np.random.default_rng(0)
-    # State, pressure and minutes. At 4 bar, both states are equally frequent.
+    # State, pressure and minutes. At 4 bar, both states alternate. A long run would be a change.
     day = [("ok", 2.0, 1000), ("cavitation", 0.5, 200), ("clogged", 2.0, 35), ("clogged", 3.0, 5)]
-    day += [("ok", 4.0, 20), ("cavitation", 4.0, 20)] if "sure" in settings else []
+    day += [("ok", 4.0, 1), ("cavitation", 4.0, 1)] * 20 if "sure" in settings else []
     rows = [
         (round(rng.normal(bar, 0.02), 4), state)
         for state, bar, minutes in day * 6
