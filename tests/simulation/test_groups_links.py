@@ -13,6 +13,7 @@ from gossipfl import Dense, ReLU
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.protocol.coordinator.links import Purpose
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
+from gossipfl.protocol.gossip.choice import weight_between
 from gossipfl.protocol.wire.groups import GroupBegin, GroupState, GroupSum
 from gossipfl.protocol.wire.messages import KnownMoments, Reply, Request
 from gossipfl.transports.faults import Faults
@@ -251,7 +252,11 @@ async def test_a_seed_gets_only_sums_and_waits_for_no_stopped_group(
         assert seed.status()["samples"] == 240
         assert min(cluster.accuracy(device, test) for device in cluster.devices) > 0.88
     sent = [x for name, x in messages if name == seed.name and isinstance(x, Request | Reply)]
-    assert {each.samples for each in sent} <= {None, 1, 120, 32}  # 32: see `weight_between`
+    # The seed's own weight follows the claims of its present neighbours, which are 1 or 120.
+    own_weights = {
+        weight_between([120] * hosts + [1] * others) for hosts in (1, 2) for others in (0, 1)
+    }
+    assert {each.samples for each in sent} <= {None, 1, 120, *own_weights}
     assert {each.samples for each in sent if each.activity != Purpose.VISIT} == {None, 120}
     assert seed.count("update.refused") == 0
 

@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.disk import refusal
 from gossipfl.runtime.state.reading import Damaged, NoRoom, closed_on_error
@@ -295,11 +296,12 @@ def _stamp(path: Path) -> tuple[int, ...] | None:
     """It changes with each write. None if the file is missing, or its log has content."""
     try:
         status = path.stat()
+        changed_ns = system.changed_ns(path)
     except OSError:
         return None
     if _size(log_path(path)):
         return None
-    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+    return status.st_ino, status.st_size, status.st_mtime_ns, changed_ns
 
 
 def _size(*paths: Path) -> int:
