@@ -30,9 +30,7 @@ SHARED_FACTOR: Final = 0.3
 VOTES_PENALTY: Final = 3.0
 # A column that the shared model hardly uses keeps this share of the mean use. It can matter here.
 USE_MIN: Final = 0.1
-# The shared model misleads if the device has more wrong answers with it than this factor times
-# those without it, and this number of rows.
-WRONG_FACTOR: Final = 1.2
+# The shared model misleads if the device has over this many more wrong answers with it.
 WRONG_ROWS: Final = 4.0
 
 
@@ -110,4 +108,4 @@ def misleads(wrong_tied: float, wrong_alone: float) -> bool:
 
     The first is flattered, because the shared model has learnt most of these rows.
     """
-    return wrong_tied > WRONG_FACTOR * wrong_alone + WRONG_ROWS
+    return wrong_tied > wrong_alone + WRONG_ROWS
