@@ -77,7 +77,7 @@ async def test_all_devices_are_shown_and_a_dead_one_is_silent_soon(autojump_cloc
             await until(lambda: not in_state(viewer, Condition.SILENT), within_s=30)
 
 
-@pytest.mark.parametrize(("dead_s", "state"), [(0, Condition.WAITING), (45, Condition.SILENT)])
+@pytest.mark.parametrize(("dead_s", "state"), [(0, Condition.WAITING), (90, Condition.SILENT)])
 async def test_a_new_viewer_never_calls_a_dead_device_learning(
     autojump_clock, tmp_path, rng, dead_s, state
 ):
