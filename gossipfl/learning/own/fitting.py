@@ -260,7 +260,8 @@ class _Fit:
             return None
         basis = self._basis
         if not self._recipe.is_private:
-            basis = prefer_used(basis, self._shared, self.sample.features, table)
+            columns = self._recipe.columns(self.sample.spec.inputs)
+            basis = prefer_used(basis, self._shared, self.sample.features, columns)
         tied = Tied(
             self._shared, self.sample, table, basis=basis, wanted=self._wanted, is_old=self._is_old
         )

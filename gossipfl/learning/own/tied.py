@@ -5,8 +5,8 @@
 The votes are a ridge regression of the device's classes at its own scale (basis.py). They prefer
 the columns that the shared model uses. The head corrects the sum of both on the shared hidden units
 (head.py). All factors and priors are fixed, because a cross-validation on a newcomer's 20 rows
-cannot tell whom to trust. It only measures the temperature, and guards against a shared model that
-clearly misleads.
+cannot show which model is better. It only measures the temperature, and guards against a shared
+model that clearly misleads.
 """
 
 from typing import Final
@@ -84,13 +84,13 @@ class Tied:
         return self._basis.term(regression.coefficients[0]).plus(regression.offsets[0])
 
 
-def prefer_used(basis: Basis, shared: Term, features: Floats, table: Pieces) -> Basis:
+def prefer_used(basis: Basis, shared: Term, features: Floats, columns: Indices) -> Basis:
     """The basis, with gains that follow the size of each column's weights in the shared model.
 
     Among many columns, some always correlate with the classes of a few rows by chance.
     Not for a private model: the sizes of its weights are mostly noise.
+    columns: see `Recipe.columns`.
     """
-    columns = np.concatenate([np.arange(len(table.knots)), table.columns])
     uses = np.bincount(columns, np.square(shared.weights).sum(0))
     is_known = uses > 0  # the shared model lacks the device's local columns
     if not is_known.any():
