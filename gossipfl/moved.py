@@ -144,6 +144,11 @@ MOVED: Final = {
     "gossipfl.lab.swarm.gateway": "gossipfl.lab.swarm.swarm",
     "gossipfl.jobs.training.examiner": "gossipfl.jobs.answering.examiner",
     "gossipfl.gossip.loop.attendance": "gossipfl.jobs.answering.quality",
+    "gossipfl.data.sampling.stamps": "gossipfl.data.sampling.rewrites",
+    **{
+        f"gossipfl.data.sampling.stamps:{name}": f"gossipfl.data.dataset:{name}"
+        for name in ("FIRST_NUMBER", "ROTATED", "file_number", "files_of")
+    },
     "gossipfl.data.steps": "gossipfl.data.known_format",
     "gossipfl.data.quality.steps": "gossipfl.data.known_format",
     "gossipfl.learning.own.copies": "gossipfl.learning.own.networks",
