@@ -41,8 +41,6 @@ ROOMS = [{"outdoor": x % 20, "setpoint": 22 - x % 20 / 4} for x in range(60)]
 COLD = {"outdoor": 4}
 ENDING_CHILD = """
 import os, sys, time, gossipfl
-from functools import cached_property
-from importlib import import_module
 from pathlib import Path
 
 reader = Path("reader")
