@@ -35,13 +35,7 @@ from gossipfl.learning.own.lone import translate_inputs
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.sensor import Offset, find_offset
-from gossipfl.learning.own.unmet.keeping import (
-    NOWHERE,
-    Elsewhere,
-    is_taught,
-    keep_faults,
-    keep_unmet,
-)
+from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.weights import Kind, Weights
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -163,10 +157,8 @@ def fit_ensemble(
     if shared.any():
         models[Kind.SHARED] = OwnModel(spec, shared.copy(), term=common)
     if twin is not None and common is not None:
-        teacher = common if own.trusts_shared and evidence.teaches_twin else None
-        kept = keep_unmet(twin, teacher, history, recipe, elsewhere)
-        if shared.any() and not own.trusts_shared:
-            kept = keep_faults(kept, common, history, recipe, elsewhere.drawn)
+        is_trusted = own.trusts_shared and evidence.teaches_twin
+        kept = keep_unmet(twin, common, history, recipe, elsewhere, is_trusted=is_trusted)
         uses_shared = is_taught(twin, kept, history, elsewhere)
         models[Kind.TWIN] = OwnModel(
             spec, kept.parameters(spec), uses_shared=uses_shared, term=kept

@@ -35,13 +35,7 @@ from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
 from gossipfl.learning.own.tied import Tied, misleads, prefer_used
 from gossipfl.learning.own.unmet.credible import explains, is_credible
-from gossipfl.learning.own.unmet.keeping import (
-    NOWHERE,
-    Elsewhere,
-    is_taught,
-    keep_faults,
-    keep_unmet,
-)
+from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.unmet.rare import find_rare, keep_rare, raise_small_classes
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -97,11 +91,7 @@ def fit_own(
         if fresh.new_errors.sum() + WRONG_ANSWERS_MIN < fit.new_errors.sum() / 2:
             fit = fresh
             own = of_fresh
-    teacher = common if trusts_shared else None
-    taught = keep_unmet(own, teacher, history, recipe, elsewhere)
-    if shared.any() and not trusts_shared:
-        taught = keep_faults(taught, common, history, recipe, elsewhere.drawn)
-    taught = taught.merged()
+    taught = keep_unmet(own, common, history, recipe, elsewhere, is_trusted=trusts_shared).merged()
     has_rare = bool(find_rare(spec, history.targets).any())
     is_helped = fit.uses_shared or has_rare or is_taught(own, taught, history, elsewhere)
     return OwnModel(

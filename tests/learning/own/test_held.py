@@ -115,8 +115,8 @@ def test_stored_weights_without_a_part_of_held_out_rows_are_read():
 
 
 def test_a_twin_goes_without_a_teaching_that_held_out_rows_refute(monkeypatch, misleading):
-    def teach(twin, shared, *_):
-        return twin if shared is None else Term.sum([twin]).plus(np.array([0.5]))
+    def teach(twin, *_, is_trusted):
+        return Term.sum([twin]).plus(np.array([0.5])) if is_trusted else twin
 
     monkeypatch.setattr(ensemble, "keep_unmet", teach)
     held = winter(400, 3)

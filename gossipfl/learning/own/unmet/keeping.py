@@ -67,12 +67,28 @@ NOWHERE: Final = Elsewhere()
 
 
 def keep_unmet(
-    own: Term, shared: Term | None, history: History, recipe: Recipe, elsewhere: Elsewhere
+    own: Term,
+    shared: Term,
+    history: History,
+    recipe: Recipe,
+    elsewhere: Elsewhere,
+    *,
+    is_trusted: bool,
 ) -> Term:
     """The own model with the teachers' answers where the device has no rows.
 
-    shared: None if it must not teach.
+    is_trusted: whether the shared model suits the device. Otherwise it teaches only rare classes.
     """
+    if is_trusted:
+        return _distil(own, shared, history, recipe, elsewhere)
+    own = _distil(own, None, history, recipe, elsewhere)
+    return _keep_faults(own, shared, history, recipe, elsewhere.drawn)
+
+
+def _distil(
+    own: Term, shared: Term | None, history: History, recipe: Recipe, elsewhere: Elsewhere
+) -> Term:
+    """Knowledge distillation from the shared model, if it is given, and from the former ones."""
     is_rare = find_rare(history.spec, history.targets)
     is_asked = elsewhere.drawn or elsewhere.has_gaps or is_rare.any()
     if not (elsewhere.former or (shared is not None and is_asked)):
@@ -106,7 +122,7 @@ def keep_unmet(
     return own.plus(-find_handicaps(own, sample, is_rare)) if is_rare.any() else own
 
 
-def keep_faults(
+def _keep_faults(
     own: Term, doubted: Term, history: History, recipe: Recipe, drawn: ModelRows | None
 ) -> Term:
     """The own model with the rare classes of a shared model that does not suit the usual ones.
