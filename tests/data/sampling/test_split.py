@@ -158,6 +158,20 @@ def test_equal_readings_with_the_same_time_all_count(tmp_path):
     assert readings.seen == 412
 
 
+def test_a_single_row_is_noted_as_it_would_be_among_others():
+    rng = np.random.default_rng(0)
+    stored = np.arange(0, 160, 4, dtype=np.uint64) | rng.integers(2, size=40, dtype=np.uint64)
+    single, general = (KnownRows(stored, limit=40) for _ in range(2))
+    for keys in rng.integers(240, size=(300, 1), dtype=np.uint64):
+        drawn = rng.random(1) < 0.5
+        before = general.find(keys)
+        general.note(keys, drawn)
+        wanted = (before.held_back if before.known[0] else drawn)[0], before.known[0]
+        assert single.note_row(keys[0], is_held_back=bool(drawn[0])) == wanted
+        assert single.count_read() == general.count_read()
+    np.testing.assert_array_equal(single.news, general.news)
+
+
 def test_only_the_newest_rows_are_remembered():
     known, keys = KnownRows(limit=100), np.arange(0, 4 * 1_000, 4, dtype=np.uint64)
     for start in range(0, 1_000, 20):
