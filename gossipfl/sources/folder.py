@@ -322,10 +322,10 @@ class Folder:
         """Whether a file that is no log has late results instead."""
         return False
 
-    def has_rising_times(self, name: str) -> bool:
-        """Whether this text file had a later time in each row when it was first read."""
+    def may_repeat_times(self, name: str) -> bool:
+        """Whether rows of this file could have the same time when it was first read."""
         followed = self._files.get(name, _File()).followed
-        return followed is not None and followed.has_rising_times
+        return followed is None or followed.may_repeat_times
 
     def read_rotated(self, path: Path) -> Arrival | None:
         """All examples of a file that is not followed. Raises DataError."""

@@ -412,7 +412,7 @@ def read_rows(
     except StateError as error:  # saved again with the next rows
         observer.emit("state.write_failed", error=str(error))
     observer.emit("data.opened", path=source.location, rows=readings.seen)
-    if source.single and arrival is not None and not source.has_rising_times(source.single):
+    if source.single and arrival is not None and source.may_repeat_times(source.single):
         _advise_column(source, observer)
     _report_first_rows(readings, source, observer)
     found.note_unknown(source.unknown, observer)

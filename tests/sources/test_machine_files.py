@@ -122,6 +122,13 @@ def test_a_file_with_a_column_of_machines_is_not_silently_one():
     assert found[0] == {"room1": {1}, "room2": {2}}
 
 
+def test_a_file_without_times_is_not_read_again_for_a_column_of_machines(monkeypatch):
+    Path("log.csv").write_text("air,power\n" + "".join(f"{x % 7}.5,{x % 11}\n" for x in range(99)))
+    monkeypatch.setattr(reader, "scan_file", Mock(wraps=reader.scan_file))
+    start(data="log.csv")
+    assert reader.scan_file.call_count == 1
+
+
 def test_times_show_files_that_were_wrongly_joined_or_kept_apart():
     same = [write("same/a.csv", 1), write("same/b.csv", 2)]
     later = [write("later/a.csv", 1), write("later/b.csv", 1, first=100)]

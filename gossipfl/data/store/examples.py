@@ -68,7 +68,7 @@ class GrowingFile:
     format: the settings, with what the files so far have shown.
     report: on the rows so far.
     has_gap: whether a file was replaced whose last rows could not be looked for.
-    has_rising_times: whether each row of `read` was later than the one before.
+    may_repeat_times: False if the rows of `read` had no times, or each was later than the last.
     """
 
     def __init__(
@@ -84,7 +84,7 @@ class GrowingFile:
         self.cursor = Cursor(path)
         self.path = path
         self.timed = self.labelled = self.has_more = self.has_gap = False
-        self.has_rising_times = False
+        self.may_repeat_times = True
         self.report = FileReport()
         schema = builder.schema
         self._builder = builder
@@ -110,7 +110,7 @@ class GrowingFile:
         with file_errors(self.path):
             rows = self._taken(self.cursor.read_start(self._query(), size))
             _, clock = join_clock(rows.table) if len(rows.table) else (None, None)
-            self.has_rising_times = clock is not None and bool((np.diff(clock.values) > 0).all())
+            self.may_repeat_times = clock is not None and not (np.diff(clock.values) > 0).all()
             self._extend_checksum()
             examples = self._extend(rows.table, 0)
             self._note(examples.timeline)
