@@ -167,14 +167,17 @@ class Peers:
 
         rests: whether this node does. Nodes without labels do not count.
         """
-        members = [entry for entry in self._admitted() if not entry.record.certificate.is_seed]
-        away = sum(map(self._is_away, members))
         linked = self.mesh.peers
         resting = rests + sum(neighbour.rests for neighbour in linked)
         # Only neighbours show whether they rest, so they stand for all nodes.
-        away_share = away / (1 + len(members))
         resting_share = resting / (1 + len(linked))
-        return min(1.0, away_share + resting_share)
+        return min(1.0, self._share_away() + resting_share)
+
+    def _share_away(self) -> float:
+        if not any(map(self._is_away, self.overlay.members)):  # as in most rounds
+            return 0.0
+        members = [entry for entry in self._admitted() if not entry.record.certificate.is_seed]
+        return sum(map(self._is_away, members)) / (1 + len(members))
 
     def _is_away(self, entry: Member) -> bool:
         seems_away = entry.obituary is not None or self.book.is_gone(entry.record.instance)

@@ -214,8 +214,9 @@ def _is_abandoned(folder: Path, name: str) -> bool:
     """Raises OSError."""
     mount, _, path = _owner_of(folder)
     home = Path(os.fsdecode(path or (folder / "home").read_bytes()))
-    if (home / name).resolve() == folder:
-        return False
+    with contextlib.suppress(OSError):  # the link is gone
+        if folder.samefile(home / name):
+            return False
     if mount and mount == _mount_of(home):
         return True
     changed_s = max(each.lstat().st_mtime for each in (folder, *folder.iterdir()))
