@@ -7,7 +7,7 @@ import hashlib
 import re
 from abc import ABC, abstractmethod
 from functools import cached_property
-from typing import Any, Final, Literal, Self
+from typing import TYPE_CHECKING, Any, Final, Literal, Self
 
 import attrs
 import msgpack
@@ -28,11 +28,13 @@ from gossipfl.protocol.compression import Codec, DenseCodec, SparseCodec
 from gossipfl.protocol.compression.limited import Limit, LimitedCodec
 from gossipfl.protocol.coordinator.links import WHOLE, CentralLinks, update_ratio
 from gossipfl.protocol.gossip.anchored import RESYNC_RATIO, AnchoredGossip, Initial
-from gossipfl.protocol.gossip.robust_mixing import WEIGHT_MAX, RobustMixing
 from gossipfl.protocol.gossip.scheme import Scheme
 from gossipfl.protocol.security.fields import whole
 from gossipfl.protocol.security.signed import BODY_MAX
 from gossipfl.protocol.wire.releases import COURSE, GROUPS
+
+if TYPE_CHECKING:
+    from gossipfl.protocol.gossip.robust_mixing import RobustMixing
 
 ID_BYTES: Final = 16
 SEED_MAX: Final = 2**32 - 1
@@ -276,7 +278,11 @@ class Agreement(ABC):
         resync_codec = self._compressing(RESYNC_RATIO, 2, limit)
         if limit is not None:
             codec = LimitedCodec(codec, self.keep_ratio, limit)
-        weight_max = WEIGHT_MAX if self.trust == "open" else 1.0
+        weight_max = 1.0
+        if self.trust == "open":
+            from gossipfl.protocol.gossip.robust_mixing import WEIGHT_MAX
+
+            weight_max = WEIGHT_MAX
         return AnchoredGossip(codec, resync_codec, self._first_anchor(), weight_max)
 
     def make_central(self, *, is_seed: bool, limit: Limit | None = None) -> CentralLinks:
@@ -292,7 +298,9 @@ class Agreement(ABC):
     def _first_anchor(self) -> Initial:
         return self.initial if self.has_long_vector else self.initial()
 
-    def make_robust_mixing(self, seed: int, learner: Learner | None = None) -> RobustMixing | None:
+    def make_robust_mixing(
+        self, seed: int, learner: Learner | None = None
+    ) -> "RobustMixing | None":
         """A node's protection against hostile neighbours, or None in closed clusters.
 
         seed: a private random seed, so that neighbours cannot know what the node does not observe.
@@ -300,6 +308,8 @@ class Agreement(ABC):
         """
         if self.trust != "open":
             return None
+        from gossipfl.protocol.gossip.robust_mixing import RobustMixing
+
         judge = learner.relative_loss if isinstance(learner, RateLimited) else None
         return RobustMixing(self.parameters, seed, judge)
 

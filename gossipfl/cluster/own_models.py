@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.arrays import Floats
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.pipeline import transform
@@ -19,7 +18,6 @@ from gossipfl.learning.own.twin import Twin
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.prior import prior_decay
-from gossipfl.learning.trainer.training import Trainer
 from gossipfl.learning.training_fields import TUNED_FOR_CLASSES, TUNED_FOR_VALUES
 
 if TYPE_CHECKING:
@@ -32,6 +30,14 @@ class HasRows(Protocol):
 
     def own_rows(self) -> tuple[ModelRows, ModelRows | None]:
         """The training rows, and the validation rows if there are any."""
+
+
+@runtime_checkable
+class Rehearses(Protocol):
+    """A learner that also gets rows from the summaries of other devices."""
+
+    def drawn_rows(self) -> ModelRows | None:
+        """These rows, if there are any."""
 
 
 def open_own_training(
@@ -55,7 +61,7 @@ def open_own_training(
         # A protected model stays untrained for minutes, or until other devices join.
         first_round=0 if manifest.continual else FIRST_ROUND,
     )
-    if isinstance(learner, Trainer | PrivateLearner):
+    if isinstance(learner, Rehearses):
         return OwnTraining(learner.own_rows, terms, learner.drawn_rows)
     return OwnTraining(learner.own_rows, terms)
 

@@ -62,6 +62,8 @@ def test_a_node_loads_no_modules_that_few_nodes_need() -> None:
     unneeded = {"numba", "rich", "zipfile", "difflib", "gossipfl.adapters"}
     unneeded |= {"gossipfl.protocol.coordinator.coordinator", "gossipfl.cluster.privacy.course"}
     unneeded |= {"gossipfl.learning.int8.inference", "gossipfl.fleet.status"}
+    unneeded |= {"gossipfl.cluster.privacy.learner", "gossipfl.gossip.loop.public_pace"}
+    unneeded |= {"gossipfl.protocol.gossip.robust_mixing", "gossipfl.topologies.base"}
     code = (
         "import sys, gossipfl.cli.node, gossipfl.runtime.starting as starting; "
         "starting.look_for_numba(); import gossipfl.node.device; "

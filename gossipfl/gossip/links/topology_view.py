@@ -7,13 +7,13 @@ node restarts. An edge list uses the names of devices instead.
 """
 
 from collections.abc import Callable, Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from gossipfl.common.records import define
 from gossipfl.errors import ConfigError
-from gossipfl.topologies.base import Topology
-from gossipfl.topologies.links import both_ways
-from gossipfl.topologies.members import padded
+
+if TYPE_CHECKING:
+    from gossipfl.topologies.base import Topology
 
 # A schedule with a longer period gets the links of the next AHEAD rounds only, not all its links.
 WINDOW_MAX: Final = 16
@@ -30,7 +30,7 @@ class TopologyView:
     epoch: the number of the present round, which follows from the wall clock.
     """
 
-    _topology: Topology | None
+    _topology: "Topology | None"
     _own: tuple[str, str]
     _live: Callable[[], Mapping[str, str]]
     _epoch: Callable[[], int]
@@ -64,6 +64,9 @@ class TopologyView:
         topology = self._topology
         if topology is None:
             return
+        from gossipfl.topologies.links import both_ways
+        from gossipfl.topologies.members import padded
+
         own_instance, own_name = self._own
         names = {**self._live(), own_instance: own_name}
         if topology.ids is None:
@@ -88,10 +91,11 @@ class TopologyView:
         self._wanted = frozenset(instance for instance, id in id_of.items() if id in linked)
 
 
-def parse_own_topology(text: str | None, name: str, seed: int) -> Topology | None:
+def parse_own_topology(text: str | None, name: str, seed: int) -> "Topology | None":
     """The topology from the settings. Raises ConfigError if it lacks the node of this name."""
     if text is None:
         return None
+    from gossipfl.topologies.members import padded
     from gossipfl.topologies.named import parse_topology  # slow to import, and most nodes need none
 
     topology = parse_topology(text, seed)

@@ -2,7 +2,7 @@
 
 import math
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -15,7 +15,6 @@ from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.loop.following import Following
 from gossipfl.gossip.loop.judge import Judge
 from gossipfl.gossip.loop.pace import LearningPace, why_fixed
-from gossipfl.gossip.loop.public_pace import PublicPace
 from gossipfl.gossip.loop.rest import Pauses, Rest
 from gossipfl.gossip.loop.seed_fallback import SeedFallback
 from gossipfl.gossip.mixing.model import NodeModel
@@ -29,6 +28,9 @@ from gossipfl.runtime.context import Context
 from gossipfl.runtime.environment import has_threads, run_inline
 from gossipfl.runtime.flags import until_set
 from gossipfl.runtime.service import running
+
+if TYPE_CHECKING:
+    from gossipfl.gossip.loop.public_pace import PublicPace
 
 # The least seconds between two evaluations, and the same while the rounds slow down.
 EVALUATION_INTERVAL_S: Final = 1.0
@@ -84,7 +86,9 @@ class Rounds:
         if not self._why_fixed and self._may_show_scores:
             self._pace = LearningPace(context, peers, model, self._fallback)
         elif not self._why_fixed:
-            self._public_pace = PublicPace(
+            from gossipfl.gossip.loop import public_pace  # only protected nodes need it
+
+            self._public_pace = public_pace.PublicPace(
                 context, peers, model, self._fallback, self._learn_locally
             )
         self._asked: Neighbour | None = None

@@ -1,8 +1,11 @@
 """Puts a node's model together: training, mixing and checkpoints."""
 
+import math
 from collections.abc import Callable
 from functools import partial
 from typing import Final
+
+import numpy as np
 
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.arrays import Vector
@@ -120,5 +123,7 @@ def _open_mixer(context: Context, training: LocalTraining) -> Mixer:
 def _make_health(context: Context, training: LocalTraining, initial: Vector) -> Health:
     if isinstance(context.agreement, ForeignManifest):
         return AppHealth(lambda: training.learner.samples > 0)
+    if training.private is not None:  # what exchanges do may not depend on the rows
+        return Health(lambda model: 0.0 if np.isfinite(model).all() else math.inf)
     protection = context.agreement.protection
     return Health(relative_loss(training.learner, initial, training.tolerated_loss, protection))

@@ -1,12 +1,10 @@
 """What the engine needs of local training: a learner, and the state of its rows."""
 
-import math
 from collections.abc import Callable
-from typing import Final, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
 import numpy as np
 
-from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.arrays import Indices, Vector
 from gossipfl.common.records import frozen
@@ -14,6 +12,9 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import MomentSet
 from gossipfl.learning.learner import Learner, RateLimited
 from gossipfl.learning.trainer.best import BestWatch
+
+if TYPE_CHECKING:
+    from gossipfl.cluster.privacy.learner import PrivateLearner
 
 # A model longer than this many times the initial one counts as ruined, where no loss is at hand.
 LENGTH_MAX: Final = 20.0
@@ -97,7 +98,7 @@ class LocalTraining:
 
     learner: Learner
     inputs: Inputs
-    private: PrivateLearner | None
+    private: "PrivateLearner | None"
     moments: MomentSet
     best: BestWatch
     must_beat_constant: bool
@@ -119,8 +120,6 @@ def relative_loss(
     def relative_length(model: Vector) -> float:
         return float(np.linalg.norm(model) / longest)
 
-    if isinstance(learner, PrivateLearner):  # what exchanges do may not depend on the rows
-        return lambda model: 0.0 if np.isfinite(model).all() else math.inf
     if isinstance(learner, RateLimited) and protection.is_plain("scores"):
         loss = learner.relative_loss
         return lambda model: loss(model) / tolerated if learner.samples else relative_length(model)

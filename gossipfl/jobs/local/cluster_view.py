@@ -8,7 +8,7 @@ from attrs import evolve
 from gossipfl.cluster.assessing.measuring import Met, met_before
 from gossipfl.cluster.local.columns import widen
 from gossipfl.cluster.local.training import Knowledge, LocalTraining
-from gossipfl.cluster.privacy.learner import PrivateLearner
+from gossipfl.cluster.own_models import Rehearses
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
@@ -18,7 +18,6 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.learning.rehearsal.claims import Claim
-from gossipfl.learning.trainer.training import Trainer
 
 
 def read_knowledge(context: JobContext, model: NodeModel, answering: AnsweringModel) -> Knowledge:
@@ -39,7 +38,7 @@ def read_knowledge(context: JobContext, model: NodeModel, answering: AnsweringMo
     except StateError:  # training has diverged
         return Knowledge(former=former)
     learner = model.training.learner
-    drawn = learner.drawn_rows() if isinstance(learner, Trainer | PrivateLearner) else None
+    drawn = learner.drawn_rows() if isinstance(learner, Rehearses) else None
     return Knowledge(shared, drawn, former)
 
 

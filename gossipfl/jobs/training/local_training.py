@@ -1,10 +1,10 @@
 """Local training of one node: its learner, and the rows that the learner reads."""
 
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.earlier_rows import note_first_rows
-from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import LocalProtocolError, StateError
 from gossipfl.gossip.links.sharing import Sharing
@@ -16,6 +16,9 @@ from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.trainer.best import BestWatch
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.coordinator.seed_learner import SeedLearner
+
+if TYPE_CHECKING:
+    from gossipfl.cluster.privacy.learner import PrivateLearner
 
 
 def open_training(context: JobContext, sharing: Sharing) -> LocalTraining:
@@ -79,8 +82,11 @@ def _make_trainer(manifest: Manifest, inputs: TrainingData, seed: int, newest: i
     return personalise(trainer, manifest.split(), manifest.personal, manifest.initial_model())
 
 
-def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData) -> PrivateLearner:
-    # Only private clusters need it.
+def _make_private(
+    context: JobContext, manifest: Manifest, inputs: TrainingData
+) -> "PrivateLearner":
+    # Only private clusters need them.
+    from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
     from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
     from gossipfl.jobs.training.close_rows import CloseRowsNote
 

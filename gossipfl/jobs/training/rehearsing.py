@@ -7,7 +7,6 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.assessing.measuring import Met, met_in_summaries
-from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.rehearsal import prepare_rehearsal
 from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
 from gossipfl.gossip.links.peers import Peers
@@ -59,7 +58,8 @@ class Rehearsing:
         """device: see `Remembering`."""
         assert context.job.manifest is not None
         assert isinstance(training.inputs, TrainingData)
-        assert isinstance(training.learner, Trainer | PrivateLearner)
+        trainer = training.learner if isinstance(training.learner, Trainer) else training.private
+        assert trainer is not None
         self.claims: Sequence[Claim] = ()
         self.met: tuple[Met, ...] = ()
         self.described: set[bytes] = set()
@@ -69,7 +69,7 @@ class Rehearsing:
         self._context = context
         self._manifest = context.job.manifest
         self._inputs = training.inputs
-        self._trainer = training.learner
+        self._trainer = trainer
         self._moments = training.moments
         self._summaries = summaries
         self._codec = SummaryCodec(self._manifest.schema)

@@ -7,8 +7,7 @@ from attrs import evolve, frozen
 
 from gossipfl.cluster.local.training import Knowledge
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.own_models import open_own_training
-from gossipfl.cluster.privacy.learner import PrivateLearner
+from gossipfl.cluster.own_models import Rehearses, open_own_training
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.data.dataset import Dataset
@@ -131,7 +130,7 @@ class Member:
             return None
         adapted = evolve(shared, parameters=self.adapt(shared.parameters))
         learner = self.learner
-        drawn = learner.drawn_rows() if isinstance(learner, Trainer | PrivateLearner) else None
+        drawn = learner.drawn_rows() if isinstance(learner, Rehearses) else None
         found = fit_locally(shared.manifest, Knowledge(adapted, drawn), *self._local_rows, rounds)
         return found and (evolve(found[0], stands_for=shared), found[1])
 

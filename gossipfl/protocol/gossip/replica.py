@@ -1,7 +1,7 @@
 """A node's model, and how merges and training change it."""
 
 from functools import lru_cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
@@ -12,7 +12,9 @@ from gossipfl.protocol.compression.scales import decode_activity, encode_activit
 from gossipfl.protocol.gossip.activity import Activity
 from gossipfl.protocol.gossip.guard import ResidualGuard
 from gossipfl.protocol.gossip.reuse import UpdateReuse
-from gossipfl.protocol.gossip.robust_mixing import RobustMixing
+
+if TYPE_CHECKING:
+    from gossipfl.protocol.gossip.robust_mixing import RobustMixing
 
 # Memory of the mean over the node's own models, in rounds without an exchange.
 AVERAGE_MEMORY: Final = 0.9
@@ -69,7 +71,7 @@ class Replica:
         samples: int,
         step_size: float,
         activity: float,
-        robust: RobustMixing | None = None,
+        robust: "RobustMixing | None" = None,
     ) -> None:
         self.parameters = initial.copy()
         self.control = np.zeros_like(initial)
