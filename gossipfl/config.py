@@ -381,12 +381,12 @@ class NodeConfig(Sensitivity, FormatFields):
         "and predictions. Default: only if the broker is on this device, and without "
         "--mqtt-authority.",
     )
-    checkpoint_interval_s: float | None = setting(
-        None,
+    checkpoint_interval_s: float = setting(
+        USUAL_CHECKPOINT_S,
         "Seconds between checkpoints in memory. A crash loses at most this much local training. "
         "Models above 200 kB are stored less often, in proportion to their size. "
-        "Default: 5, and at least 32 rounds once the model no longer improves.",
-        optional(gt(0)),
+        "With the default value, a model that no longer improves is stored every 32 rounds.",
+        gt(0),
     )
     validation: float = setting(
         0.1, "Share of the rows that is used for validation instead of training.", ge(0), lt(1)
@@ -559,11 +559,6 @@ class NodeConfig(Sensitivity, FormatFields):
     def usual_interval_s(self) -> float:
         """Mean seconds between rounds that are neither quickened nor slowed."""
         return self.interval_s or (WAN_INTERVAL_S if self.preset == "wan" else USUAL_INTERVAL_S)
-
-    @property
-    def usual_checkpoint_s(self) -> float:
-        """Seconds between the checkpoints of a small model that still improves."""
-        return self.checkpoint_interval_s or USUAL_CHECKPOINT_S
 
     @property
     def limits(self) -> Limits:

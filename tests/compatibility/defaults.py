@@ -54,7 +54,6 @@ def plain(settings: Any) -> dict[str, Any]:
     }
     if hasattr(settings, "usual_interval_s"):  # since 0.6, the default pace varies around it
         values["interval_s"] = settings.usual_interval_s
-        values["checkpoint_interval_s"] = settings.usual_checkpoint_s
     return values
 
 

@@ -525,7 +525,7 @@ async def test_a_converged_model_gets_few_checkpoints(autojump_clock, tmp_path, 
 async def test_a_given_checkpoint_interval_holds_for_a_converged_model(
     autojump_clock, tmp_path, rng, monkeypatch
 ):
-    cluster = cluster_of(tmp_path, rng, 1, checkpoint_interval_s=5.0)
+    cluster = cluster_of(tmp_path, rng, 1, checkpoint_interval_s=4.0)
     (device,) = cluster.devices
     written = []
     write = Checkpoints.write_model

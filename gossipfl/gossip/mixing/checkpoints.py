@@ -10,6 +10,7 @@ import trio
 from gossipfl import __version__
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.recycling import copy_vector
+from gossipfl.config import USUAL_CHECKPOINT_S
 from gossipfl.fleet.audit.trail import Terms, Trace, Trail
 from gossipfl.gossip.links.peers import MEMBERS, Peers
 from gossipfl.gossip.mixing.mixer import Mixer
@@ -83,14 +84,15 @@ class Checkpoints:
         self._progress = context.progress
         self._trace = Trace()
         slower = max(1.0, context.agreement.parameters / PARAMETERS_ADVISED)
-        self._interval_s = slower * context.config.usual_checkpoint_s
-        self._converged_rounds = 0 if context.config.checkpoint_interval_s else CONVERGED_ROUNDS
+        given_s = context.config.checkpoint_interval_s
+        self._interval_s = slower * given_s
+        self._converged_rounds = CONVERGED_ROUNDS if given_s == USUAL_CHECKPOINT_S else 0
         self._links_interval_s = slower * LINKS_INTERVAL_S
         self._rows_max = min(ROWS_MAX, ROWS_BYTES_MAX // context.agreement.exchange_bytes)
         self._save_s = save_interval_s(context.agreement.parameters)
         self._is_long = context.agreement.has_long_vector
         if isinstance(context.agreement, ForeignManifest):
-            self._interval_s = min(slower, APP_SLOWER_MAX) * context.config.usual_checkpoint_s
+            self._interval_s = min(slower, APP_SLOWER_MAX) * given_s
             self._save_s = LONG_SAVE_S if self._is_long else SAVE_S
         self._model_s = self._links_s = self._saved_s = trio.current_time()
         self._links_position = self._journal.position
