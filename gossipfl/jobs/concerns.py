@@ -56,6 +56,8 @@ class Concerns:
     def of(self, machine: str) -> tuple[ColumnProblem, ...]:
         """Those of one machine, by its key in a job."""
         found = self._found.get(machine, {})
+        if not any(found.values()):
+            return ()
         if self.question(machine, NAMES) is not None:
             return found[NAMES]
         return tuple(dict.fromkeys(each for own in found.values() for each in own))

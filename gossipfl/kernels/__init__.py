@@ -7,7 +7,7 @@
     training/       steps, losses, optimizers, the order of the examples
     deltas/         encode, decode and merge the updates that nodes exchange
     signals/        the features of windows of fast signals
-    quick/          the updates of the quick layer
+    quick/          the updates and the curves of the quick layer
     answers/        the whole answer to one row of readings
     simulation/     the events of a whole simulated cluster
     simd/           vector instructions that Numba does not offer

@@ -47,6 +47,12 @@ def quick() -> Any:
 
 
 @cache
+def curves() -> Any:
+    """The module for the curves of that layer."""
+    return _chosen("curves")[0]
+
+
+@cache
 def answers() -> Any:
     """The module for single rows, which only programs that are asked load."""
     return _chosen("answers")[0]

@@ -165,6 +165,15 @@ _FILTERS = written(F8, 3), written(F8, 3), written(F8, 2)
 RUN_FILTERS = Signature(
     I8, (_LESSONS[:3], I8, (read(F8, 2), read(F8, 2)), _FILTERS, written(F8, 2), written(F8, 4))
 )
+# Places, errors, prior and heights.
+REFINE_SIZES = Signature(I8, (read(F8, 2), read(F8, 2), read(F8), written(F8, 3)))
+# See reference/curves.py.
+LOCATE = Signature(
+    I8, (read(F4, 2), (read(I8), read(I8), read(F8, 2)), written(F8, 2), written(F8, 2))
+)
+_CURVES = read(I8), read(F8, 2), read(F8, 3)
+_NEW_CURVES = written(I8), written(F8, 2), written(F8, 3)
+SIMPLIFY = Signature(I8, (_CURVES, read(U1), read(F8), written(F8), _NEW_CURVES))
 
 # See `Tables` in reference/answers.py.
 _TABLES = (

@@ -35,7 +35,13 @@ STEPS: Final = (
     "training.orders.draw_orders",
 )
 EXTRACTOR: Final = "signals.features.features"
-QUICK_LAYER: Final = "quick.changes.find_changes", "quick.filters.run_filters"
+QUICK_LAYER: Final = (
+    "quick.changes.find_changes",
+    "quick.sizes.refine_sizes",
+    "quick.filters.run_filters",
+    "quick.curves.locate",
+    "quick.curves.simplify",
+)
 ANSWER: Final = "answers.row.answer_row"
 CLIPPING: Final = "training.clipping.run_clipped"
 # Layers, losses and optimizers of perceptrons, which `training.warm` runs. Own models and lone

@@ -9,7 +9,8 @@ import gossipfl
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.answering.snapshot import Snapshot
-from gossipfl.learning.quick.correction import Correction, Curve
+from gossipfl.learning.quick.correction import Correction
+from gossipfl.learning.quick.curves import Curve, Curves
 from gossipfl.learning.quick.layer import QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.standalone.model_files import decode_trained
@@ -54,7 +55,7 @@ def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_pa
     rise = np.array([[0.0], [size]])
     correction = Correction(
         level=np.array([0.5 * size]),
-        curves=(Curve(0, knots, rise), Curve(1, knots, 1e-18 * rise)),
+        curves=Curves.of([Curve(0, knots, rise), Curve(1, knots, 1e-18 * rise)], 1),
         readings=np.full((2, 2), np.nan),
         values=np.full((2, 1), np.nan),
         bounds=None,

@@ -1,15 +1,17 @@
-"""The updates of the quick layer equal their references."""
+"""The updates and the curves of the quick layer equal their references."""
 
 import numpy as np
 import pytest
 
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels import engine
-from gossipfl.kernels.entry_points import quick
+from gossipfl.kernels.entry_points import curves, quick
+from gossipfl.kernels.reference import curves as reference_curves
 from gossipfl.kernels.reference import quick as reference
 from gossipfl.learning.quick.candidates import Candidates
 from gossipfl.learning.quick.changes import Changes
-from gossipfl.learning.quick.grid import Grid
+from gossipfl.learning.quick.curves import Curves
+from gossipfl.learning.quick.grid import KNOTS, Grid
 
 
 def changing_rows(outputs: int, *, has_classes: bool) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
@@ -50,3 +52,42 @@ def test_a_place_beyond_the_knots_is_refused(monkeypatch: pytest.MonkeyPatch, pl
     changes = Changes.of_classes(Grid.measure(readings, targets, targets), readings, answers)
     with pytest.raises(LocalProtocolError):
         changes.learn(np.array([[0, place, 0]]), answers[:1], targets[:1])
+
+
+def draw_grid(rng) -> tuple[Grid, np.ndarray]:
+    """A clock, a constant, a switch and two numbers, and readings that also lie beyond them."""
+    angles = rng.uniform(0, 2 * np.pi, 200)
+    others = np.ones(200), rng.integers(2, size=200), *rng.normal(size=(2, 200))
+    readings = np.column_stack([np.sin(angles), np.cos(angles), *others]).astype(np.float32)
+    targets = rng.normal(size=(200, 1))
+    grid = Grid.measure(readings, targets, targets, clocks=(0,))
+    readings[::7, 2:] *= 9
+    return grid, readings
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_simplified_curves_equal_their_references(monkeypatch: pytest.MonkeyPatch, seed) -> None:
+    rng = np.random.default_rng(seed)
+    grid, readings = draw_grid(rng)
+    outputs = 1 + seed % 3
+    heights = rng.normal(size=(len(grid.columns), KNOTS, outputs)).round()  # with equal ones
+    heights[4] = 3 + 0.001 * heights[4]
+    heights[5] = np.abs(grid.table[2][5] - grid.knots[5][7])[:, None]
+    heights = heights.reshape(-1, outputs)
+    found = []
+    for twin in curves, reference_curves:
+        monkeypatch.setattr(engine, "curves", lambda twin=twin: twin)
+        level, simple = Curves.simplify(grid, heights, np.ones(outputs))
+        places, tents = grid.locate(readings)
+        assert simple.counts[[0, 2, 4, 5]].tolist() == [KNOTS, 1, 1, 3]
+        np.testing.assert_allclose(level + simple.outputs(readings), tents @ heights, atol=0.01)
+        found.append((level, simple.counts, simple.knots, simple.heights, places, tents))
+    for compiled, expected in zip(*found, strict=True):
+        np.testing.assert_allclose(compiled, expected, atol=1e-12)
+
+
+@pytest.mark.parametrize(("column", "count"), [(-1, 2), (3, 2), (0, 0), (0, 5)])
+def test_knots_beyond_their_table_are_refused(column: int, count: int) -> None:
+    table = np.array([column]), np.array([count]), np.arange(4.0)[None]
+    with pytest.raises(LocalProtocolError):
+        curves.locate(np.zeros((1, 3), np.float32), table, np.empty((1, 1)), np.empty((1, 4)))

@@ -171,6 +171,8 @@ def stretches(excess: NDArray[np.floating], least: float) -> list[slice]:
     sums = np.zeros(len(excess) + 1)
     sums[1:] = excess.cumsum()
     heights = sums - np.minimum.accumulate(sums)
+    if heights.max() < least:
+        return []
     (starts,) = (heights == 0).nonzero()
     is_high = np.maximum.reduceat(heights, starts) >= least
     ends = np.concatenate([starts[1:], [len(heights)]])

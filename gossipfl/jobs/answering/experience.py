@@ -50,7 +50,7 @@ class ExperienceKeeper:
                 return
             others = self._others.met()
             former = experience if self._state[:1] == (version,) else None
-            measured = await self._inputs.hold(lambda: self._measure(model, others, former))
+            measured = await self._inputs.glance(lambda: self._measure(model, others, former))
             if measured.extent is not None or experience.extent is None:
                 experience = evolve(measured, intervals=experience.intervals)
             else:  # a rotated log has few rows at first

@@ -27,7 +27,6 @@ from gossipfl.common.arrays import Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.sampling.readings import Readings
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering import stored, stored_local
@@ -388,9 +387,7 @@ class AnsweringModel:
             successor = self._snapshot_with(fitted).chosen(self._context.agreement)
         except StateError:  # training has diverged
             return False
-        parts = []
-        for machine in inputs.machines:
-            parts += await inputs.glance(partial(_sample, inputs, machine), machine)
+        parts = await inputs.glance(partial(_sample, inputs))
         ratios = await self._context.run_blocking(compare, successor, former.whole(), parts)
         if rounds >= self._handover.ready_round:  # the patience of a quiet node ends as soon
             rounds += self._progress.spared_rounds
@@ -444,8 +441,12 @@ def reads_alike(first: Manifest, second: Manifest) -> bool:
     return (one.names, one.offsets, one.classes) == (other.names, other.offsets, other.classes)
 
 
-def _sample(inputs: TrainingData, machine: str, readings: Readings) -> list[Dataset]:
-    parts = (inputs.screening.answerable(machine, sample_rows(rows)) for rows in readings.kept())
+def _sample(inputs: TrainingData) -> list[Dataset]:
+    parts = (
+        inputs.screening.answerable(machine, sample_rows(rows))
+        for machine, source in inputs.machines.items()
+        for rows in source.readings.kept()
+    )
     return [rows for rows in parts if rows]
 
 

@@ -414,16 +414,16 @@ class TrainingData(Inputs):
         """What a function finds in the rows of a machine, which do not change meanwhile."""
         return await self.hold(lambda: function(self._readings[machine]))
 
-    async def glance(self, function: Callable[[Readings], T], machine: str = ONLY) -> T:
-        """Like `read`, but the screen's findings can lack the rows that wait in its backlog."""
-        async with self._changing, self._bulk:
-            await self._follow_if_due()
-            result: T = await self._run_blocking(function, self._readings[machine])
-            return result
-
     async def hold(self, function: Callable[[], T]) -> T:
         """The result of a blocking function, during which no rows change."""
         async with self._using_rows(), self._bulk:
+            result: T = await self._run_blocking(function)
+            return result
+
+    async def glance(self, function: Callable[[], T]) -> T:
+        """Like `hold`, but the screen's findings can lack the rows that wait in its backlog."""
+        async with self._changing, self._bulk:
+            await self._follow_if_due()
             result: T = await self._run_blocking(function)
             return result
 

@@ -1,1 +1,1 @@
-"""The updates of the quick layer, see `learning/quick/`."""
+"""The updates and the curves of the quick layer, see `learning/quick/`."""

@@ -4,6 +4,8 @@ from typing import Any
 
 import numpy as np
 
+from gossipfl.kernels.reference.curves import tents
+
 # The share of lessons that mean nothing.
 SLIPS = 0.03
 # One lesson multiplies the odds by at most this, which makes no change likely. Two lessons can.
@@ -29,6 +31,8 @@ PILED_MAX = 48
 TRICKLE = 1e-15
 # Rows of the ledger: the sum of each search's odds, and the factor that they have yet to get.
 SUMS, FACTORS = range(2)
+# The newest rows that refine the size of the changes.
+SIZE_ROWS = 48
 
 # Columns of a filter's settings: what remains of a weight after a lesson, the variance of the
 # noise, and the number of functions that it uses.
@@ -60,10 +64,10 @@ def find_changes(lessons: Any, hypotheses: Any, searches: Any, out: Any) -> None
     covers = covers.reshape(-1, knots).astype(np.float32)
     of_ranges = np.maximum(growths[:, None, 1:] - growths[:, :-1, None], 0).reshape(odds.shape[1:])
     for row, (places, answer, target, run, noise) in enumerate(zip(*lessons, strict=True)):
-        tents = np.maximum(0, 1 - np.abs(places[:, None] - numbers))
-        inside = (tents @ covers.T).reshape(-1, 1).astype(np.float32)
+        shares = tents(places[:, None], knots)
+        inside = (shares @ covers.T).reshape(-1, 1).astype(np.float32)
         for search in range(1 + np.count_nonzero(ledger[SUMS, 1:])):
-            others = answer + tents.ravel() @ (effects.sum(0) - effects[search])
+            others = answer + shares.ravel() @ (effects.sum(0) - effects[search])
             ratios = _ratios(others, target, noise, shifts, spread).astype(np.float32)
             own = odds[search]
             own *= np.float32(ledger[FACTORS, search])
@@ -132,6 +136,21 @@ def _rearrange(odds: Any, ledger: Any, effects: Any) -> None:
     for array in ledger.T, effects[:most]:
         array[:first] = 0
         array[first + len(kept) :] = 0
+
+
+def refine_sizes(places: Any, errors: Any, prior: Any, out: Any) -> None:
+    """Scale the heights of `find_changes` in `out`, which are those after the last rows.
+
+    places: f64[m, columns].  errors: f64[m, outputs] of the model.  prior: f64[outputs].
+    """
+    numbers = np.arange(len(places))
+    ages = numbers[-len(out) :, None, None] - numbers[:, None]
+    changes = tents(places, out.shape[1] // places.shape[1]) @ out  # of each state, for each row
+    left = errors - changes
+    # The other rows are slips, or from before a change began or ended.
+    fits = np.abs(left) < 2 * LOOSENESS * np.abs(changes)
+    changes *= fits & (ages >= 0) & (ages < SIZE_ROWS)
+    out *= (1 + (changes * left).sum(1) / (np.square(changes).sum(1) + prior))[:, None]
 
 
 def run_filters(lessons: Any, has_classes: bool, filters: Any, state: Any, out: Any) -> None:

@@ -12,6 +12,7 @@ filters       Kalman filters for a slow drift
 candidates    both together, and what each had said before a lesson
 weighing      their weights, from their log scores
 outlook       all that at one moment, and how it fades
-correction    the result, and its hidden units
+correction    the result
+curves        its curves, and their hidden units
 effect        how far it changes the answers to the stored rows
 """

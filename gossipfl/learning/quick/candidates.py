@@ -9,7 +9,7 @@ from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.filters import FILTERS, Filters
-from gossipfl.learning.quick.grid import Grid, tents
+from gossipfl.learning.quick.grid import Grid
 from gossipfl.learning.quick.lessons import coarseness
 from gossipfl.learning.quick.sizes import Sizes
 
@@ -102,11 +102,11 @@ class Candidates:
             self._changes = [Changes.of_value(self.grid, *lane) for lane in lanes]
             usual = _limited(remaining, len(targets) // TYPO_ROWS)
             peaks = np.maximum(np.abs(usual).max(0), 1e-3 * deviations)
-        shares = tents(self.grid.places(readings))
+        _, shares = self.grid.locate(readings)
         filters = len(FILTERS) if has_filters else 0
         self._filters = Filters(self.grid, shares, peaks, has_classes=has_classes, count=filters)
         knots, size = self._filters.functions.shape
-        self._sizes = None if has_classes else Sizes(errors, knots)
+        self._sizes = None if has_classes else Sizes(errors, len(self.grid.columns))
         self._heights = _Past(knots, outputs)
         self._weights = _Past(filters, outputs, size)
 
@@ -117,14 +117,13 @@ class Candidates:
     def learn(self, readings: Floats, answers: Exact, targets: Exact) -> Exact:
         """f64[n, horizons, candidates, outputs]: what each had said before it learnt the row."""
         count = len(readings)
-        places = self.grid.places(readings)
-        shares = tents(places)
+        places, shares = self.grid.locate(readings)
         values = shares @ self._filters.functions
         earlier = np.arange(count)[:, None] + _PLACES
 
         new_heights = self._find_changes(places, answers, targets)
         if self._sizes is not None:
-            new_heights = self._sizes.refine(new_heights, shares, targets - answers)
+            self._sizes.refine(new_heights, places, targets - answers)
         heights = self._heights.extend(new_heights)
         changed = answers[:, None] + (shares[:, None, None] @ heights[earlier])[:, :, 0]
         # The filters get what the changes leave with the row. Otherwise both would follow it.
@@ -135,9 +134,7 @@ class Candidates:
         said = np.empty((count, len(HORIZONS), FIRST_FILTER + weights.shape[1], targets.shape[1]))
         said[:, :, NOTHING] = answers[:, None]
         said[:, :, CHANGES:] = changed[:, :, None]
-        for horizon, place in enumerate(_PLACES.tolist()):
-            then = weights[place : place + count]
-            said[:, horizon, FIRST_FILTER:] += (then @ values[:, None, :, None])[..., 0]
+        said[:, :, FIRST_FILTER:] += (weights[earlier] @ values[:, None, None, :, None])[..., 0]
         return said
 
     def _find_changes(self, places: Exact, answers: Exact, targets: Exact) -> Exact:

@@ -18,7 +18,7 @@ from gossipfl.common.arrays import Exact, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference.quick import SLIPS, softmax
-from gossipfl.learning.quick.grid import KNOTS, Grid, tents
+from gossipfl.learning.quick.grid import KNOTS, Grid
 
 # The chance that a change begins with a lesson.
 HAZARD: Final = 0.01
@@ -72,7 +72,8 @@ class Changes:
     @classmethod
     def of_classes(cls, grid: Grid, readings: Floats, logits: Exact) -> Self:
         """readings, logits: of a sample of all stored rows."""
-        growths = _growths(tents(grid.places(readings)), softmax(logits))
+        _, shares = grid.locate(readings)
+        growths = _growths(shares, softmax(logits))
         return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.zeros(1), 1.0))
 
     def learn(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
@@ -80,7 +81,7 @@ class Changes:
         heights = np.empty((len(places), *self._shape))
         noises = self._noise.sizes[np.searchsorted(self._noise.borders, answers[:, 0])]
         targets = np.ascontiguousarray(targets)
-        runs = np.zeros_like(targets)
+        runs = np.zeros(targets.shape)
         if targets.shape[1] > 1:
             runs = targets * np.concatenate([self._last_target, targets[:-1]])
             self._last_target = targets[-1:]
@@ -93,7 +94,7 @@ def _growths(shares: Exact, probabilities: Exact) -> Floats:
     """f32[columns, KNOTS + 1, classes x shifts]: by which part a shift makes its class more common.
 
     Each entry is for a shift at all earlier knots, so that a range has the difference of two.
-    shares: f64[n, columns x KNOTS], see `tents`.  probabilities: f64[n, classes].
+    shares: f64[n, columns x KNOTS], see `locate`.  probabilities: f64[n, classes].
     """
     count, classes = probabilities.shape
     before = probabilities[:, :, None]

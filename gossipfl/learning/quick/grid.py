@@ -7,6 +7,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
+from gossipfl.kernels import engine
 from gossipfl.learning.quick.clocks import PHASE_KNOTS, with_phases
 
 COLUMNS: Final = 8
@@ -15,7 +16,7 @@ COLUMNS_FOR_ERRORS: Final = 3
 # A column has this many quantiles as knots. A clock has more, and so can a column of hours.
 QUANTILES: Final = 16
 KNOTS: Final = len(PHASE_KNOTS)
-_NUMBERS: Final = np.arange(KNOTS, dtype=np.float64)
+NUMBERS: Final = np.arange(KNOTS)
 # The outer knots lie this share of a column's span beyond its readings, so that a trend goes on.
 # Fewer rows than these leave more unknown, and get up to a whole span.
 MARGIN: Final = 0.25
@@ -26,6 +27,9 @@ REACH: Final = 3.0
 GAP_MIN: Final = 1e-3
 # A column's relevance is what the means of this many groups of its rows explain.
 GROUPS: Final = 6
+
+Table = tuple[Indices, Indices, Exact]
+"""Columns i64[c], the counts i64[c] of their knots, and these as f64[c, KNOTS]."""
 
 
 @frozen(eq=False, slots=False)
@@ -67,20 +71,17 @@ class Grid:
         return np.array([len(knots) for knots in self.knots], np.int64)
 
     @cached_property
-    def steps(self) -> tuple[Flags, Exact]:
-        """bool[c, KNOTS], which of them exist, and the distances f64[c, KNOTS - 1] between them."""
-        steps = np.ones((len(self.knots), KNOTS - 1))
-        for own, knots in zip(steps, self.knots, strict=True):
-            own[: len(knots) - 1] = knots[1:] - knots[:-1]
-        return self.counts[:, None] > _NUMBERS, steps
+    def table(self) -> Table:
+        knots = np.array([own.take(NUMBERS, mode="clip") for own in self.knots])
+        return self.columns.astype(np.int64), self.counts, knots
 
-    def places(self, readings: Floats) -> Exact:
-        """f64[n, c]. 2.5 is halfway between the knots 2 and 3."""
-        readings = with_phases(readings, self.clocks)
-        places = np.empty((len(readings), len(self.columns)))
-        for number, (column, knots) in enumerate(zip(self.columns, self.knots, strict=True)):
-            places[:, number] = np.interp(readings[:, column], knots, _NUMBERS[: len(knots)])
-        return places
+    @cached_property
+    def is_clock(self) -> Flags:
+        return np.isin(self.columns, self.clocks)
+
+    def locate(self, readings: Floats) -> tuple[Exact, Exact]:
+        """See `locate`."""
+        return locate(with_phases(readings, self.clocks), self.table)
 
     def covers(self, readings: Floats) -> bool:
         """Whether none of f32[n, width] lies beyond the outer knots."""
@@ -100,10 +101,17 @@ class Grid:
         return np.array([knots.take([0, 1, -2, -1], mode="wrap") for knots in self.knots]).T
 
 
-def tents(places: Exact) -> Exact:
-    """f64[n, c x KNOTS]: the share of each knot's height in the sum of the curves."""
-    shares: Exact = np.maximum(0, 1 - np.abs(places[:, :, None] - _NUMBERS))
-    return shares.reshape(len(places), -1)
+def locate(readings: Floats, table: Table) -> tuple[Exact, Exact]:
+    """The places f64[n, c] of f32[n, width], and their tents f64[n, c x KNOTS].
+
+    The place 2.5 is halfway between the knots 2 and 3. A tent is the share of a knot's height in
+    the sum of the curves.
+    """
+    _, _, knots = table
+    places = np.empty((len(readings), len(knots)))
+    tents = np.empty((len(readings), knots.size))
+    engine.curves().locate(np.ascontiguousarray(readings, np.float32), table, places, tents)
+    return places, tents
 
 
 def _explained(ascending: Exact, order: Indices, values: Exact) -> Exact:

@@ -36,7 +36,7 @@ class Lessons:
     def of(cls, moments: Exact, readings: Floats, targets: Exact) -> Self:
         """Rows in any order."""
         lessons = cls(moments, readings, targets, keys_of(readings, targets))
-        return lessons.take(moments.argsort(kind="stable"))
+        return lessons if len(moments) == 1 else lessons.take(moments.argsort(kind="stable"))
 
     def __len__(self) -> int:
         return len(self.moments)

@@ -7,8 +7,10 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact
 from gossipfl.common.records import frozen
+from gossipfl.kernels.reference.curves import FLAT
 from gossipfl.learning.quick.candidates import HORIZONS, State
-from gossipfl.learning.quick.correction import FLAT, UNBOUNDED, AnsweredRows, Correction, simplified
+from gossipfl.learning.quick.correction import UNBOUNDED, AnsweredRows, Correction
+from gossipfl.learning.quick.curves import Curves
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.learning.quick.weighing import (
     earlier_shares,
@@ -55,7 +57,7 @@ class Outlook:
         if not np.abs(heights).max() < 1e30:
             return None
         grid = self.state.grid
-        level, curves = simplified(grid, heights, self.usual)
+        level, curves = Curves.simplify(grid, heights, self.usual)
         if not curves and (np.abs(level) <= FLAT * self.usual).all():
             return None
         targets = np.sort(self.lessons.targets, axis=0)

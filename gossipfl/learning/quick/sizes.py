@@ -4,16 +4,14 @@ Otherwise the filters would make up the difference. They would keep the weight t
 after the change has passed, and then only follow noise.
 """
 
-from functools import lru_cache
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
-from gossipfl.kernels.reference.quick import LOOSENESS
+from gossipfl.common.arrays import Exact
+from gossipfl.kernels import engine
+from gossipfl.kernels.reference.quick import SIZE_ROWS
 
-# The newest rows that count.
-ROWS: Final = 48
 # The prior counts like one exact row with a change of this many median errors.
 PRIOR_ERRORS: Final = 15.0
 
@@ -21,29 +19,15 @@ PRIOR_ERRORS: Final = 15.0
 class Sizes:
     """A ridge regression of the model's errors on the changes, with one factor for each value."""
 
-    def __init__(self, errors: Exact, knots: int) -> None:
-        """errors: f64[n, outputs] of earlier rows.  knots: of all columns."""
+    def __init__(self, errors: Exact, columns: int) -> None:
+        """errors: f64[n, outputs] of earlier rows."""
         usual = np.sort(np.abs(errors), axis=0)[len(errors) // 2]
         self._prior = np.square(PRIOR_ERRORS * usual) + 1e-30
-        self._tents = np.zeros((0, knots))
+        self._places = np.zeros((0, columns))
         self._errors = errors[:0]
 
-    def refine(self, heights: Exact, tents: Exact, errors: Exact) -> Exact:
-        """Scales those of `Changes.learn`.  tents: f64[n, knots].  errors: f64[n, outputs]."""
-        self._tents = np.concatenate([self._tents[-ROWS:], tents])
-        self._errors = np.concatenate([self._errors[-ROWS:], errors])
-        changes = self._tents @ heights  # what each state says about each row
-        left = self._errors - changes
-        # The other rows are slips, or from before a change began or ended.
-        fits = np.abs(left) < 2 * LOOSENESS * np.abs(changes)
-        changes *= fits & _find_recent(len(self._errors), len(errors))
-        factors: Exact = 1 + (changes * left).sum(1) / (np.square(changes).sum(1) + self._prior)
-        return heights * factors[:, None]
-
-
-@lru_cache(maxsize=4)
-def _find_recent(rows: int, new: int) -> Flags:
-    """bool[new, rows, 1]: the rows that count for each of the new ones, which are the last."""
-    numbers = np.arange(rows)
-    ages = numbers[-new:, None, None] - numbers[:, None]
-    return np.asarray((ages >= 0) & (ages < ROWS))
+    def refine(self, heights: Exact, places: Exact, errors: Exact) -> None:
+        """Scales those of `Changes.learn` in place.  errors: f64[n, outputs]."""
+        self._places = np.concatenate([self._places[-SIZE_ROWS:], places])
+        self._errors = np.ascontiguousarray(np.concatenate([self._errors[-SIZE_ROWS:], errors]))
+        engine.quick().refine_sizes(self._places, self._errors, self._prior, heights)

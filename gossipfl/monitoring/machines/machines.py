@@ -51,7 +51,7 @@ class Machines(Mapping[str, Machine]):
     @property
     def first(self) -> Machine:
         """The only one of most devices."""
-        return next(iter(self.values()))
+        return next(iter(self._machines.values()))
 
     def find(self, name: str | None) -> Machine:
         """The machine that a person means. A single one needs no name. Raises ConfigError."""

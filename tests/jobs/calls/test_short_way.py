@@ -26,7 +26,8 @@ from gossipfl.kernels import engine
 from gossipfl.kernels.entry_points import answers as compiled
 from gossipfl.kernels.reference import answers as reference
 from gossipfl.learning.quick.clocks import PHASE_KNOTS
-from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction
+from gossipfl.learning.quick.curves import Curve, Curves
 from gossipfl.runtime import kernels
 
 NOW_S = 1.8e9
@@ -124,7 +125,7 @@ def draw_correction(rng, model):
     is_bounded = not schema.classes and rng.random() < 0.5
     return Correction(
         level=rng.normal(size=outputs),
-        curves=tuple(curves[: rng.integers(4)]),
+        curves=Curves.of(curves[: rng.integers(4)], outputs),
         readings=readings,
         values=np.tile([[rng.choice([-3.0, 1.0])], [5.0]], outputs),
         bounds=np.tile([[1.0], [8.0]] if is_bounded else UNBOUNDED, outputs),

@@ -38,6 +38,7 @@ _AIR: Final = re.compile(r"(?i)air|aqi|iaq|co2|voc|pm_?\d")
 _NAMES: Final = ("dsnames", "names", "columns", "keys", "labels", "fields", "headers")
 _LISTS: Final = ("values", "data", "rows")
 # An ISO time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds.
+_SHORT_TIME_KEYS: Final = "t", "dt", "1"
 _MOMENT: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?")
 
 
@@ -117,7 +118,9 @@ def value_key(record: dict[str, Any]) -> str | None:
 def time_key(record: dict[str, Any]) -> str | None:
     """The key of an object's time, or None. Short keys count only with a value that is a time."""
     named = _plan(tuple(record)).time
-    return named or next((key for key in ("t", "dt", "1") if is_moment(record.get(key))), None)
+    if named or record.keys().isdisjoint(_SHORT_TIME_KEYS):
+        return named or None
+    return next((key for key in _SHORT_TIME_KEYS if is_moment(record.get(key))), None)
 
 
 def is_moment(value: object) -> bool:

@@ -46,13 +46,13 @@ def age_of(
     newest_s = float(moments[-1])
     if newest_s <= 0:
         return arrival.age(now_s)
-    recent = moments[-1 - GAP_ROWS :]
-    recent = recent[recent > 0]
-    gap_s = max((newest_s - float(recent[0])) / max(1, len(recent) - 1), GAP_MIN_S)
+    newest: list[float] = moments[-1 - GAP_ROWS :].tolist()
+    recent = [moment for moment in newest if moment > 0]
+    gap_s = max((newest_s - recent[0]) / max(1, len(recent) - 1), GAP_MIN_S)
     by_clock = abs(now_s - newest_s) / gap_s
     if started_s <= newest_s <= now_s + GAP_MIN_S:
         # The rows of one call have no times of their own, and can be from months.
-        at_once = int((moments > newest_s - AT_ONCE_S).sum())
+        at_once = len(moments) - int(moments.searchsorted(newest_s - AT_ONCE_S, "right"))
         return max(by_clock, min(arrival.rows, at_once) / 2)
     age = min(by_clock, arrival.age(now_s))
     if newest_row_s is None or newest_row_s >= started_s:  # it can be the time of a file's change

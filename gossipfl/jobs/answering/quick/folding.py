@@ -15,7 +15,9 @@ from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.quick.clocks import as_bumps
-from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, as_units
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction
+from gossipfl.learning.quick.curves import Curve, Curves
+from gossipfl.learning.quick.grid import KNOTS, NUMBERS
 
 # While lessons arrive, the hidden units are a multiple of this,
 # because each new width needs a new manifest.
@@ -106,11 +108,12 @@ class Folding:
         return np.concatenate([part.ravel() for part in parts], dtype=np.float32)
 
     def _added_units(self, correction: Correction, inputs: int) -> tuple[Floats, Exact, Exact]:
-        """See `as_units`. The heads have the scale of the last layer."""
-        curves = [curve for curve in correction.curves if not curve.is_clock]
-        units = as_units(self._at_scale(curves), inputs, self._spec.outputs)
-        clocks = [self._clock_units(curve, inputs) for curve in correction.curves if curve.is_clock]
-        weights, biases, heads = map(np.concatenate, zip(units, *clocks, strict=True))
+        """See `Curves.as_units`. The heads have the scale of the last layer."""
+        curves = correction.curves
+        weights, biases, heads = units = curves.as_units(self._at_scale(curves), inputs)
+        if curves.clocks:
+            clocks = [self._clock_units(curve, inputs) for curve in curves if curve.is_clock]
+            weights, biases, heads = map(np.concatenate, zip(units, *clocks, strict=True))
         heads = self._factors * heads
         if not self._is_tight:
             return weights, biases, heads
@@ -118,7 +121,7 @@ class Folding:
         return weights[is_used], biases[is_used], heads[is_used]
 
     def _clock_units(self, curve: Curve, inputs: int) -> tuple[Floats, Exact, Exact]:
-        """See `as_units`. There are none if the scale mirrors a part of the period."""
+        """See `Curves.as_units`. There are none if the scale mirrors a part of the period."""
         directions, biases, heads = as_bumps(curve.heights[1:-1])
         weights = np.zeros((len(biases), inputs), np.float32)
         scale = self.model.scale
@@ -131,22 +134,19 @@ class Folding:
                 return weights, biases + directions @ means, heads
         return weights[:0], biases[:0], heads[:0]
 
-    def _at_scale(self, curves: list[Curve]) -> list[Curve]:
-        """The curves with the knots as the model sees them. Its first inputs are the columns."""
+    def _at_scale(self, curves: Curves) -> Exact:
+        """Their knots as the model sees them. Its first inputs are the columns."""
         model = self.model
-        most = max((len(curve.knots) for curve in curves), default=1)
-        readings = np.zeros((most, self._width), np.float32)
-        for curve in curves:
-            readings[:, curve.column] = curve.knots[-1]
-            readings[: len(curve.knots), curve.column] = curve.knots
+        readings = np.zeros((KNOTS, self._width), np.float32)
+        readings[:, curves.columns] = curves.knots.T
         if model.scale is None:
             inputs = transform(model.manifest.input_basis(), readings, None)[:, : self._width]
         else:
             inputs = apply(model.scale, readings)
         # A scale mirrors readings that are far out. Their knots join the outermost sound one.
-        is_below = np.arange(most)[:, None] < inputs.argmin(0)
+        is_below = NUMBERS[:, None] < inputs.argmin(0)
         knots = np.maximum.accumulate(np.where(is_below, inputs.min(0), inputs), dtype=np.float64)
-        return [Curve(x.column, knots[: len(x.knots), x.column], x.heights) for x in curves]
+        return knots.T[curves.columns]
 
 
 def _widened(experience: Experience, correction: Correction) -> Experience:
