@@ -39,6 +39,10 @@ IGNORED_MAX: Final = 256
 PLAIN_IGNORED_MAX: Final = 64
 # The cells that JSON leaves as they are.
 _PLAIN: Final = frozenset({float, int, bool, str, type(None), np.float64})
+# JSON has the same number for these cells of NumPy and pandas.
+_SCALARS: Final = frozenset(
+    {np.float32, np.int64, np.int32, np.int16, np.uint16, np.uint8, np.bool_}
+)
 UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
 RENAMED: Final = (
     "If they have new names, set `columns` for the node. For other readings, give it a new `state`"
@@ -100,7 +104,9 @@ class Reader:
         """
         keys = tuple(readings)
         if not _PLAIN.issuperset(map(type, readings.values())):
-            return None
+            readings = {key: x.item() if type(x) in _SCALARS else x for key, x in readings.items()}
+            if not _PLAIN.issuperset(map(type, readings.values())):
+                return None
         try:
             plan = self._plans.get(keys) or self._plan_if_small(keys)
             if plan is None or not plan.is_small:

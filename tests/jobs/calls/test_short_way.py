@@ -49,7 +49,8 @@ WITH_QUICK_LAYER = [name for name in CASES if name not in ("layers", "one logit"
 ODD_CELLS = (
     *(None, math.nan, math.inf, -math.inf, True, False, 0, 7, -999.0, 85.0, 1e12, -1e29, 1e31),
     *(10**40, 10**5000, "", "3.5", "n/a", "eco", "ECO", "new", "x" * 200, "x" * 300_000),
-    *(np.float64(2.5), np.float32(2.5), [1.0], {"value": 2.0}, datetime(2027, 1, 1), object()),
+    *(np.float64(2.5), np.float32(2.7), np.int64(3), np.True_, np.float32("nan"), np.uint8(1)),
+    *([1.0], {"value": 2.0}, datetime(2027, 1, 1), object()),
 )
 ODD_KEYS = "note", "time", "AIR", "air [°F]", "air [bar]", "power", "k" * 200, 5, None
 
