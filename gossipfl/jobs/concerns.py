@@ -5,6 +5,8 @@ from pathlib import Path
 from shlex import quote
 from typing import Final
 
+from attrs import evolve
+
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.questions import OPTIONS, Command, Question, describe_questions
 from gossipfl.fleet.vitals import Trouble
@@ -20,6 +22,10 @@ SIZES: Final = "sizes"
 SIZES_MAX: Final = 256
 # The finder of other names. Its questions come first, and include those about units.
 NAMES: Final = "names"
+CONVERT_IN_PROGRAM: Final = (
+    "--unit converts no stored lesson. So if the calling program has changed its unit, let it send "
+    "the former one again: its next lessons end this question."
+)
 
 
 class Concerns:
@@ -100,10 +106,14 @@ class Concerns:
         from gossipfl.runtime.state.commands import state_flag  # few nodes ask
 
         start = f"gossipfl node{state_flag(config.state.absolute())}"
-        if isinstance(config.data, Path) and find_settings_file(config.state) is None:
+        needs_data = not config.has_only_calls and find_settings_file(config.state) is None
+        if isinstance(config.data, Path) and needs_data:
             start += f" --data {quote(str(config.data.absolute()))}"
         command = Command(start, {key: getattr(config, key) for key in OPTIONS}, machine)
-        return [describe_questions(questions, command)]
+        problem = describe_questions(questions, command)
+        if config.has_only_calls and any(each.option == "unit" for each in questions):
+            return [evolve(problem, advice=f"{problem.advice} {CONVERT_IN_PROGRAM}")]
+        return [problem]
 
     def note_unused(self, columns: Collection[str]) -> None:
         if tuple(columns) != self.unused:
