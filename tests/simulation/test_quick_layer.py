@@ -12,6 +12,7 @@ from attrs import evolve
 from gossipfl.cli.status import _brief_facts
 from gossipfl.fleet.status import NodeStatus
 from gossipfl.jobs.answering.quick import keeper
+from gossipfl.jobs.concerns import CONVERT_IN_PROGRAM
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.learning.quick.correction import Correction
 from gossipfl.monitoring.own_fleet import OwnFleet
@@ -449,3 +450,68 @@ async def test_a_provisional_answer_comes_from_the_first_lesson_on(
         assert "no_model" in hall.agent.report_model()
         await call(hall, "learn", [{"id": number, "withdraw": True} for number in (0, 1, 2)])
         assert (await asked())["provisional"] == values[3]
+
+
+def with_readings(lessons, **readings):
+    """With a text among them, the model estimates missing readings."""
+    return [
+        lesson | {"readings": lesson["readings"] | {"mode": ("eco", "day")[number % 2]} | readings}
+        for number, lesson in enumerate(lessons)
+    ]
+
+
+async def evening_in_eco(machine: Machine) -> float:
+    return (await ask(machine, EVENING | {"mode": "eco"}))["value"]
+
+
+@pytest.mark.parametrize("is_list", [False, True])
+async def test_true_lessons_that_lack_a_reading_move_no_other_answer(
+    autojump_clock, cluster, later, rng, is_list
+):
+    nights = [each for each in days(rng, 2) if each["value"] < 18]
+    gaps = with_readings(nights, hour=None)
+    async with thermostat(cluster, with_readings(days(rng, 40))) as hall:
+        for lessons in [gaps] if is_list else [[each] for each in gaps]:
+            assert "note" not in (await teach(hall, lessons))[0]
+        noon = EVENING | {"hour": 12, "mode": "eco"}
+        assert (await ask(hall, noon))["value"] == USUAL
+        await cluster.stop(hall)
+        cluster.start(hall)
+        await trio.sleep(10)
+        await teach(hall, gaps[:1])
+        assert (await ask(hall, noon))["value"] == USUAL
+
+
+async def test_a_habit_is_followed_while_a_sensor_stays_away(autojump_clock, cluster, later, rng):
+    async with thermostat(cluster, with_readings(days(rng, 40))) as hall:
+        for lesson in with_readings(days(rng, 5, 2.5), outdoor=None):
+            await teach(hall, [lesson])
+        assert await evening_in_eco(hall) == WARM
+
+
+async def test_a_repeated_lesson_leaves_the_intervals_of_other_rows(
+    autojump_clock, cluster, later, rng
+):
+    resting = {"value": 20.8, "readings": {"outdoor": 4, "hour": 12}}
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        for lesson in days(rng, 8) + [resting] * 270:
+            await teach(hall, [lesson])
+            await trio.sleep(2)
+        await trio.sleep(600)
+        low, high = (await ask(hall, {"outdoor": 12, "hour": 7}))["interval"]
+        assert 0.4 < high - low < 1.2  # the noise alone needs 0.66
+
+
+async def test_a_question_on_the_unit_of_lessons_names_no_file(autojump_clock, cluster, later, rng):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        for lesson in days(rng, 8):
+            lesson["readings"]["outdoor"] *= 1000
+            await teach(hall, [lesson])
+        await until(lambda: hall.agent.context.concerns.question(""), within_s=60)
+        advice = hall.agent.context.concerns.question("").advice
+        assert "--data" not in advice
+        assert advice.endswith(CONVERT_IN_PROGRAM)
+        for lesson in days(rng, 8):
+            await teach(hall, [lesson])
+        await until(lambda: not hall.agent.context.concerns.question(""), within_s=60)
+        assert await evening(hall) == USUAL

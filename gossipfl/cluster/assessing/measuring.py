@@ -17,7 +17,7 @@ from gossipfl.cluster.assessing.rows import (
 )
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.measured.intervals import calibrate
+from gossipfl.cluster.measured.intervals import calibrate, find_repeats
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
@@ -179,6 +179,9 @@ def with_errors(
     """With the intervals that follow from these answers; see `calibrate`."""
     if not _has_values(manifest):
         return experience
+    counts = ~find_repeats(np.column_stack([answers, targets]))
+    answers = answers[counts]
+    targets = targets[counts]
     if experience.limits is not None:
         answers = np.clip(answers, *experience.limits)
     return evolve(experience, intervals=calibrate(answers, targets) or experience.intervals)

@@ -9,12 +9,13 @@ running one.
 
 import math
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 
@@ -33,6 +34,8 @@ SHRINKAGE: Final = 0.2
 APART_ERRORS_MIN: Final = 3
 # A rare range looks further back than WINDOW answers, and adapts faster with each of its own.
 RANGE_SHARE_MIN: Final = 0.25
+# A machine at rest repeats one row. That shows nothing of other rows, so only this many count.
+REPEATS_MAX: Final = APART_ERRORS_MIN
 
 
 @frozen(eq=False)
@@ -74,6 +77,14 @@ def level_weights(level: float) -> Exact:
 def normal_width(level: float) -> float:
     """The half width of an interval in a standard normal distribution."""
     return float(np.interp(level, LEVELS, NORMAL_WIDTHS))
+
+
+def find_repeats(rows: NDArray[Any]) -> Flags:
+    """bool[n]: those of [n, k] that equal each of the REPEATS_MAX rows before them."""
+    is_repeat = np.arange(len(rows)) >= REPEATS_MAX
+    for distance in range(1, REPEATS_MAX + 1):
+        is_repeat[distance:] &= (rows[distance:] == rows[:-distance]).all(1)
+    return is_repeat
 
 
 def calibrate(answers: Floats, targets: Floats) -> Intervals | None:

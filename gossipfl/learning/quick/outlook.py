@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Exact, Flags
 from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.curves import FLAT
 from gossipfl.learning.quick.candidates import HORIZONS, State
@@ -76,12 +76,12 @@ class Outlook:
         """By the key of each lesson."""
         return dict(zip(self.lessons.keys.tolist(), self.first, strict=True))
 
-    def answers(self, stage: int) -> tuple[Exact, Exact, Exact]:
+    def answers(self, stage: int, is_wanted: Flags | bool = True) -> tuple[Exact, Exact, Exact]:
         """Targets, first answers, and those with the layer, for the rows that have all three."""
         with np.errstate(all="ignore"):
             said = self.said[:, min(stage, LASTING - 1)]
             mixed = (self._shares(stage, earlier_shares) * said).sum(1)
-        is_known = np.isfinite(self.first + mixed).all(1)
+        is_known = np.isfinite(self.first + mixed).all(1) & is_wanted
         return self.lessons.targets[is_known], self.first[is_known], mixed[is_known]
 
     def _shares(self, stage: int, weigh: Callable[..., Exact]) -> Exact:

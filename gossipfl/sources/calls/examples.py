@@ -79,6 +79,7 @@ class LessonExamples:
     def __init__(self, source: Source, today: FileFormat) -> None:
         self.today = today
         self._schema = source.schema
+        self._taught = source.taught
         self._builder = task_of(source.schema).builder
         self._targets = source.written_targets
         self._find_singles = lru_cache(FORMS_MAX)(self._open_singles)
@@ -93,6 +94,7 @@ class LessonExamples:
         if len(lessons) == 1:
             singles = self._find_singles(tuple(first.readings[-1]), first.spellings)
             if (example := singles.make_example(first)) is not None:
+                self._taught.note_gaps([first.since_s], [False])
                 return example, {}
         examples, waiting = self._join_as_table(lessons)
         if waiting and self._schema.independent:
@@ -133,6 +135,10 @@ class LessonExamples:
         if not lessons:
             return None, waiting
         inputs = self._builder.inputs(table_of(_rows_of(lessons, schema), rules), given, None)
+        has_gap = np.zeros(len(lessons), np.bool_)
+        for flags in inputs.gaps.values():
+            has_gap |= flags[-len(lessons) :]
+        self._taught.note_gaps((lesson.since_s for lesson in lessons), has_gap.tolist())
         # A new text would teach the inputs that stand for any text.
         for name, flags in find_unknown_texts(inputs.values, schema, inputs.gaps).items():
             lack = Lack(f"{given.own([name], schema)[0]} has a new text. {_ADDED}")

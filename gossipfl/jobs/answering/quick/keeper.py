@@ -13,6 +13,7 @@ from attrs import astuple
 
 from gossipfl.cluster.local.definition import is_table
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.measured.intervals import find_repeats
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact
 from gossipfl.data.dataset import Dataset
@@ -272,7 +273,8 @@ def _first_answers(outlook: Outlook | None) -> dict[int, Exact]:
 
 
 def _telling_answers(outlook: Outlook, stage: int) -> Answers | None:
-    targets, first, corrected = outlook.answers(stage)
+    is_repeat = find_repeats(outlook.lessons.keys[:, None])
+    targets, first, corrected = outlook.answers(stage, ~is_repeat)
     count = len(targets)
     if count < INTERVAL_ROWS:
         return None

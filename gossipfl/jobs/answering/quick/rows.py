@@ -1,4 +1,4 @@
-"""Chooses the rows of the quick layer: the newest sound ones, unless they are taught again."""
+"""Chooses the rows of the quick layer: the newest sound and complete ones, unless taught again."""
 
 import math
 from collections.abc import Callable, Sequence
@@ -86,7 +86,14 @@ class NewestRows:
         if sound is None:
             return None
         targets = sound.target_matrix(self._outputs)
-        return Lessons.of(moments_of_rows(sound), sound.features, targets)
+        return self._complete(machine, Lessons.of(moments_of_rows(sound), sound.features, targets))
+
+    def _complete(self, machine: str, lessons: Lessons) -> Lessons | None:
+        source = self._inputs.machines[machine].folder
+        if not (isinstance(source, Source) and (gaps := source.taught.brief_gaps)):
+            return lessons
+        is_complete = np.array([moment not in gaps for moment in lessons.moments.tolist()])
+        return lessons.take(is_complete) or None
 
     def _as_stated(self, lessons: Lessons | None) -> Lessons | None:
         """The row of a lesson has the time of its call, but can be about an earlier one."""
