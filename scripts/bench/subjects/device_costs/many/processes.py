@@ -90,6 +90,10 @@ class Crowd:
         command = "evaluate", "test.csv", "--json", "--state"
         return [100 * json.loads(self._computer.run(*command, name))["accuracy"] for name in sample]
 
+    def count_definitions(self) -> int:
+        """Each one restarts all nodes. Their number depends on the order of the requests."""
+        return (self._home / f"{self.names[0]}.log").read_text().count('"definition.used"')
+
     def _start(self, name: str, *options: str) -> None:
         command = [sys.executable, "-m", "gossipfl", "node", "--state", name, *options]
         command += ["--data", f"{name}.csv", "--no-mdns", "--events", "json"]
@@ -161,6 +165,7 @@ def measure_node(figures: Figures, quick: bool) -> None:
             processor_s[version] = median(map(cpu_s, crowd.pids))
             memory_mb[version] = median(map(_resident_mb, crowd.pids))
         for version, crowd in crowds.items():
+            progress(f"{version}: {crowd.count_definitions()} definitions")
             figures.note(f"node-processor-{version}", [processor_s[version]], "s")
             figures.note(f"node-accuracy-{version}", [fmean(crowd.accuracies())], "%")
             figures.note(f"node-memory-{version}", [memory_mb[version]], "MB")
