@@ -26,6 +26,8 @@ TREND: Final = 0.5
 TREND_ROWS: Final = 48
 # The last rows of a stretch that show its direction, and the noise of a held value.
 TAIL_ROWS: Final = 12
+# A value that ends a ramp this many times in a row is meant. Before its end, that is only a tie.
+INSISTED_ROWS: Final = 3
 # A held value begins with a step of over this many times that noise.
 JUMP: Final = 3.0
 # The band of the usual errors has this share of the other rows, of which it needs this many.
@@ -126,10 +128,11 @@ def _end_of_tail(values: Exact, rows: slice) -> int:
     if len(rest) > 1 and trend * (rest[1] - rest[0]) < 0:  # as usual, it ends at once
         return int(rows.stop)
     steps = np.sign(trend) * np.diff(rest)
-    # A lesson that comes three times in a row is meant, even if it goes on in the same direction.
-    is_insisted = np.zeros(len(steps), np.bool_)
-    is_insisted[:-2] = (steps[:-2] > 0) & (steps[1:-1] == 0) & (steps[2:] == 0)
-    return int(rows.stop + np.flatnonzero((steps < 0) | is_insisted).min(initial=len(steps)))
+    length = int(np.flatnonzero(steps < 0).min(initial=len(steps)))
+    moves = np.flatnonzero(steps[:length])
+    if moves.size and length - moves[-1] >= INSISTED_ROWS:
+        length = int(moves[-1])
+    return int(rows.stop + length)
 
 
 def _is_change(values: Exact, answers: Exact, stored_values: Exact, stored_answers: Exact) -> bool:

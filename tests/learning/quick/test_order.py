@@ -157,6 +157,20 @@ def test_sorted_values_that_end_at_a_limit_change_no_answer(rng, direction):
     assert np.abs(device.answers(readings) - device.model(readings)).mean() < 0.2
 
 
+@pytest.mark.parametrize("size", [1, 312])
+def test_a_tie_near_the_end_of_sorted_values_changes_no_answer(rng, size):
+    readings, targets = values(rng, 300, 0.3)
+    places = np.argsort(targets[:, 0])
+    extremes = targets.max() + np.array([1, 2, 2, 2, *range(3, 11)])[:, None] / 4
+    device = Device(total)
+    device.teach(
+        np.r_[readings[places], readings[places[-1:]].repeat(12, 0)],
+        np.r_[targets[places], extremes],
+        size,
+    )
+    assert np.abs(device.answers(readings) - total(readings)).mean() < 0.05
+
+
 @pytest.mark.parametrize("value", [-4.0, 8.0])
 def test_insisting_works_after_a_sorted_history(rng, value):
     readings, targets = values(rng, 300, 0.3)
