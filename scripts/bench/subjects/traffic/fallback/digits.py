@@ -95,7 +95,7 @@ def measure(figures: Figures, quick: bool) -> None:
     figures.add("seed-bytes-over-flower", most / theirs, "", "<=", 0.2, runs=len(ours))
     wall_s = {kind: statistics.median(run.wall_s for run in runs) for kind, runs in found.items()}
     ratio = wall_s["ours"] / wall_s["flower"]
-    figures.add("seed-wall-over-flower", ratio, "", "<=", 1.15, runs=len(ours))
+    figures.add("seed-wall-over-flower", ratio, "", "<=", 1.10, runs=len(ours))
 
 
 async def _ours(seed: int) -> Run:
