@@ -1,5 +1,6 @@
 """What a source knows about the lessons of its machine."""
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -35,19 +36,16 @@ class Taught:
 
     novel: number of lessons since then with a column or a text that the model lacks.
     stated: the Unix times that callers have stated for lessons, by the moments of their rows.
-    brief_gaps: the moments of the newest lessons that lack a reading, unless the lessons before
-        did too. Their errors are those of an estimated reading, and show no change.
     marks: of all lessons by these moments, only in private clusters.
     """
 
     called_s: float | None = None
     novel: int = 0
     stated: dict[float, float] = Factory(dict)
-    brief_gaps: set[float] = Factory(set)
     marks: "dict[float, Mark]" = Factory(dict)
     _lacks: "dict[Key, Lack]" = Factory(dict)  # of the lessons that wait for their class
     _counts: Counter[str] = Factory(Counter)
-    _gaps_in_a_row: int = 0
+    _has_gap: dict[float, bool] = Factory(dict)  # of the newest lessons, by their moments
 
     @property
     def unknown(self) -> Counter[str]:
@@ -61,14 +59,31 @@ class Taught:
 
     def note_gaps(self, moments: Iterable[float], gaps: Iterable[bool]) -> None:
         """Whether each of these lessons lacks a reading that the model takes."""
-        for moment, has_gap in zip(moments, gaps, strict=True):
-            self._gaps_in_a_row = self._gaps_in_a_row + 1 if has_gap else 0
-            if 0 < self._gaps_in_a_row < LASTING_GAPS:
-                self.brief_gaps.add(moment)
-            else:
-                self.brief_gaps.discard(moment)
-        if len(self.brief_gaps) > 2 * STATED_KEPT:
-            self.brief_gaps = set(sorted(self.brief_gaps)[-STATED_KEPT:])
+        self._has_gap.update(zip(moments, gaps, strict=True))
+        if len(self._has_gap) > 2 * STATED_KEPT:
+            self._has_gap = dict(sorted(self._has_gap.items())[-STATED_KEPT:])
+
+    def note_withdrawn(self, moments: Iterable[float]) -> None:
+        for moment in moments:
+            self._has_gap.pop(moment, None)
+
+    def find_brief_gaps(self, moments: Iterable[float]) -> set[float]:
+        """Those of lessons that lack a reading, unless the lessons before them did too.
+
+        Their errors are those of an estimated reading, and show no change.
+        """
+        wanted = set(filter(self._has_gap.get, moments))
+        if not wanted:
+            return wanted
+        has_gap = self._has_gap.copy()  # another thread can change it
+        ordered = sorted(has_gap)
+        brief = set()
+        for moment in wanted:
+            end = bisect_right(ordered, moment)
+            newest = ordered[max(0, end - LASTING_GAPS) : end]
+            if sum(has_gap[each] for each in newest) < LASTING_GAPS:
+                brief.add(moment)
+        return brief
 
     def note_marks(self, lessons: "Iterable[Result]") -> None:
         from gossipfl.data.results.marks import mark_of  # few clusters need it

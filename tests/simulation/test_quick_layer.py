@@ -482,6 +482,24 @@ async def test_true_lessons_that_lack_a_reading_move_no_other_answer(
         assert (await ask(hall, noon))["value"] == USUAL
 
 
+@pytest.mark.parametrize("is_withdrawn", [False, True])
+async def test_lessons_that_are_sent_again_or_withdrawn_make_no_gap_last(
+    autojump_clock, cluster, later, rng, is_withdrawn
+):
+    nights = [each for each in days(rng, 4) if each["value"] < 18]
+    gaps = [each | {"id": number} for number, each in enumerate(with_readings(nights, hour=None))]
+    async with thermostat(cluster, with_readings(days(rng, 40))) as hall:
+        await teach(hall, gaps[:4])
+        for _ in range(2):
+            withdrawals = [{"id": each["id"], "withdraw": True} for each in gaps[:4]]
+            await call(hall, "learn", withdrawals if is_withdrawn else gaps[:4])
+            if is_withdrawn:
+                gaps = [each | {"id": each["id"] + 100} for each in gaps]
+                await teach(hall, gaps[:4])
+        await teach(hall, gaps[4:7])
+        assert (await ask(hall, EVENING | {"hour": 12, "mode": "eco"}))["value"] == USUAL
+
+
 async def test_a_habit_is_followed_while_a_sensor_stays_away(autojump_clock, cluster, later, rng):
     async with thermostat(cluster, with_readings(days(rng, 40))) as hall:
         for lesson in with_readings(days(rng, 5, 2.5), outdoor=None):

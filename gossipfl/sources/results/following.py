@@ -49,6 +49,7 @@ class FollowedResults(Results):
         joined.extend(self._joiner.join_lessons(known, are_new=False))
         if withdrawn := [x.result.since_s for x in changes if not x.result.values]:
             joined.parts.append((np.array(withdrawn), None))
+            source.taught.note_withdrawn(withdrawn)
         lessons = [change.result for change in changes]
         source.taught.note_waiting((lesson.key for lesson in lessons), joined.waiting)
         inputs = len(own_inputs(source.schema, source.own_format))

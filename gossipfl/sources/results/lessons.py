@@ -81,6 +81,7 @@ class Lessons:
         self._store.append(withdrawals)
         for lesson in lessons:
             self._source.taught.marks.pop(lesson.since_s, None)
+        self._source.taught.note_withdrawn(lesson.since_s for lesson in lessons)
         self._source.taught.note_waiting((lesson.key for lesson in lessons), {})
         self._source.note_lessons(withdrawals, self._store.read_parts)
         remove_from_copies(self._store.path, (lesson.since_s for lesson in lessons))

@@ -90,9 +90,10 @@ class NewestRows:
 
     def _complete(self, machine: str, lessons: Lessons) -> Lessons | None:
         source = self._inputs.machines[machine].folder
-        if not (isinstance(source, Source) and (gaps := source.taught.brief_gaps)):
+        moments = lessons.moments.tolist()
+        if not (isinstance(source, Source) and (gaps := source.taught.find_brief_gaps(moments))):
             return lessons
-        is_complete = np.array([moment not in gaps for moment in lessons.moments.tolist()])
+        is_complete = np.array([moment not in gaps for moment in moments])
         return lessons.take(is_complete) or None
 
     def _as_stated(self, lessons: Lessons | None) -> Lessons | None:
