@@ -53,6 +53,12 @@ def curves() -> Any:
 
 
 @cache
+def scores() -> Any:
+    """The module for the weights of that layer's candidates."""
+    return _chosen("scores")[0]
+
+
+@cache
 def answers() -> Any:
     """The module for single rows, which only programs that are asked load."""
     return _chosen("answers")[0]

@@ -167,10 +167,16 @@ RUN_FILTERS = Signature(
 )
 # Places, errors, prior and heights.
 REFINE_SIZES = Signature(I8, (read(F8, 2), read(F8, 2), read(F8), written(F8, 3)))
-# See reference/curves.py.
-LOCATE = Signature(
-    I8, (read(F4, 2), (read(I8), read(I8), read(F8, 2)), written(F8, 2), written(F8, 2))
+# See reference/scores.py.
+WEIGH_VALUES = Signature(
+    I8, ((read(F8, 4), read(F8, 2)), I8, read(F8), read(F8), written(F8), written(F8, 2))
 )
+# See reference/curves.py.
+_KNOTS = read(I8), read(I8), read(F8, 2)
+LOCATE = Signature(I8, (read(F4, 2), _KNOTS, written(F8, 2), written(F8, 2)))
+ADD_CURVES = Signature(I8, (read(F4, 2), _KNOTS, read(F8, 3), written(F8, 2)))
+_UNITS = written(F4, 2), written(F8), written(F8, 2)
+MAKE_UNITS = Signature(I8, ((read(I8), read(I8), read(F8, 3)), read(U1), read(F4, 2), _UNITS))
 _CURVES = read(I8), read(F8, 2), read(F8, 3)
 _NEW_CURVES = written(I8), written(F8, 2), written(F8, 3)
 SIMPLIFY = Signature(I8, (_CURVES, read(U1), read(F8), written(F8), _NEW_CURVES))

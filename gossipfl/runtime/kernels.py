@@ -41,6 +41,9 @@ QUICK_LAYER: Final = (
     "quick.filters.run_filters",
     "quick.curves.locate",
     "quick.curves.simplify",
+    "quick.curves.add_curves",
+    "quick.units.make_units",
+    "quick.scores.weigh_values",
 )
 ANSWER: Final = "answers.row.answer_row"
 CLIPPING: Final = "training.clipping.run_clipped"

@@ -5,9 +5,10 @@ import pytest
 
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels import engine
-from gossipfl.kernels.entry_points import curves, quick
+from gossipfl.kernels.entry_points import curves, quick, scores
 from gossipfl.kernels.reference import curves as reference_curves
 from gossipfl.kernels.reference import quick as reference
+from gossipfl.kernels.reference import scores as reference_scores
 from gossipfl.learning.quick.candidates import Candidates
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.curves import Curves
@@ -80,8 +81,15 @@ def test_simplified_curves_equal_their_references(monkeypatch: pytest.MonkeyPatc
         level, simple = Curves.simplify(grid, heights, np.ones(outputs))
         places, tents = grid.locate(readings)
         assert simple.counts[[0, 2, 4, 5]].tolist() == [KNOTS, 1, 1, 3]
-        np.testing.assert_allclose(level + simple.outputs(readings), tents @ heights, atol=0.01)
-        found.append((level, simple.counts, simple.knots, simple.heights, places, tents))
+        sums = np.tile(level, (len(readings), 1))
+        simple.add_to(sums, readings)
+        np.testing.assert_allclose(sums, tents @ heights, atol=0.01)
+        knots = np.zeros((KNOTS, readings.shape[1]), np.float32)
+        knots[:, simple.columns] = simple.knots.T
+        knots[np.abs(knots) > 3] *= 0.3  # as a scale mirrors them
+        units = simple.as_units(knots, 9)
+        assert len(units[1]) == simple.counts[3] + 3
+        found.append((level, simple.knots, simple.heights, places, tents, sums, *units))
     for compiled, expected in zip(*found, strict=True):
         np.testing.assert_allclose(compiled, expected, atol=1e-12)
 
@@ -91,3 +99,17 @@ def test_knots_beyond_their_table_are_refused(column: int, count: int) -> None:
     table = np.array([column]), np.array([count]), np.arange(4.0)[None]
     with pytest.raises(LocalProtocolError):
         curves.locate(np.zeros((1, 3), np.float32), table, np.empty((1, 1)), np.empty((1, 4)))
+
+
+@pytest.mark.parametrize("rows", [1, 2, 39, 256])
+@pytest.mark.parametrize("horizon", [0, 2])
+def test_weights_equal_their_references(rows: int, horizon: int) -> None:
+    rng = np.random.default_rng(rows)
+    targets = rng.normal(size=(rows, 3))
+    errors = rng.standard_t(3, (rows, 3, 1, 3)) + rng.normal(0, 0.2, (rows, 3, 8, 3))
+    said = targets[:, None, None] + errors * [1, 1e-3, 0]  # noisy, below the least noise, exact
+    found = np.empty((2, 8, 3))
+    for twin, out in zip((scores, reference_scores), found, strict=True):
+        twin.weigh_values((said, targets), horizon, np.array([0, 0.01, 0]), np.arange(8) / 2, out)
+    assert 0 < np.count_nonzero(found[0]) < found[0].size
+    np.testing.assert_allclose(*found, atol=1e-9)

@@ -7,36 +7,65 @@ from numba.extending import register_jitable
 from gossipfl.kernels.arrays import clear
 from gossipfl.kernels.calls import at, kernel
 from gossipfl.kernels.reference.curves import FLAT, STRAIGHT
-from gossipfl.kernels.signatures import LOCATE, SIMPLIFY, UNEQUAL
+from gossipfl.kernels.signatures import ADD_CURVES, LOCATE, SIMPLIFY, UNEQUAL
 
 
 @kernel(LOCATE)
 def locate(readings, table, places, out):
-    columns, counts, knots = table
-    rows, width = readings.shape
-    fits = _have_knots(counts, knots) and len(columns) == len(counts)
-    fits &= places.shape == (rows, len(counts)) and out.shape == (rows, knots.size)
-    for column in columns:
-        fits &= 0 <= column < width
-    if not fits:
+    columns, _, knots = table
+    rows = len(readings)
+    fits = places.shape == (rows, len(columns)) and out.shape == (rows, knots.size)
+    if not (fits and _suits(readings, table)):
         return UNEQUAL
     clear(at(out, 0), out.size)
     for row in range(rows):
         for number in range(len(columns)):
-            reading = readings[row, columns[number]]
-            last = counts[number] - 1
-            below = 0
-            while below < last and reading >= knots[number, below + 1]:
-                below += 1
-            first = number * knots.shape[1] + below
-            share = 0.0
-            if below < last and not reading <= knots[number, below]:  # NaN stays NaN
-                step = knots[number, below + 1] - knots[number, below]
-                share = (reading - knots[number, below]) / step
-                out[row, first + 1] = share
-            out[row, first] = 1 - share
+            below, share = _place(readings[row, columns[number]], number, table)
             places[row, number] = below + share
+            first = number * knots.shape[1] + below
+            out[row, first] = 1 - share
+            if share:
+                out[row, first + 1] = share
     return 0
+
+
+@kernel(ADD_CURVES)
+def add_curves(readings, table, heights, out):
+    columns, _, knots = table
+    fits = heights.shape == (len(knots), knots.shape[1], out.shape[1]) and len(out) == len(readings)
+    if not (fits and _suits(readings, table)):
+        return UNEQUAL
+    for number in range(len(columns)):
+        for row in range(len(out)):
+            below, share = _place(readings[row, columns[number]], number, table)
+            for output in range(out.shape[1]):
+                height = heights[number, below, output]
+                if share:
+                    height += share * (heights[number, below + 1, output] - height)
+                out[row, output] += height
+    return 0
+
+
+@register_jitable
+def _place(reading, number, table):
+    """The knot below a reading, and the share of the way to the next. That is 0 after the last."""
+    _, counts, knots = table
+    below = 0
+    for knot in range(1, counts[number]):  # counting needs no branches
+        below += reading >= knots[number, knot]
+    start = knots[number, below]
+    if below == counts[number] - 1 or reading <= start:
+        return below, 0.0
+    return below, (reading - start) / (knots[number, below + 1] - start)
+
+
+@register_jitable
+def _suits(readings, table):
+    columns, counts, knots = table
+    fits = _have_knots(counts, knots) and len(columns) == len(counts)
+    for column in columns:
+        fits &= 0 <= column < readings.shape[1]
+    return fits
 
 
 @register_jitable

@@ -26,7 +26,40 @@ def locate(readings: Any, table: Any, places: Any, out: Any) -> None:
 def tents(places: Any, knots: int) -> Any:
     """f64[n, c x knots]: the share of each knot's height in the sum of the curves."""
     shares = np.maximum(0, 1 - np.abs(places[:, :, None] - np.arange(knots)))
-    return shares.reshape(len(places), -1)
+    return shares.reshape(len(places), places.shape[1] * knots)
+
+
+def add_curves(readings: Any, table: Any, heights: Any, out: Any) -> None:
+    """Add the heights f64[c, k, outputs] at readings f32[n, width] to `out`, f64[n, outputs]."""
+    for column, count, knots, own in zip(*table, heights, strict=True):
+        for output, line in enumerate(own[:count].T):
+            out[:, output] += np.interp(readings[:, column], knots[:count], line)
+
+
+def make_units(curves: Any, is_clock: Any, inputs: Any, out: Any) -> int:
+    """The ReLUs that have the sum of all curves but the clocks. Returns their number.
+
+    curves: columns, counts and heights.  inputs: f32[k, width], their knots as a model sees them.
+    out: weights f32[c x k, inputs], biases f64[c x k] and heads f64[c x k, outputs].
+    """
+    weights, biases, heads = out
+    first = 0
+    for column, count, heights, has_bumps in zip(*curves, is_clock, strict=True):
+        if count == 1 or has_bumps:
+            continue
+        # A scale mirrors readings that are far out. Their knots join the outermost sound one.
+        knots = inputs[:count, column].astype(np.float64)
+        knots[: knots.argmin()] = knots.min()
+        knots = np.maximum.accumulate(knots)
+        steps = np.diff(knots)[:, None]
+        slopes = np.zeros((count + 1, heads.shape[1]))
+        np.divide(np.diff(heights[:count], axis=0), steps, slopes[1:-1], where=steps > 0)
+        units = slice(first, first + count)
+        weights[units] = np.arange(weights.shape[1]) == column
+        biases[units] = -knots
+        heads[units] = np.diff(slopes, axis=0)
+        first += int(count)
+    return first
 
 
 def simplify(curves: Any, is_clock: Any, usual: Any, level: Any, out: Any) -> None:

@@ -94,7 +94,7 @@ def _growths(shares: Exact, probabilities: Exact) -> Floats:
     """f32[columns, KNOTS + 1, classes x shifts]: by which part a shift makes its class more common.
 
     Each entry is for a shift at all earlier knots, so that a range has the difference of two.
-    shares: f64[n, columns x KNOTS], see `locate`.  probabilities: f64[n, classes].
+    shares: f64[n, columns x KNOTS], see `Grid.locate`.  probabilities: f64[n, classes].
     """
     count, classes = probabilities.shape
     before = probabilities[:, :, None]

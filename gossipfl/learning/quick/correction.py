@@ -50,7 +50,9 @@ class Correction:
 
     def outputs(self, readings: Floats) -> Exact:
         """f64[n, outputs] for f32[n, width]."""
-        return self.level + self.curves.outputs(readings)
+        outputs = self.level[None].repeat(len(readings), 0)
+        self.curves.add_to(outputs, readings)
+        return outputs
 
     def within(self, ends: Exact, rows: AnsweredRows, usual: Exact) -> Self:
         """With a bound at each of these ends, if it takes one of these answers beyond it.

@@ -9,7 +9,7 @@ from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.clocks import with_phases
-from gossipfl.learning.quick.grid import KNOTS, NUMBERS, Grid, locate
+from gossipfl.learning.quick.grid import KNOTS, NUMBERS, Grid
 
 
 @frozen(eq=False)
@@ -85,23 +85,22 @@ class Curves:
         places: list[int] = self.columns[self.is_clock].tolist()
         return places
 
-    def outputs(self, readings: Floats) -> Exact:
-        """Their sum f64[n, outputs] for f32[n, width]."""
+    def add_to(self, outputs: Exact, readings: Floats) -> None:
+        """Adds their heights for f32[n, width] to f64[n, outputs]."""
+        phased = np.ascontiguousarray(with_phases(readings, self.clocks), np.float32)
         table = self.columns, self.counts, self.knots
-        _, shares = locate(with_phases(readings, self.clocks), table)
-        return shares @ self.heights.reshape(-1, self.heights.shape[2])
+        engine.curves().add_curves(phased, table, self.heights, outputs)
 
-    def as_units(self, knots: Exact, inputs: int) -> tuple[Floats, Exact, Exact]:
+    def as_units(self, knots: Floats, inputs: int) -> tuple[Floats, Exact, Exact]:
         """Weights f32[u, inputs], biases f64[u] and heads f64[u, outputs] of ReLUs with their sum.
 
-        It leaves out the clocks.  knots: as a model's inputs, so they can coincide.
+        It leaves out the clocks.  knots: f32[KNOTS, width], as the inputs of a model.
         """
-        steps = (knots[:, 1:] - knots[:, :-1])[:, :, None]
-        rises = self.heights[:, 1:] - self.heights[:, :-1]
-        slopes = np.zeros((len(knots), KNOTS + 1, self.heights.shape[2]))
-        np.divide(rises, steps, slopes[:, 1:-1], where=steps > 0)
-        counts = np.where(self.is_clock | (self.counts == 1), 0, self.counts)
-        is_unit = counts[:, None] > NUMBERS
-        weights = self.columns.repeat(counts)[:, None] == np.arange(inputs)
-        heads = slopes[:, 1:] - slopes[:, :-1]
-        return weights.astype(np.float32), -knots[is_unit], heads[is_unit]
+        most = self.knots.size
+        weights = np.empty((most, inputs), np.float32)
+        biases = np.empty(most)
+        heads = np.empty((most, self.heights.shape[2]))
+        curves = self.columns, self.counts, self.heights
+        is_clock = self.is_clock.view(np.uint8)
+        count = engine.curves().make_units(curves, is_clock, knots, (weights, biases, heads))
+        return weights[:count], biases[:count], heads[:count]

@@ -28,9 +28,6 @@ GAP_MIN: Final = 1e-3
 # A column's relevance is what the means of this many groups of its rows explain.
 GROUPS: Final = 6
 
-Table = tuple[Indices, Indices, Exact]
-"""Columns i64[c], the counts i64[c] of their knots, and these as f64[c, KNOTS]."""
-
 
 @frozen(eq=False, slots=False)
 class Grid:
@@ -71,7 +68,8 @@ class Grid:
         return np.array([len(knots) for knots in self.knots], np.int64)
 
     @cached_property
-    def table(self) -> Table:
+    def table(self) -> tuple[Indices, Indices, Exact]:
+        """The columns, their counts, and the knots as f64[c, KNOTS]."""
         knots = np.array([own.take(NUMBERS, mode="clip") for own in self.knots])
         return self.columns.astype(np.int64), self.counts, knots
 
@@ -80,8 +78,16 @@ class Grid:
         return np.isin(self.columns, self.clocks)
 
     def locate(self, readings: Floats) -> tuple[Exact, Exact]:
-        """See `locate`."""
-        return locate(with_phases(readings, self.clocks), self.table)
+        """The places f64[n, c] of f32[n, width], and their tents f64[n, c x KNOTS].
+
+        The place 2.5 is halfway between the knots 2 and 3. A tent is the share of a knot's height
+        in the sum of the curves.
+        """
+        phased = np.ascontiguousarray(with_phases(readings, self.clocks), np.float32)
+        places = np.empty((len(readings), len(self.columns)))
+        tents = np.empty((len(readings), len(self.columns) * KNOTS))
+        engine.curves().locate(phased, self.table, places, tents)
+        return places, tents
 
     def covers(self, readings: Floats) -> bool:
         """Whether none of f32[n, width] lies beyond the outer knots."""
@@ -99,19 +105,6 @@ class Grid:
     @cached_property
     def _ends(self) -> Exact:
         return np.array([knots.take([0, 1, -2, -1], mode="wrap") for knots in self.knots]).T
-
-
-def locate(readings: Floats, table: Table) -> tuple[Exact, Exact]:
-    """The places f64[n, c] of f32[n, width], and their tents f64[n, c x KNOTS].
-
-    The place 2.5 is halfway between the knots 2 and 3. A tent is the share of a knot's height in
-    the sum of the curves.
-    """
-    _, _, knots = table
-    places = np.empty((len(readings), len(knots)))
-    tents = np.empty((len(readings), knots.size))
-    engine.curves().locate(np.ascontiguousarray(readings, np.float32), table, places, tents)
-    return places, tents
 
 
 def _explained(ascending: Exact, order: Indices, values: Exact) -> Exact:

@@ -1,6 +1,6 @@
 """The quick layer at one moment, and the correction that follows from it at each age."""
 
-from collections.abc import Callable
+from bisect import bisect_right
 from typing import Final
 
 import numpy as np
@@ -27,7 +27,7 @@ STAGE_AGES: Final = 4, 24, 96
 
 def stage_of(age: float) -> int:
     """age: the lessons that would usually have come since the newest one."""
-    return sum(age >= start for start in STAGE_AGES)
+    return bisect_right(STAGE_AGES, age)
 
 
 @frozen(eq=False, kw_only=True)
@@ -53,7 +53,7 @@ class Outlook:
     def correction(self, stage: int) -> Correction | None:
         """None if it is too small to matter, or if its numbers overflow."""
         with np.errstate(all="ignore"):
-            heights = self.state.heights(self._shares(stage, present_shares))
+            heights = self.state.heights(self._present_shares(stage))
         if not np.abs(heights).max() < 1e30:
             return None
         grid = self.state.grid
@@ -80,14 +80,23 @@ class Outlook:
         """Targets, first answers, and those with the layer, for the rows that have all three."""
         with np.errstate(all="ignore"):
             said = self.said[:, min(stage, LASTING - 1)]
-            mixed = (self._shares(stage, earlier_shares) * said).sum(1)
+            mixed = (self._earlier_shares(stage) * said).sum(1)
         is_known = np.isfinite(self.first + mixed).all(1) & is_wanted
         return self.lessons.targets[is_known], self.first[is_known], mixed[is_known]
 
-    def _shares(self, stage: int, weigh: Callable[..., Exact]) -> Exact:
+    def _present_shares(self, stage: int) -> Exact:
         if stage == LASTING:
-            return lasting_shares([*map(self._losses, range(LASTING))])
-        return weigh(self._losses(stage), has_model=self.has_model)
+            return self._lasting_shares()
+        kinds = {"has_classes": self.has_classes, "has_model": self.has_model}
+        return present_shares(self.said, stage, self.lessons.targets, **kinds)
+
+    def _earlier_shares(self, stage: int) -> Exact:
+        if stage == LASTING:
+            return self._lasting_shares()
+        return earlier_shares(self._losses(stage), has_model=self.has_model)
+
+    def _lasting_shares(self) -> Exact:
+        return lasting_shares([*map(self._losses, range(LASTING))])
 
     def _losses(self, stage: int) -> Exact:
         return log_losses(self.said, stage, self.lessons.targets, has_classes=self.has_classes)

@@ -4,26 +4,20 @@ With squared errors, a few large ones would excuse a leak into all other rows. A
 value, or all classes together.
 """
 
-from functools import lru_cache
 from typing import Final
 
 import numpy as np
 
 from gossipfl.common.arrays import Exact
+from gossipfl.kernels import engine
+from gossipfl.kernels.reference import scores
 from gossipfl.kernels.reference.quick import SLIPS, softmax
 from gossipfl.learning.quick.candidates import CHANGES, NOTHING
 from gossipfl.learning.quick.lessons import coarseness
 
-# What remains of a score after a lesson.
-MEMORY: Final = 0.97
 # The lead of the changes alone over each other candidate, before any lesson. Without a
 # model to correct, they begin as far behind.
 HEAD_START: Final = 3.0
-# A candidate with less than this share of the best weight is left out. A trace of each filter would
-# add only noise and hidden units.
-NEGLIGIBLE: Final = 0.1
-# The newest rows that show the usual error of a value.
-USUAL_ROWS: Final = 40
 # A row confirms a change if that gains CONFIRMED there. An occasion ends after PAUSE_ROWS others.
 CONFIRMED: Final = 1.0
 PAUSE_ROWS: Final = 2
@@ -41,41 +35,35 @@ def log_losses(said: Exact, horizon: int, targets: Exact, *, has_classes: bool) 
     if has_classes:
         right = (softmax(said[:, horizon]) * targets[:, None]).sum(2, keepdims=True)
         return np.asarray(-np.log((1 - SLIPS) * right + SLIPS / targets.shape[1]))
-    squares = np.square(said[:, horizon] - targets[:, None])
-    # At longer horizons, each change causes so many large errors that all candidates seem alike.
-    fresh = said[-USUAL_ROWS:, 0] - targets[-USUAL_ROWS:, None]
-    newest = np.sort(np.square(fresh), axis=0)
-    # Student's t with 4 degrees of freedom. A constant target would have a median of 0.
-    usual = 2.2 * newest[len(newest) // 2].min(0) + 1e-6 * newest[-1].min(0) + 1e-30
     # With exact targets, a trace of a change at other rows would outweigh all that it gains.
-    usual = np.maximum(usual, np.square(coarseness(targets)))
-    return np.asarray(2.5 * np.log1p(squares / (4 * usual)))
+    return np.asarray(scores.value_losses(said, horizon, targets, coarseness(targets)))
 
 
-def present_shares(losses: Exact, *, has_model: bool) -> Exact:
-    """f64[candidates, lanes]: the weights after all rows."""
-    kept = _memories(len(losses)) @ losses.reshape(len(losses), -1)
-    return _shares(-kept.reshape(losses.shape[1:]), has_model=has_model)
+def present_shares(
+    said: Exact, horizon: int, targets: Exact, *, has_classes: bool, has_model: bool
+) -> Exact:
+    """f64[candidates, lanes]: the weights after all rows. See `log_losses`."""
+    leads = _leads(said.shape[2], has_model=has_model)
+    if has_classes:
+        return np.asarray(scores.weigh(log_losses(said, horizon, targets, has_classes=True), leads))
+    shares = np.empty(said.shape[2:])
+    lessons = said, np.ascontiguousarray(targets)
+    engine.scores().weigh_values(lessons, horizon, coarseness(targets), leads, shares)
+    return shares
 
 
 def earlier_shares(losses: Exact, *, has_model: bool) -> Exact:
     """f64[n, candidates, lanes]: the weights before each row."""
-    memories = _memories(len(losses))[:, None, None]
-    scores = np.zeros(losses.shape)
-    scores[1:] = -(np.cumsum(losses * memories, axis=0) / memories)[:-1]
-    return _shares(scores, has_model=has_model)
+    memories = scores.memories(len(losses))[:, None, None]
+    before = np.zeros(losses.shape)
+    before[1:] = -(np.cumsum(losses * memories, axis=0) / memories)[:-1]
+    return np.asarray(scores.shares_of(before, _leads(losses.shape[1], has_model=has_model)))
 
 
-@lru_cache(maxsize=1)
-def _memories(rows: int) -> Exact:
-    return MEMORY ** np.arange(rows - 1.0, -1, -1)
-
-
-def _shares(scores: Exact, *, has_model: bool) -> Exact:
-    scores[..., CHANGES, :] += HEAD_START if has_model else -HEAD_START
-    powers = np.exp(scores - scores.max(-2, keepdims=True))
-    powers[powers < NEGLIGIBLE] = 0
-    return np.asarray(powers / powers.sum(-2, keepdims=True))
+def _leads(candidates: int, *, has_model: bool) -> Exact:
+    leads = np.zeros(candidates)
+    leads[CHANGES] = HEAD_START if has_model else -HEAD_START
+    return leads
 
 
 def lasting_shares(losses: list[Exact]) -> Exact:

@@ -17,7 +17,7 @@ from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.quick.clocks import as_bumps
 from gossipfl.learning.quick.correction import UNBOUNDED, Correction
 from gossipfl.learning.quick.curves import Curve, Curves
-from gossipfl.learning.quick.grid import KNOTS, NUMBERS
+from gossipfl.learning.quick.grid import KNOTS
 
 # While lessons arrive, the hidden units are a multiple of this,
 # because each new width needs a new manifest.
@@ -134,19 +134,14 @@ class Folding:
                 return weights, biases + directions @ means, heads
         return weights[:0], biases[:0], heads[:0]
 
-    def _at_scale(self, curves: Curves) -> Exact:
+    def _at_scale(self, curves: Curves) -> Floats:
         """Their knots as the model sees them. Its first inputs are the columns."""
         model = self.model
         readings = np.zeros((KNOTS, self._width), np.float32)
         readings[:, curves.columns] = curves.knots.T
         if model.scale is None:
-            inputs = transform(model.manifest.input_basis(), readings, None)[:, : self._width]
-        else:
-            inputs = apply(model.scale, readings)
-        # A scale mirrors readings that are far out. Their knots join the outermost sound one.
-        is_below = NUMBERS[:, None] < inputs.argmin(0)
-        knots = np.maximum.accumulate(np.where(is_below, inputs.min(0), inputs), dtype=np.float64)
-        return knots.T[curves.columns]
+            return np.ascontiguousarray(transform(model.manifest.input_basis(), readings, None))
+        return apply(model.scale, readings)
 
 
 def _widened(experience: Experience, correction: Correction) -> Experience:
