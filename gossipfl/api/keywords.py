@@ -253,7 +253,7 @@ class NodeOptions(_Shared0, _Shared5, total=False):
     mqtt_password_file: str | PathLike[str] | None
     mqtt_authority: str | PathLike[str] | None
     mqtt_plain: bool | None
-    checkpoint_interval_s: float
+    checkpoint_interval_s: float | None
     validation: float | None
     rows_max: int | None
     newest_rows: int | None
