@@ -9,6 +9,7 @@ import gossipfl
 from gossipfl.cluster.measured.experience import Experience
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.answering.snapshot import Snapshot
+from gossipfl.kernels import engine
 from gossipfl.learning.quick.correction import Correction
 from gossipfl.learning.quick.curves import Curve, Curves
 from gossipfl.learning.quick.layer import QuickLayer
@@ -46,7 +47,9 @@ def test_curves_of_columns_and_of_a_clock_become_hidden_units(tmp_path) -> None:
 
 
 @pytest.mark.parametrize("size", [1e-13, 1, 1e9])
-def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_path, size) -> None:
+def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(
+    tmp_path, monkeypatch, size
+) -> None:
     lines = (f"{x / 7},{z},{size * (2 * x / 7 + z)}\n" for x in range(20) for z in (0.5, 1.7, 3.2))
     (tmp_path / "line.csv").write_text("x,z,y\n" + "".join(lines))
     gossipfl.train(tmp_path / "line.csv", target="y").save(tmp_path / "m")
@@ -62,6 +65,7 @@ def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(tmp_pa
     )
     experience = Experience(correction=correction)
     snapshot = Snapshot(parameters=model.parameters, scale=model.scale, experience=experience)
+    monkeypatch.delattr(engine, "curves")  # the command would compile its kernels
     folded = snapshot.answering(model.manifest)
     unit = model.manifest.model().inputs + 2
     assert len(folded.parameters) == len(model.parameters) + 2 * unit

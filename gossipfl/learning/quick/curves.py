@@ -8,6 +8,7 @@ import numpy as np
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
+from gossipfl.kernels.reference import curves as reference
 from gossipfl.learning.quick.clocks import with_phases
 from gossipfl.learning.quick.grid import KNOTS, NUMBERS, Grid
 
@@ -91,10 +92,13 @@ class Curves:
         table = self.columns, self.counts, self.knots
         engine.curves().add_curves(phased, table, self.heights, outputs)
 
-    def as_units(self, knots: Floats, inputs: int) -> tuple[Floats, Exact, Exact]:
+    def as_units(
+        self, knots: Floats, inputs: int, *, is_once: bool = False
+    ) -> tuple[Floats, Exact, Exact]:
         """Weights f32[u, inputs], biases f64[u] and heads f64[u, outputs] of ReLUs with their sum.
 
         It leaves out the clocks.  knots: f32[KNOTS, width], as the inputs of a model.
+        is_once: use NumPy, because a command would otherwise compile a kernel for one call.
         """
         most = self.knots.size
         weights = np.empty((most, inputs), np.float32)
@@ -102,5 +106,6 @@ class Curves:
         heads = np.empty((most, self.heights.shape[2]))
         curves = self.columns, self.counts, self.heights
         is_clock = self.is_clock.view(np.uint8)
-        count = engine.curves().make_units(curves, is_clock, knots, (weights, biases, heads))
+        kernels = reference if is_once else engine.curves()
+        count = kernels.make_units(curves, is_clock, knots, (weights, biases, heads))
         return weights[:count], biases[:count], heads[:count]

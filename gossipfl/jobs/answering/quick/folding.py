@@ -110,7 +110,8 @@ class Folding:
     def _added_units(self, correction: Correction, inputs: int) -> tuple[Floats, Exact, Exact]:
         """See `Curves.as_units`. The heads have the scale of the last layer."""
         curves = correction.curves
-        weights, biases, heads = units = curves.as_units(self._at_scale(curves), inputs)
+        units = curves.as_units(self._at_scale(curves), inputs, is_once=self._is_tight)
+        weights, biases, heads = units
         if curves.clocks:
             clocks = [self._clock_units(curve, inputs) for curve in curves if curve.is_clock]
             weights, biases, heads = map(np.concatenate, zip(units, *clocks, strict=True))
