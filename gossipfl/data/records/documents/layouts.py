@@ -37,8 +37,8 @@ _UNREAD: Final = re.compile(
 _AIR: Final = re.compile(r"(?i)air|aqi|iaq|co2|voc|pm_?\d")
 _NAMES: Final = ("dsnames", "names", "columns", "keys", "labels", "fields", "headers")
 _LISTS: Final = ("values", "data", "rows")
-# An ISO time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds.
 _SHORT_TIME_KEYS: Final = "t", "dt", "1"
+# An ISO time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds.
 _MOMENT: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?")
 
 
