@@ -9,7 +9,7 @@ from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.unmet.classes import keep_classes
 from gossipfl.learning.own.unmet.keeping import Elsewhere
-from gossipfl.learning.own.unmet.rare import lean_on_shared
+from gossipfl.learning.own.unmet.rare import find_handicaps, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
 from gossipfl.learning.trainer.model_rows import ModelRows
 from tests.learning.own.devices import (
@@ -118,3 +118,23 @@ def test_an_own_model_leans_on_the_shared_one_only_for_a_rare_class_that_it_miss
 
     assert recall([False, False, False, True]) > 0.85
     assert recall([True, False, False, False]) < 0.1
+
+
+def test_false_alarms_that_only_the_own_model_raises_do_not_cost_it_a_rare_class():
+    shared = Term.linear(CENTRES, -np.square(CENTRES).sum(1) / 2)
+    confusion = np.eye(4)
+    confusion[3] = 1.5, -0.5, -0.5, 0.5
+    own = shared.times(confusion)
+    sample = classes(400, 1, among=(0, 1, 2))
+    is_rare = np.arange(4) == 3
+
+    def shares_of_alarms(answer: Term) -> list[float]:
+        answer = answer.plus(-find_handicaps(answer, sample, is_rare))
+        tests = classes(300, 2, among=(3,)), classes(300, 3, among=(0, 1, 2))
+        return [np.mean(answer.outputs(rows.features).argmax(1) == 3) for rows in tests]
+
+    drawn = classes(200, 0, among=(3,))
+    recall, false_alarms = shares_of_alarms(lean_on_shared(own, shared, drawn, is_rare, sample))
+    assert shares_of_alarms(own)[0] < 0.5
+    assert recall > shares_of_alarms(shared)[0] - 0.1
+    assert false_alarms < 0.06

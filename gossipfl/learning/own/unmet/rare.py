@@ -86,39 +86,50 @@ def lean_on_shared(
 ) -> Term:
     """The answer, with as much more of the shared model as it needs to know each rare class.
 
-    A sum of linear terms can only approximate the lead over the nearest rival.
+    A sum of linear terms can only approximate the lead over the nearest rival. Far from that rival
+    it can raise false alarms, whose handicap would remove the class.
     drawn: rehearsed rows, which show where these classes lie.
-    sample: own rows, of which the other classes must not lose more than LOST_SHARE.
+    sample: own rows. They set the handicaps, and other classes must not lose more than LOST_SHARE.
     """
+    if not is_rare.any():
+        return answer
+    shares = np.array(SHARED_SHARES)
+    handicaps = np.zeros((len(shares), len(is_rare)))
+    is_harmless = np.ones(len(shares), np.bool_)
+    if sample is not None:
+        at_own = np.multiply.outer(1 - shares, answer.outputs(sample.features))
+        at_own += np.multiply.outer(shares, shared.outputs(sample.features))
+        handicaps = np.stack([_handicaps_for(outputs, sample, is_rare) for outputs in at_own])
+        is_harmless = _are_harmless(at_own, sample, is_rare)
+
     classes = drawn.targets[:, 0].astype(np.int64)
     of_answer = answer.outputs(drawn.features)
     of_shared = shared.outputs(drawn.features)
-    is_known = is_rare[classes] & (of_shared.argmax(1) == classes)
+    is_known = is_rare[classes] & ((of_shared - handicaps[-1]).argmax(1) == classes)
     allowed = LOST_SHARE * np.bincount(classes, minlength=len(is_rare))
-    shares = SHARED_SHARES if sample is None else _harmless_shares(answer, shared, sample, is_rare)
-    for share in shares:
-        answers = ((1 - share) * of_answer + share * of_shared).argmax(1)
+    for share, handicap in compress(zip(SHARED_SHARES, handicaps, strict=True), is_harmless):
+        answers = ((1 - share) * of_answer + share * of_shared - handicap).argmax(1)
         lost = np.bincount(classes[is_known & (answers != classes)], minlength=len(is_rare))
         if (lost <= allowed).all():
             break
     return Term.sum([answer.times(1 - share), shared.times(share)])
 
 
-def _harmless_shares(answer: Term, shared: Term, sample: ModelRows, is_rare: Flags) -> list[float]:
-    """False alarms do not count here, since `find_handicaps` limits them."""
-    shares = np.array(SHARED_SHARES)[:, None, None]
-    features = sample.features
-    outputs = (1 - shares) * answer.outputs(features) + shares * shared.outputs(features)
+def _are_harmless(outputs: Exact, sample: ModelRows, is_rare: Flags) -> Flags:
+    """bool[shares] for f64[shares, n, outputs]. The handicaps limit false alarms, so none count."""
     answers = np.where(is_rare, -np.inf, outputs).argmax(2)
     wrong = (answers != sample.targets[:, 0]).mean(1)
-    return [*compress(SHARED_SHARES, wrong <= wrong[0] + LOST_SHARE)]
+    return np.asarray(wrong <= wrong[0] + LOST_SHARE)
 
 
 def find_handicaps(answer: Term, sample: ModelRows, is_rare: Flags) -> Exact:
     """f64[outputs]: what to subtract from rare classes, if they raise too many false alarms."""
     if sample.spec.loss == "binary":
         return np.zeros(len(is_rare))
-    outputs = answer.outputs(sample.features)
+    return _handicaps_for(answer.outputs(sample.features), sample, is_rare)
+
+
+def _handicaps_for(outputs: Exact, sample: ModelRows, is_rare: Flags) -> Exact:
     leads = outputs[:, is_rare].max(1) - outputs[:, ~is_rare].max(1)
     classes = sample.targets[:, 0].astype(np.int64)
     groups = [~is_rare[classes], *(classes == each for each in np.flatnonzero(~is_rare))]
