@@ -7,6 +7,7 @@ import gossipfl
 from gossipfl.api.model import Model
 from gossipfl.gossip.mixing.model import FETCHING_EXCHANGES
 from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.node.additions.trial import Trial
 from gossipfl.node.model_loading import answered_warnings
 from tests.simulation.cluster import until
 from tests.simulation.local_logs import call
@@ -128,3 +129,17 @@ async def test_questions_about_an_input_and_the_targets_unit_give_no_value(clust
         await until(lambda: len(proposal(b).get("unit", ())) == 2, within_s=60)
         await trio.sleep(30)
         assert (await ask(b))["error"].startswith("the node has a question")
+
+
+async def test_the_likely_target_stays_proposed_while_the_model_is_astray(
+    cluster, autojump_clock, monkeypatch
+):
+    found(cluster)
+    likely = {"columns": ["power=leistung"]}
+    async with cluster.open():
+        b = join(cluster, Device("b", names={"power": "leistung"}, factors={"power": 20}))
+        await until(lambda: proposal(b).items() >= likely.items(), within_s=120)
+        trials = []
+        monkeypatch.setattr(Trial, "agreement", lambda trial: trials.append(trial) or 0.0)
+        await until(lambda: len(trials) > 1, within_s=300)
+        assert proposal(b)["columns"] == likely["columns"]

@@ -61,14 +61,17 @@ class Asker:
         given: FileFormat,
         evidence: Evidence,
         used: Collection[str] = (),
+        *,
+        former: Sequence[Question] = (),
     ) -> None:
         """table, outline: its rows, under the cluster's names.  given: its settings.
 
-        used: the columns of all tasks.
+        used: the columns of all tasks.  former: the questions of the last look.
         """
         self._table = table
         self._given = given
         self._evidence = evidence
+        self._proposed = {pair for each in former if each.is_likely for pair in each.same}
         self._schema = schema = evidence.manifest.schema
         self._usual = evidence.usual_readings()
         self._columns = {name_and_unit(each)[0]: each for each in table.columns}
@@ -142,7 +145,10 @@ class Asker:
         return pairs
 
     def _with_target(self) -> list[Pair]:
-        """The pairs. A column also looks like the target if the model's answers follow it."""
+        """The pairs. A column also looks like the target if the model's answers follow it.
+
+        It stays so until another is better: a new device can lead the model astray for a time.
+        """
         target = next((x for x in self._lacking if x.name == self._schema.target[0]), None)
         if target is None or self._evidence.model is None:
             return self._pairs
@@ -157,8 +163,9 @@ class Asker:
             rest = pair_columns(inputs, [each for each in self._further if each is not column])
             pairs = [*rest, Pair(target, column, looks_alike=True)]
             agreement = self._try([each for each in pairs if each.looks_alike]).agreement()
-            if agreement > best:
-                best = agreement
+            was_proposed = (without_unit(target.name), column.name) in self._proposed
+            if agreement > best or (was_proposed and found is self._pairs):
+                best = max(best, agreement)
                 found = pairs
         return found
 

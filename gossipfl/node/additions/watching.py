@@ -64,6 +64,7 @@ class RowWatch:
         self._needs_evidence = False
         self._texts_asked_s = math.inf
         self._passing: dict[str, list[str]] = {}
+        self._questions: dict[str, list[Question]] = {}
 
     def watch_files(self) -> FileWatch:
         """The argument of `wait`. The files of several machines are polled."""
@@ -206,8 +207,11 @@ class RowWatch:
         if outline is None or table is None:
             questions = self._ask_without_table(name, unknown)
         else:
-            askers = [Asker(table, outline, given, x, used_columns(evidence)) for x in evidence]
+            used = used_columns(evidence)
+            former = self._questions.get(name, ())
+            askers = [Asker(table, outline, given, x, used, former=former) for x in evidence]
             questions = [*dict.fromkeys(x for asker in askers for x in asker.questions())]
+            self._questions[name] = questions
             self._needs_evidence |= any(each.has_pairs for each in askers)
             if self._is_settling and self._needs_evidence:
                 return [], {}
