@@ -38,7 +38,7 @@ if TYPE_CHECKING:
         TransformerBlock,
     )
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 __all__ = [
     "GRU",
     "AveragePool1D",
