@@ -9,14 +9,16 @@ name: gossipfl
 
 x-gossipfl: &gossipfl
   image: gossipfl
-  build:
-    context: ..
-    dockerfile: deploy/Containerfile
+  pull_policy: never  # the service `seed` builds it
   restart: unless-stopped
 
 services:
   seed:
     <<: *gossipfl
+    # Only here, because Compose builds all services at once, and builds of one image can collide.
+    build:
+      context: ..
+      dockerfile: deploy/Containerfile
     command: [seed, --join, /files/seed.join, --no-mdns]
     ports: ["7411:7411"]  # devices outside connect to this port
     volumes: ["seed:/state", "./files:/files:ro,z"]

@@ -51,6 +51,13 @@ def test_the_commands_of_the_compose_file_are_valid():
         accepts(services[name]["command"])
 
 
+def test_one_service_builds_the_image_and_none_pulls_it():
+    services = read(DEPLOY / "compose.yaml")["services"].values()
+    own = [service for service in services if service["image"] == "gossipfl"]
+    assert sum("build" in service for service in own) == 1
+    assert {service["pull_policy"] for service in own} == {"never"}
+
+
 def test_prometheus_reaches_the_page_of_all_devices_and_grafana_reaches_prometheus():
     """Prometheus and the viewer use the network of a service that never restarts by itself."""
     services = read(DEPLOY / "compose.yaml")["services"]
