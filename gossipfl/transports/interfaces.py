@@ -9,7 +9,7 @@ from typing import Final
 import trio
 
 from gossipfl.common.records import frozen
-from gossipfl.common.systems import IS_LINUX
+from gossipfl.common.systems import IS_LINUX, IS_WINDOWS
 from gossipfl.transports import netlink
 
 _UP = 0x1
@@ -53,6 +53,10 @@ class Interface:
     is_loopback: bool = False
     is_inner: bool = False
     has_multicast: bool = True
+
+    @property
+    def zone(self) -> str:
+        return zone_of(self.name, self.index)
 
     @property
     def versions(self) -> list[int]:
@@ -178,9 +182,10 @@ def _from_ifaddr() -> list[Interface]:
     found = []
     for adapter in ifaddr.get_adapters():
         hosts = [str(ip.ip if ip.is_IPv4 else ip.ip[0]) for ip in adapter.ips]
-        addresses = _in_order([(_place(host), host) for host in hosts], adapter.name)
-        is_loopback = any(ipaddress.ip_address(host).is_loopback for host in hosts)
         index = adapter.index or 0
+        zone = zone_of(adapter.name, index)
+        addresses = _in_order([(_place(host), host) for host in hosts], zone)
+        is_loopback = any(ipaddress.ip_address(host).is_loopback for host in hosts)
         found.append(
             Interface(name=adapter.name, index=index, addresses=addresses, is_loopback=is_loopback)
         )
@@ -203,8 +208,13 @@ def _place(host: str, *, is_temporary: bool = False) -> tuple[bool, ...]:
     return _is_link_local(host), ":" in host, is_temporary and ":" in host
 
 
-def _in_order(hosts: list[tuple[tuple[bool, ...], str]], interface: str) -> tuple[str, ...]:
-    return tuple(with_zone(host, interface) for _, host in sorted(hosts, key=lambda each: each[0]))
+def _in_order(hosts: list[tuple[tuple[bool, ...], str]], zone: str) -> tuple[str, ...]:
+    return tuple(with_zone(host, zone) for _, host in sorted(hosts, key=lambda each: each[0]))
+
+
+def zone_of(name: str, index: int) -> str:
+    """What follows the % in the link-local addresses of an interface. Windows takes no names."""
+    return str(index) if IS_WINDOWS else name
 
 
 def with_zone(host: str, zone: str) -> str:

@@ -29,7 +29,9 @@ from gossipfl.transports.base import (
     Transport,
     check_frame,
 )
+from gossipfl.transports.interfaces import zone_of
 from gossipfl.transports.routes import connect_by_detour
+from gossipfl.transports.tcp_costs import delay_acknowledgements
 
 T = TypeVar("T")
 
@@ -47,9 +49,6 @@ _CAUSES = {
 }
 _ALL = ("0.0.0.0", "::")  # all addresses of this device
 GONE = (OSError, trio.ClosedResourceError)
-# Linux only. 0: acknowledgements wait for data that they can travel with. 2: the same, but the one
-# that waits now leaves at once.
-_QUICKACK = getattr(socket, "TCP_QUICKACK", None)
 
 
 class Stream(Protocol):
@@ -81,7 +80,7 @@ class TcpStream:
         self._stream = stream
         self.socket = stream.socket
         self._descriptor = self.socket.fileno()
-        _delay_acknowledgements(self.socket)
+        delay_acknowledgements(self.socket)
         self._awaits_answer = self._owes_answer = self._has_answer = False
 
     def write(self, data: bytes | bytearray) -> int:
@@ -99,14 +98,14 @@ class TcpStream:
     async def read(self, most: int) -> bytes:
         if self._has_answer:
             self._has_answer = False
-            _delay_acknowledgements(self.socket, sends_waiting=True)
+            delay_acknowledgements(self.socket, sends_waiting=True)
         while True:
             await trio.lowlevel.wait_readable(self._descriptor)
             try:
                 data = streams.receive(self._descriptor, most)
             except BlockingIOError:
                 continue  # the system can report data that is not there
-            _delay_acknowledgements(self.socket)
+            delay_acknowledgements(self.socket)
             self._has_answer = self._awaits_answer
             self._owes_answer = not self._awaits_answer
             self._awaits_answer = False
@@ -115,19 +114,6 @@ class TcpStream:
     async def aclose(self) -> None:
         self._descriptor = CLOSED  # the system can reuse the number for another socket
         await self._stream.aclose()
-
-
-def _delay_acknowledgements(of: trio.socket.SocketType, *, sends_waiting: bool = False) -> None:
-    """Let received packets be acknowledged by the next packet with data.
-
-    At first and after a pause, Linux acknowledges each packet at once, which makes four packets of
-    a short request and its answer.
-    sends_waiting: no data follow. Linux would wait for them, and then count that as a pause.
-    """
-    if _QUICKACK is not None:
-        if sends_waiting:
-            of.setsockopt(socket.IPPROTO_TCP, _QUICKACK, 2)
-        of.setsockopt(socket.IPPROTO_TCP, _QUICKACK, 0)
 
 
 async def send_all(stream: Stream, data: bytes) -> None:
@@ -291,7 +277,7 @@ class TcpTransport(Transport):
         listeners = await listen(self._host, self._port)
         self._listeners = [listener.socket for listener in listeners]
         for listener in listeners:  # accepted sockets inherit it
-            _delay_acknowledgements(listener.socket)
+            delay_acknowledgements(listener.socket)
 
         async def accept(stream: trio.SocketStream) -> None:
             withhold(stream)
@@ -328,7 +314,8 @@ def _place(name: tuple[Any, ...]) -> tuple[str, int]:
     """Host and port of a socket's address. Link-local addresses include their zone."""
     host, port, *more = name
     if len(more) == 2 and more[1]:
-        host = f"{host.partition('%')[0]}%{socket.if_indextoname(more[1])}"
+        zone = zone_of(socket.if_indextoname(more[1]), more[1])
+        host = f"{host.partition('%')[0]}%{zone}"
     return host, port
 
 

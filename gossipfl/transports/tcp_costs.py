@@ -45,6 +45,21 @@ def sent_bytes(link: Link) -> int:
     return int(traffic.sent_bytes + repeated + header * packets)
 
 
+def delay_acknowledgements(of: trio.socket.SocketType, *, sends_waiting: bool = False) -> None:
+    """Let received packets be acknowledged by the next packet with data.
+
+    At first and after a pause, Linux acknowledges each packet at once, which makes four packets of
+    a short request and its answer.
+    sends_waiting: no data follow. Linux would wait for them, and then count that as a pause.
+    """
+    if not IS_LINUX:  # Windows has an option of the same name, which takes other values
+        return
+    # 0: acknowledgements wait for data. 2: the same, but the one that waits now leaves at once.
+    if sends_waiting:
+        of.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 2)
+    of.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)
+
+
 def drop_new_connections(listener: trio.socket.SocketType, *, drops: bool) -> None:
     """Let Linux ignore dials without any answer, or accept them again."""
     if not IS_LINUX:

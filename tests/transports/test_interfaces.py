@@ -1,8 +1,10 @@
 """The addresses that a device announces, on hosts with bridges, tunnels and several networks."""
 
+import ifaddr
 import pytest
 
 from gossipfl.transports import netlink
+from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.interfaces import (
     interfaces,
     outward_addresses,
@@ -95,3 +97,14 @@ def test_the_system_reports_loopback() -> None:
     found = {each.name: each for each in interfaces()}
     assert "127.0.0.1" in found["lo"].addresses
     assert found["lo"].is_loopback
+
+
+def test_the_zone_of_a_link_local_address_on_windows_is_the_index(monkeypatch) -> None:
+    name = "{846EE342-7039-11DE-9D20-806E6F6E6963}"
+    adapter = ifaddr.Adapter(name, "Wi-Fi", [ifaddr.IP(("fe80::2", 0, 12), 64, "Wi-Fi")], index=12)
+    monkeypatch.setattr(ifaddr, "get_adapters", lambda: [adapter])
+    monkeypatch.setattr("gossipfl.transports.interfaces.IS_LINUX", False)
+    monkeypatch.setattr("gossipfl.transports.interfaces.IS_WINDOWS", True)
+    (found,) = interfaces()
+    assert found.zone == "12"
+    assert parse_address(format_address(*found.addresses, 7411)) == ("fe80::2%12", 7411)

@@ -12,6 +12,7 @@ from gossipfl.errors import ConfigError, RemoteProtocolError, Unreachable
 from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.base import PACKET_BYTES, Link
 from gossipfl.transports.tcp import StreamLink, TcpTransport, listen, refuse_used_port
+from gossipfl.transports.tcp_costs import delay_acknowledgements
 
 # Longer than the system waits for an answer, after which it acknowledges each packet at once.
 PAUSE_S = 0.3
@@ -304,3 +305,11 @@ async def test_a_cancelled_start_leaves_the_port_free(monkeypatch) -> None:
     with trio.CancelScope() as scope:
         await listen("", 0)
     assert [each.socket.fileno() for each in opened] == [-1]
+
+
+async def test_only_linux_is_asked_to_delay_acknowledgements(monkeypatch) -> None:
+    """Python 3.14 has TCP_QUICKACK on Windows too, where it takes other values."""
+    monkeypatch.setattr("gossipfl.transports.tcp_costs.IS_LINUX", False)
+    refusing = trio.socket.socket()
+    refusing.close()  # so that each option fails
+    delay_acknowledgements(refusing, sends_waiting=True)
