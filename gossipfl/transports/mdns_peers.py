@@ -9,7 +9,8 @@ from zeroconf import DNSIncoming
 
 from gossipfl.transports.address import format_address
 from gossipfl.transports.discovery import ADDRESSES_MAX, Announcement, Sighting
-from gossipfl.transports.mdns_records import OTHER_TTL_S, goodbyes_in, named_in, sightings_in
+from gossipfl.transports.mdns_assembly import Assembly
+from gossipfl.transports.mdns_records import OTHER_TTL_S, goodbyes_in, named_in
 
 PEERS_MAX: Final = 1024
 # A query names the peers whose records have half of their lifetime left (RFC 6762, section 7.1).
@@ -44,6 +45,7 @@ class MdnsPeers:
     def __init__(self, ours: Announcement) -> None:
         self._ours = ours
         self._peers: dict[str, _Peer] = {}
+        self._assembly = Assembly()
         self.others = False
 
     def __len__(self) -> int:
@@ -54,12 +56,12 @@ class MdnsPeers:
     ) -> Iterator[Sighting]:
         """The new sightings in a packet.
 
-        source: the address of its sender. zone: the interface on which it arrived.
+        source: the address of its sender. zone: that of the interface on which it arrived.
         """
         for instance in goodbyes_in(response):
             yield from self._forget(instance)
         ours = self._ours
-        for sighting in sightings_in(response, zone):
+        for sighting in self._assembly.take(response, zone, now_s):
             if sighting.instance == ours.instance:
                 continue
             if (sighting.cluster_tag, sighting.version) != (ours.cluster_tag, ours.version):
@@ -67,9 +69,10 @@ class MdnsPeers:
             elif sighting.instance in self._peers or len(self._peers) < PEERS_MAX:
                 yield from self._note(sighting, source, now_s)
 
-    def incomplete(self, response: DNSIncoming) -> set[str]:
-        """Instances that a packet names, but of which nothing else is known."""
-        return named_in(response) - set(self._peers) - {self._ours.instance}
+    def questions(self, response: DNSIncoming, now_s: float) -> Iterator[str]:
+        """The names to ask for after `take`, because the packet has only parts of new nodes."""
+        new = named_in(response) - self._peers.keys() - {self._ours.instance}
+        return self._assembly.questions(new, now_s)
 
     def known(self, now_s: float, within_s: float) -> list[tuple[str, int]]:
         """The peers seen within `within_s` seconds, for a query."""

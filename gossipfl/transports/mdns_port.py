@@ -22,10 +22,11 @@ HEADER_BYTES: Final = {4: 28, 6: 48}  # of IP and UDP, by the IP version
 MESSAGE_MAX: Final = 9000  # RFC 6762, section 17
 TAKEN: Final = f"UDP port {PORT} is taken by a program that does not share it"
 _HOPS: Final = 255  # RFC 6762, section 11
-# Without these options, a socket on Linux also gets packets of groups that other programs have
+# Without this option, a socket on Linux also gets packets of groups that other programs have
 # joined on other interfaces.
 _IP_MULTICAST_ALL = 49
-_IPV6_MULTICAST_ALL = 29
+# So that an error which lasts does not occupy the processor.
+_AFTER_ERROR_S: Final = 0.05
 
 
 class MdnsPort:
@@ -91,12 +92,12 @@ class MdnsPort:
         index = self.interface.index
         place = socket.inet_pton(socket.AF_INET6, GROUPS[6]) + struct.pack("@I", index)
         self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        if IS_LINUX:
-            self._socket.setsockopt(socket.IPPROTO_IPV6, _IPV6_MULTICAST_ALL, 0)
         self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, place)
         self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, index)
         self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, _HOPS)
         self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 1)
+        # The group is link-local, so Linux also binds the socket to the interface. That makes
+        # IPV6_MULTICAST_ALL unnecessary, which Linux lacks before 4.20.
         self._socket.bind((GROUPS[6] if IS_LINUX else "", PORT, 0, index))
 
     def send(self, packet: bytes) -> None:
@@ -119,14 +120,17 @@ class MdnsPort:
     async def receive(self) -> tuple[bytes, str, int]:
         """Wait for the next packet. Returns it with its source address and port. Cancelling it
         loses nothing.
-
-        Raises OSError if the interface has disappeared.
         """
         while True:
             await trio.lowlevel.wait_readable(self._socket)
             try:
                 packet, source = self._socket.recvfrom(MESSAGE_MAX + 1)
             except BlockingIOError:
+                continue
+            except OSError:
+                # Windows reports a packet that is too long, and a reply that found a closed port.
+                # If the interface has disappeared, `MdnsDiscovery` closes this socket.
+                await trio.sleep(_AFTER_ERROR_S)
                 continue
             host = str(source[0]).partition("%")[0]
             self.hears_itself |= host in self._own

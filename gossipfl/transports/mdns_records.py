@@ -33,7 +33,6 @@ from gossipfl.transports.discovery import (
     Announcement,
     Sighting,
 )
-from gossipfl.transports.interfaces import with_zone
 from gossipfl.transports.mdns_port import MESSAGE_MAX
 
 SERVICE: Final = "_gossipfl._tcp.local."
@@ -57,6 +56,7 @@ _RESPONSE = 0x8400
 # Messages with another opcode or response code are ignored (RFC 6762, section 18).
 _UNUSED_FLAGS: Final = 0x780F
 _NAME = re.compile(rf"({INSTANCE_PATTERN})\.{re.escape(SERVICE)}")
+_HOST = re.compile(rf"({INSTANCE_PATTERN})\.local\.")
 _VERSION = re.compile(rb"[0-9]{1,3}")
 _CLUSTER_TAG = re.compile(CLUSTER_TAG_PATTERN.encode())
 
@@ -87,6 +87,17 @@ def service_name(instance: str) -> str:
 def instance_of(name: str) -> str | None:
     """The instance in a service name; None if the name has another form."""
     match = _NAME.fullmatch(name)
+    return match[1] if match else None
+
+
+def host_name(instance: str) -> str:
+    """The name of an instance's addresses."""
+    return f"{instance}.local."
+
+
+def instance_of_host(name: str) -> str | None:
+    """The instance in the name of addresses; None if the name has another form."""
+    match = _HOST.fullmatch(name)
     return match[1] if match else None
 
 
@@ -127,7 +138,7 @@ def answer_resolver(query: DNSIncoming, ours: Announcement, hosts: Sequence[str]
 def _records(ours: Announcement, hosts: Sequence[str], ttl_s: int | None = None) -> list[DNSRecord]:
     """ttl_s: None for the usual lifetimes."""
     name = service_name(ours.instance)
-    server = f"{ours.instance}.local."
+    server = host_name(ours.instance)
     host_s = ttl_s or HOST_TTL_S
     other_s = ttl_s or OTHER_TTL_S
     entries = [f"{key}={value}".encode() for key, value in properties_of(ours).items()]
@@ -159,9 +170,9 @@ def ask(known: Iterable[tuple[str, int]] = ()) -> bytes:
     return _packet(_QUERY, records, DNSQuestion(SERVICE, _PTR, _IN))
 
 
-def ask_about(instance: str) -> bytes:
-    """A query for the port and the addresses of one instance."""
-    return _packet(_QUERY, (), DNSQuestion(service_name(instance), _ANY, _IN))
+def ask_about(name: str) -> bytes:
+    """A query for all records with this name."""
+    return _packet(_QUERY, (), DNSQuestion(name, _ANY, _IN))
 
 
 def _pointer(name: str, to: str, ttl_s: int = OTHER_TTL_S) -> DNSPointer:
@@ -180,7 +191,7 @@ def is_asked(query: DNSIncoming, instance: str) -> bool:
             and 2 * record.ttl >= OTHER_TTL_S
         ):
             return False
-    return asks_for(query, SERVICE, name, f"{instance}.local.")
+    return asks_for(query, SERVICE, name, host_name(instance))
 
 
 def asks_for(query: DNSIncoming, *names: str) -> bool:
@@ -196,36 +207,13 @@ def goodbyes_in(response: DNSIncoming) -> Iterator[str]:
             yield instance
 
 
-def sightings_in(response: DNSIncoming, zone: str) -> Iterator[Sighting]:
-    """The nodes with complete and valid records.
-
-    zone: the interface on which the message arrived. Link-local addresses need it.
-    """
-    texts: dict[str, bytes] = {}
-    hosts: dict[str, list[str]] = {}
-    for record in response.answers():
-        if isinstance(record, DNSText):
-            texts[record.name] = record.text
-        elif isinstance(record, DNSAddress) and record.ttl:
-            host = str(ipaddress.ip_address(record.address))
-            hosts.setdefault(record.name, []).append(with_zone(host, zone))
-    for record in response.answers():
-        if isinstance(record, DNSService) and record.ttl and record.name in texts:
-            found = hosts.get(record.server, ())
-            sighting = sighting_of(record.name, found, record.port, texts[record.name])
-            if sighting is not None:
-                yield sighting
-
-
 def named_in(response: DNSIncoming) -> set[str]:
-    """The instances that a message names without their port."""
-    complete = {each.name for each in response.answers() if isinstance(each, DNSService)}
-    found = {
-        instance_of(pointer.alias)
-        for pointer in _pointers(response)
-        if pointer.ttl and pointer.alias not in complete
-    }
-    return {instance for instance in found if instance is not None}
+    """The instances of which a message has a PTR, SRV or TXT record."""
+    names = [pointer.alias for pointer in _pointers(response) if pointer.ttl]
+    for record in response.answers():
+        if record.ttl and isinstance(record, DNSService | DNSText):
+            names.append(record.name)
+    return set(filter(None, map(instance_of, names)))
 
 
 def _pointers(response: DNSIncoming) -> list[DNSPointer]:

@@ -217,10 +217,10 @@ class Responder:
 
     def _take(self, response: DNSIncoming, source: str) -> None:
         peers = self._shared.peers
-        zone = self._port.interface.name
-        self._shared.report(peers.take(response, source, zone, trio.current_time()))
-        for instance in sorted(peers.incomplete(response))[:_INCOMPLETE_MAX]:
-            self._send(ask_about(instance), is_query=True)
+        now_s = trio.current_time()
+        self._shared.report(peers.take(response, source, self._port.interface.zone, now_s))
+        for name in itertools.islice(peers.questions(response, now_s), _INCOMPLETE_MAX):
+            self._send(ask_about(name), is_query=True)
 
     async def _answer(self) -> None:
         """Answer a query by multicast, so that other nodes need not ask."""

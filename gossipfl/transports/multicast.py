@@ -6,7 +6,7 @@ import trio
 
 from gossipfl.transports.interfaces import interfaces, version_of
 from gossipfl.transports.mdns_port import PORT, MdnsPort, describe
-from gossipfl.transports.mdns_records import ask_about
+from gossipfl.transports.mdns_records import ask_about, service_name
 
 
 async def multicast_fault(interface: str, timeout_s: float = 1.0) -> str:
@@ -22,7 +22,7 @@ async def multicast_fault(interface: str, timeout_s: float = 1.0) -> str:
     except OSError as error:
         return f"{interface}: {describe(error)}"
     try:
-        query = ask_about(secrets.token_hex(8))  # does not exist
+        query = ask_about(service_name(secrets.token_hex(8)))  # does not exist
         port.send(query)
         with trio.move_on_after(0 if port.fault else timeout_s):
             while (await port.receive())[0] != query:

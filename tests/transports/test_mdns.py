@@ -204,3 +204,20 @@ def test_interfaces_are_named_by_their_addresses() -> None:
     for interface in ("eth0", "192.168.1", ""):
         with pytest.raises(ConfigError, match="not an IP address"):
             MdnsDiscovery([interface])
+
+
+async def test_an_error_of_receiving_does_not_end_the_discovery(tag: str, nursery, monkeypatch):
+    """Windows reports there that an earlier reply has found a closed port."""
+    errors = [ConnectionResetError(), OSError("the packet is too long")]
+    receive = socket.socket.recvfrom
+
+    def fail_at_first(self: socket.socket, size: int):
+        if errors:
+            raise errors.pop()
+        return receive(self, size)
+
+    monkeypatch.setattr(socket.socket, "recvfrom", fail_at_first)
+    first, second = Watch(7001, tag), Watch(7002, tag)
+    await start(nursery, first, second)
+    await until(lambda: first.sees(second))
+    assert not errors

@@ -35,7 +35,8 @@ except* DiscoveryUnavailable as group:
 
 RESOLVER = """
 import socket
-from gossipfl.transports.mdns_records import ask, read, sightings_in
+from gossipfl.transports.mdns_assembly import Assembly
+from gossipfl.transports.mdns_records import ask, read
 
 with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as resolver:
     resolver.settimeout(0.5)
@@ -46,7 +47,32 @@ with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as resolver:
             break
         except TimeoutError:
             pass
-print(*source, *next(sightings_in(read(packet), "eth0")).addresses)
+print(*source, *Assembly().take(read(packet), "eth0", 0.0)[0].addresses)
+"""
+
+# Sends a packet on each of two interfaces, and prints the first one that each has received.
+OLD_LINUX = """
+import errno, socket, trio
+from gossipfl.transports.interfaces import Interface
+from gossipfl.transports.mdns_port import MdnsPort
+
+def set_option(self, level, option, value, original=socket.socket.setsockopt):
+    if (level, option) == (socket.IPPROTO_IPV6, 29):  # IPV6_MULTICAST_ALL came with Linux 4.20
+        raise OSError(errno.ENOPROTOOPT, "Protocol not available")
+    original(self, level, option, value)
+
+def open_port(name):
+    return MdnsPort(Interface(name=name, index=socket.if_nametoindex(name), addresses=()), 6)
+
+async def main():
+    inner, outer = open_port("docker0"), open_port("eth0")
+    inner.send(b"inner")
+    outer.send(b"outer")
+    for port in (inner, outer):
+        print((await port.receive())[0].decode())
+
+socket.socket.setsockopt = set_option
+trio.run(main)
 """
 
 
@@ -133,10 +159,10 @@ async def test_hosts_report_joins_and_goodbyes(hosts: list[str]) -> None:
             assert [await first.wait(), await second.wait()] == [0, 0]
 
 
-async def confirmed(host: str) -> None:
+async def confirmed(host: str, interface: str = "eth0") -> None:
     """Waits until the kernel has checked that no other host has the same link-local address."""
     while True:
-        shown = ip("-n", host, "-6", "address", "show", "dev", "eth0")
+        shown = ip("-n", host, "-6", "address", "show", "dev", interface)
         if "fe80::" in shown and "tentative" not in shown:
             return
         await trio.sleep(0.05)
@@ -154,6 +180,16 @@ async def test_hosts_find_each_other_without_ipv4(hosts: list[str]) -> None:
                 seen = await read_line(process)
                 assert [each.startswith("[fe80::") for each in seen["addresses"]] == [True]
                 assert "%eth0]:7400" in seen["addresses"][0]
+
+
+@pytest.mark.long
+async def test_ipv6_keeps_interfaces_apart_also_on_an_old_linux(hosts: list[str]) -> None:
+    with trio.fail_after(120):
+        for interface in ("eth0", "docker0"):
+            await confirmed(hosts[0], interface)
+        command = ["ip", "netns", "exec", hosts[0], sys.executable, "-c", OLD_LINUX]
+        done = await trio.run_process(command, capture_stdout=True)
+    assert done.stdout.split() == [b"inner", b"outer"]
 
 
 async def test_a_host_without_a_network_gets_an_explanation(hosts: list[str]) -> None:

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from zeroconf import DNSOutgoing, DNSQuestion
 
 from gossipfl.transports.discovery import Announcement
+from gossipfl.transports.mdns_assembly import Assembly
 from gossipfl.transports.mdns_records import (
     SERVICE,
     announce,
@@ -18,7 +19,6 @@ from gossipfl.transports.mdns_records import (
     read,
     say_goodbye,
     service_name,
-    sightings_in,
 )
 
 A, PTR, TXT, AAAA, SRV = 1, 12, 16, 28, 33
@@ -56,7 +56,7 @@ def test_an_announcement_has_the_bytes_of_earlier_releases() -> None:
 
 @pytest.mark.parametrize("packet", [RELEASED, announce(OURS, ["192.168.1.20", "fd00::2"])])
 def test_nodes_of_all_releases_are_found(packet: bytes) -> None:
-    (sighting,) = sightings_in(read(packet), "eth0")
+    (sighting,) = Assembly().take(read(packet), "eth0", 0.0)
     assert (sighting.instance, sighting.cluster_tag) == (OURS.instance, "ab12")
     assert sighting.addresses == ("192.168.1.20:7411", "[fd00::2]:7411")
 
@@ -112,6 +112,6 @@ def test_any_bytes_are_read_or_refused(data: bytes, is_headed: bool) -> None:
     if message is not None:
         is_asked(message, OURS.instance)
         assert all(goodbyes_in(message))
-        for sighting in sightings_in(message, "eth0"):
+        for sighting in Assembly().take(message, "eth0", 0.0):
             assert sighting.instance
             assert bool(sighting.addresses) == sighting.present

@@ -180,6 +180,19 @@ async def test_incomplete_responses_cause_a_query(autojump_clock) -> None:
         assert [each.present for each in seen] == [True, False]
 
 
+async def test_a_node_behind_a_reflector_is_found_by_asking_for_its_address(autojump_clock) -> None:
+    async with running_responder() as (_, port, seen):
+        await trio.sleep(100)
+        pointer, service, text, address = read(announce(PEER, ["10.0.1.2"])).answers()
+        port.hear(response(pointer))
+        port.hear(response(service, text))
+        await trio.sleep(0.1)
+        assert [each.name for each in read(port.sent[-1][1]).questions] == [address.name]
+        port.hear(response(address))
+        await trio.sleep(0.1)
+        assert [each.addresses for each in seen] == [("10.0.1.2:7411",)]
+
+
 async def test_programs_that_list_all_services_learn_of_ours(autojump_clock) -> None:
     async with running_responder() as (_, port, _):
         await trio.sleep(100)

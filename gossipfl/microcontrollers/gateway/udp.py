@@ -34,6 +34,8 @@ class Udp(Wire):
             while True:
                 try:
                     datagram, address = await socket.recvfrom(WIRE_BYTES_MAX + 1)
+                except ConnectionResetError:  # Windows reports a reply that found a closed port
+                    continue
                 except OSError as error:
                     raise Unreachable(f"{self.name}: {error.strerror}") from None
                 origin = f"udp {format_address(*address[:2])}"

@@ -120,6 +120,26 @@ async def test_frames_and_replies_pass_over_udp() -> None:
             await Udp(f"127.0.0.1:{port}").serve(lambda received: None)
 
 
+async def test_a_reply_that_found_a_closed_port_does_not_end_the_wire(monkeypatch) -> None:
+    """Windows reports it when the socket receives."""
+    errors = [ConnectionResetError()]
+    with trio.socket.socket() as sample:
+        receive = type(sample).recvfrom
+
+    async def fail_at_first(self: trio.socket.SocketType, size: int):
+        if errors:
+            raise errors.pop()
+        return await receive(self, size)
+
+    monkeypatch.setattr(type(sample), "recvfrom", fail_at_first)
+    wire = Udp("127.0.0.1:0")
+    async with served(wire) as frames:
+        with trio.socket.socket(type=trio.socket.SOCK_DGRAM) as device:
+            await device.sendto(enframe(FRAME), ("127.0.0.1", int(wire.name.rpartition(":")[2])))
+        assert (await frames.receive()).frame == FRAME
+    assert not errors
+
+
 async def test_an_address_of_another_machine_cannot_be_used() -> None:
     with pytest.raises(ConfigError, match="cannot listen"):
         await Udp("192.0.2.1:0").serve(lambda received: None)
