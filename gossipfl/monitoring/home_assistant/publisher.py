@@ -25,7 +25,7 @@ from gossipfl.protocol.devices.mqtt import Published, Will, publish
 from gossipfl.runtime.gate import WhenReady
 from gossipfl.runtime.mqtt.broker import Broker, is_plain, read_password
 from gossipfl.runtime.mqtt.client import Client
-from gossipfl.runtime.mqtt.session import BrokerSession
+from gossipfl.runtime.mqtt.session import BrokerSession, NotTrusted
 from gossipfl.runtime.service import running
 
 # Seconds between two looks at the node, or less if it looks for new rows more often. Only changes
@@ -39,6 +39,8 @@ GREETED_S: Final = 1.0
 # Seconds until the broker has sent the messages that it stores.
 STORED_S: Final = 1.0
 OUTAGE: Final = "mqtt"
+# The reason names the remedy. This broker uses TLS, so --mqtt-plain is none.
+_UNTRUSTED_ADVICE: Final = "The node connects as soon as it can verify the broker's certificate."
 # The longest message is a call with its topic.
 _PACKET_BYTES_MAX: Final = CALL_BYTES_MAX + 1024
 
@@ -113,10 +115,13 @@ class HomeAssistant:
         while True:
             will = Will(self._node.id.topics.alive, OFFLINE)
             self._renamed = trio.Event()
+            advice = self._advice
             try:
                 session = await self._client.open(None, will)
             except PeerError as error:
                 reason = str(error)
+                if isinstance(error.__cause__, NotTrusted):
+                    advice = _UNTRUSTED_ADVICE
             else:
                 self._observer.emit("mqtt.connected", broker=self._client.name)
                 self._observer.outages.pop(OUTAGE, None)
@@ -129,9 +134,9 @@ class HomeAssistant:
                 reason = f"{self._client.name}: {lost}"
                 self._reach.note_end(trio.current_time() - began_s)
             problem = f"The MQTT broker brings no calls, and gets no predictions: {reason}."
-            self._observer.outages[OUTAGE] = problem, self._advice
+            self._observer.outages[OUTAGE] = problem, advice
             if reason != reported:  # once for each reason, not for each attempt
-                self._observer.emit("mqtt.lost", reason=reason, advice=self._advice)
+                self._observer.emit("mqtt.lost", reason=reason, advice=advice)
                 reported = reason
             await trio.sleep(pause_s)
             pause_s = min(2 * pause_s, PAUSE_MAX_S)

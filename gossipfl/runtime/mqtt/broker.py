@@ -2,7 +2,7 @@
 
 import ssl
 from pathlib import Path
-from typing import Final
+from typing import Final, NoReturn
 
 from attrs import field, frozen
 
@@ -115,14 +115,14 @@ class Broker:
     def tls(self) -> "ssl.SSLContext | None":
         """The context that checks the broker's certificate; None with `plain`.
 
-        Raises ConfigError if a file contains no certificate or key.
+        Raises ConfigError if a file contains no certificate or key, or the key has a passphrase.
         """
         if self.plain:
             return None
         try:
             context = trusting(self.authority)
             if self.certificate is not None:
-                context.load_cert_chain(self.certificate, self.key)
+                context.load_cert_chain(self.certificate, self.key, self._refuse_passphrase)
         except (OSError, ssl.SSLError) as error:
             files = filter(None, (self.authority, self.certificate, self.key))
             raise ConfigError(
@@ -130,3 +130,11 @@ class Broker:
                 f"({', '.join(map(str, files))}); name PEM files"
             ) from None
         return context
+
+    def _refuse_passphrase(self) -> NoReturn:
+        """OpenSSL calls this for an encrypted key. It would otherwise ask on the terminal."""
+        file = self.key or self.certificate
+        raise ConfigError(
+            f"the key in {file} is encrypted with a passphrase; use a copy without one: "
+            f"openssl pkey -in {file} -out NEW.key"
+        )

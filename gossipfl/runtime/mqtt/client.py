@@ -13,7 +13,6 @@ from gossipfl.runtime.mqtt.session import KEEP_ALIVE_S, BrokerSession, NotTruste
 from gossipfl.transports.address import format_address
 
 CONNECT_TIMEOUT_S: Final = 15
-_NAME_AUTHORITY: Final = "; name the authority that signed it: --mqtt-authority"
 
 
 class LoginRefused(PeerError):
@@ -62,9 +61,15 @@ class Client:
                 raise
             # Not a ConfigError, which would end the program. Refusals can end: a starting broker
             # refuses all clients, and no certificate is valid before the clock is set.
-            remedy = _NAME_AUTHORITY if isinstance(error, NotTrusted) else ""
+            remedy = f"; {self._remedy(error)}" if isinstance(error, NotTrusted) else ""
             raise Unreachable(f"{self.name}: {error}{remedy}") from error
         return session
+
+    def _remedy(self, error: NotTrusted) -> str:
+        for_authority = "name the authority that signed it: --mqtt-authority"
+        if self._broker.authority is not None:
+            for_authority = f"check that {self._broker.authority} has the authority that signed it"
+        return error.remedy("give --mqtt the host name that is in the certificate", for_authority)
 
     async def _stream(self) -> trio.abc.Stream:
         try:

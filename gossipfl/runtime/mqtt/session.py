@@ -23,10 +23,27 @@ KEEP_ALIVE_S: Final = 60
 # make the gateway buffer without limit.
 WAITING_MAX: Final = 64
 READ_BYTES: Final = 16_384
+# OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH.
+_WRONG_NAME: Final = (62, 64)
+# Its X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED.
+_WRONG_TIME: Final = (9, 10)
 
 
 class NotTrusted(PeerError):
     """The broker's certificate is not valid for this client."""
+
+    def __init__(self, cause: ssl.SSLCertVerificationError) -> None:
+        reason = cause.verify_message.rstrip(".")
+        super().__init__(f"the broker's certificate is not valid: {reason}")
+        self._code = cause.verify_code
+
+    def remedy(self, for_name: str, for_authority: str) -> str:
+        """The advice that fits the fault. The arguments name the caller's own options."""
+        if self._code in _WRONG_NAME:
+            return for_name
+        if self._code in _WRONG_TIME:
+            return "check the clock of this device, or renew the certificate"
+        return for_authority
 
 
 class BrokerSession:
@@ -150,7 +167,7 @@ class BrokerSession:
 def _reason(error: trio.BrokenResourceError) -> PeerError:
     cause = error.__cause__
     if isinstance(cause, ssl.SSLCertVerificationError):
-        return NotTrusted(f"the broker's certificate is not valid: {cause.verify_message}")
+        return NotTrusted(cause)
     if isinstance(cause, ssl.SSLError):
         return Unreachable(f"TLS with the broker failed: {cause.reason}")
     return Unreachable("the connection to the broker broke off")

@@ -6,20 +6,18 @@ a persistent session queues would all count for the minute of the reconnection.
 
 import socket
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar, Final
 
 import trio
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.files import read_bytes
 from gossipfl.common.paths import expand
 from gossipfl.data.records.documents.layouts import ABOUT_A_VALUE, SAMPLES
 from gossipfl.data.records.documents.loading import INVALID
 from gossipfl.data.records.keys import ID, LOG, TIME
 from gossipfl.data.records.values import TEXT
-from gossipfl.errors import ConfigError, PeerError, StateError, Unreachable, Untrusted
+from gossipfl.errors import ConfigError, PeerError, Unreachable, Untrusted
 from gossipfl.protocol.devices.mqtt import Published
 from gossipfl.runtime.mqtt.broker import PORT_PLAIN, PORT_TLS, Broker
 from gossipfl.runtime.mqtt.client import Client, LoginRefused
@@ -107,11 +105,6 @@ class MqttDriver(Driver):
             raise ConfigError("certificates need TLS: write mqtts://")
         if option("key") and not option("certificate"):
             raise ConfigError("a key needs its certificate: add ?certificate=FILE")
-        secret = option("key") or option("certificate")
-        # OpenSSL would ask for the password on the terminal, at each connection.
-        with suppress(StateError):
-            if secret and b"ENCRYPTED" in read_bytes(expand(Path(secret))):
-                raise ConfigError(f"{secret} has a password; remove it with: openssl pkey")
         self._client(None)
 
     def _client(self, password: str | None) -> Client:
@@ -195,6 +188,15 @@ class MqttDriver(Driver):
         except Unreachable as error:
             raise self._explained(error.__cause__, has_password=password is not None) from None
 
+    def _remedy(self, error: NotTrusted) -> str:
+        for_name = "add ?server_name=NAME with the name in it"
+        if self.address.option("server_name"):
+            for_name = "change server_name= to the name in it"
+        for_authority = "add ?authority=FILE with the one that signed it"
+        if self.address.option("authority"):
+            for_authority = "check that authority= has the one that signed it"
+        return error.remedy(for_name, for_authority)
+
     def _explained(self, cause: BaseException | None, *, has_password: bool) -> PeerError:
         """A port of the other kind hangs up, resets or sends an alert. All get one sentence."""
         if isinstance(cause, socket.gaierror | UnicodeError):
@@ -206,10 +208,7 @@ class MqttDriver(Driver):
                 f"listens on the network (Mosquitto: listener {self._port}). For a broker {other}"
             )
         if isinstance(cause, NotTrusted):
-            is_name = "mismatch" in str(cause)
-            remedy = "add ?server_name=NAME with the name in it" if is_name else ""
-            remedy = remedy or "check the clock, or add ?authority=FILE with the one that signed it"
-            return Untrusted(f"{str(cause).rstrip('.')}; {remedy}")
+            return Untrusted(f"{cause}; {self._remedy(cause)}")
         if isinstance(cause, LoginRefused):
             if not cause.is_about_user:
                 return Unreachable(f"{cause}; look into its log")

@@ -123,7 +123,7 @@ async def test_a_broker_with_an_untrusted_certificate_is_rejected(
         with pytest.raises(Unreachable, match=r"certificate .* name the authority"):
             await Mqtt(Broker(address=f"localhost:{port}")).serve(print)
         other = Broker(address=f"127.0.0.1:{port}", authority=certificates.authority)
-        with pytest.raises(Unreachable, match="certificate"):
+        with pytest.raises(Unreachable, match=r"the host name that is in the certificate$"):
             await Mqtt(other).serve(print)
         with pytest.raises(Unreachable):
             await Mqtt(Broker(address=f"localhost:{port}", plain=True)).serve(print)

@@ -142,10 +142,14 @@ async def test_tls_is_verified_and_each_mistake_gets_its_remedy(tmp_path):
     )
     trusting = f"?authority={made.authority}"
     named = f"{trusting}&server_name=localhost"
+    (tmp_path / "other").mkdir()
+    stranger = make_certificates(tmp_path / "other").authority
     with mosquitto(tmp_path, secure, *settings):
         for address, remedy in [
             (f"mqtts://127.0.0.1:{secure}?server_name=localhost", "?authority=FILE"),
             (f"mqtts://127.0.0.1:{secure}{trusting}", "?server_name=NAME"),
+            (f"mqtts://127.0.0.1:{secure}{trusting}&server_name=other", "change server_name="),
+            (f"mqtts://localhost:{secure}?authority={stranger}", "check that authority= has"),
             (f"mqtt://127.0.0.1:{secure}", "if the broker uses TLS there, write mqtts://"),
             (f"mqtts://127.0.0.1:{plain}", "if the broker has no TLS there, write mqtt://"),
             (f"mqtts://127.0.0.1:{strict}{named}", "?certificate=FILE"),
