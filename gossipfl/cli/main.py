@@ -12,6 +12,7 @@ import click
 from gossipfl import __version__
 from gossipfl.cli.summaries import SUMMARIES
 from gossipfl.cli.support.lazy import LazyGroup
+from gossipfl.cli.support.secret_arguments import protect_arguments
 from gossipfl.errors import GossipFLError, all_errors
 from gossipfl.runtime.starting import lasting_imports, spare_collections
 
@@ -115,6 +116,7 @@ def main() -> None:
 
     Errors of gossipfl are printed in one line, with exit status 2. Ctrl-C gives 130.
     """
+    protect_arguments()
     codecs.register_error("gossipfl-ascii", _replace_with_ascii)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):

@@ -17,6 +17,7 @@ from gossipfl.cli.options.shared import given_options
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.node_settings import load_node
 from gossipfl.cli.support.running import take_join, warn_of_replaced
+from gossipfl.cli.support.secret_arguments import write_variable
 from gossipfl.cli.support.sections import USUAL, SectionedCommand
 from gossipfl.cli.support.systemd import PREFIX, UNKNOWN, Manager, own_command, write_unit
 from gossipfl.common.addresses import COMMAND, Addresses
@@ -25,6 +26,7 @@ from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.errors import ConfigError
 from gossipfl.microcontrollers.gateway.settings import load_settings as load_gateway
 from gossipfl.node.joining.joining import is_missing_file
+from gossipfl.node.saved_settings.secrets import may_be_secret
 from gossipfl.node.seeding import load_settings as load_seed
 from gossipfl.node.settings import check_data_exists
 from gossipfl.operator.places import is_abandoned, known_clusters
@@ -127,8 +129,12 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
         settings = load(config, given)
         if kind != "node":  # `load_node` warns itself
             warn_of_replaced(config, flags)
-        arguments = _typed(program.params, click.get_current_context().params)
-        command = [*own_command(), *words, *arguments]
+        secret = [x for x in program.params if x.name in given and _is_secret(x, settings)]
+        public = [each for each in program.params if each not in secret]
+        values = click.get_current_context().params
+        command = [*own_command(), *words, *_typed(public, values)]
+        secrets = write_variable([*_typed(secret, values)]) if secret else ""
+        secrets_file = manager.secrets_path(name or kind) if secret else None
         joins_later = no_start and join is not None and is_missing_file(join)
         if joins_later:
             command.append(f"--join={join}")
@@ -144,9 +150,11 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
             runs_programs=runs,
             groups=groups,
             variables=variables,
+            secrets_file=secrets_file,
         )
         if only_print:
             click.echo(text, nl=False)
+            _warn_of_secrets(secret)
             return
         if kind == "node":
             _check_data(settings, starts_later=no_start)
@@ -162,7 +170,7 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
             _check_admission(settings, join, user, ROLES[kind])
         if kind == "node" and user == getpass.getuser() and not joins_later:
             _check_alarms(settings)
-        _install(manager, name or kind, text, start=not no_start)
+        _install(manager, name or kind, text, secrets, start=not no_start)
 
     install.add_command(
         SectionedCommand(
@@ -175,6 +183,22 @@ def _add(kind: str, program: click.Command, words: Sequence[str], load: Load) ->
             help=f"Keep `gossipfl {' '.join(words)}` running, with the given options.",
         )
     )
+
+
+def _is_secret(option: click.Parameter, settings: NodeConfig) -> bool:
+    key = option.name or ""
+    value = getattr(settings, key, None)
+    return value is not None and may_be_secret(key, value)
+
+
+def _warn_of_secrets(options: Sequence[click.Parameter]) -> None:
+    for option in options:
+        click.echo(
+            f"warning: {option.opts[0]} can hold a secret, so it belongs in the unit's "
+            "EnvironmentFile, which is not written with --print. For a unit that you install "
+            "yourself, put the setting into the file of --config",
+            err=True,
+        )
 
 
 def _weight_variables() -> list[str]:
@@ -312,11 +336,11 @@ def _take_join(settings: NodeConfig, join: Path, user: str, role: str) -> None:
         raise ConfigError(done.stderr.strip().rpartition("\n")[2] or f"{user} cannot run gossipfl")
 
 
-def _install(manager: Manager, name: str, text: str, *, start: bool) -> None:
+def _install(manager: Manager, name: str, text: str, secrets: str, *, start: bool) -> None:
     if start:
         manager.check()
     unit = f"{PREFIX}{name}.service"
-    click.echo(f"Wrote {manager.write(name, text)}")
+    click.echo(f"Wrote {manager.write(name, text, secrets)}")
     if not start:
         click.echo(f"Start it:  {' '.join(manager.command('enable', '--now', unit))}")
         return

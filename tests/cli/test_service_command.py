@@ -11,7 +11,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from gossipfl.cli.main import gossipfl
 from gossipfl.cli.support import systemd
 from gossipfl.cli.support.systemd import quoted, write_unit
 from gossipfl.errors import ConfigError
@@ -253,3 +255,26 @@ def test_an_edited_unit_is_copied_before_it_goes(tmp_path, called, capsys, is_ol
     manager.remove("node")
     copies = [path.read_text() for path in sorted(manager.folder.iterdir())]
     assert copies == [edited, f"{text}Alias=mine.service\n"]
+
+
+def test_secrets_are_in_a_private_file_and_not_in_the_unit(ok, called, admitted, tmp_path):
+    unit = tmp_path / ".config/systemd/user/gossipfl-node.service"
+    private = unit.with_suffix(".secrets")
+    install = "service", "install", "node", "--data", "readings.csv"
+    secrets = "--alarm-url", "https://ntfy.example/s3cret", "--peer", "wss://a.example/?key=s3cret"
+    printed = CliRunner().invoke(gossipfl, [*install, *secrets, "--print"])
+    assert "s3cret" not in printed.output
+    assert "--alarm-url can hold a secret" in printed.stderr
+    assert not private.exists()
+    ok(*install, "--join", "pi.join", *secrets)
+    assert "s3cret" not in unit.read_text()
+    assert f"EnvironmentFile={private}\n" in unit.read_text()
+    assert "--alarm-url https://ntfy.example/s3cret" in private.read_text()
+    assert private.read_text().count("s3cret") == 2
+    assert private.stat().st_mode & 0o777 == 0o600
+    ok(*install)
+    assert "EnvironmentFile" not in unit.read_text()
+    assert not private.exists()
+    ok(*install, *secrets)
+    ok("service", "remove", "node")
+    assert not private.exists()

@@ -16,6 +16,7 @@ from typing import Final
 import click
 from attrs import frozen
 
+from gossipfl.common.files import write_output
 from gossipfl.common.systems.processes import FILES_MAX
 from gossipfl.errors import ConfigError
 
@@ -40,6 +41,7 @@ def write_unit(
     runs_programs: bool = False,
     groups: Sequence[str] = (),
     variables: Sequence[str] = (),
+    secrets_file: Path | None = None,
 ) -> str:
     """The text of a unit.
 
@@ -48,6 +50,7 @@ def write_unit(
     runs_programs: those of the owner, which may need `sudo` or `sendmail`. Both gain privileges.
     groups: further ones for the user of a unit for the whole system.
     variables: of the environment, each as NAME=VALUE.
+    secrets_file: has further variables. systemd shows the rest of a unit to all users.
     Raises ConfigError if the folder's name has a line end, which would begin another setting.
     """
     if "\n" in str(folder):
@@ -60,6 +63,8 @@ def write_unit(
         unit += ["Wants=network-online.target", "After=network-online.target"]
         service = [f"User={run_as}", "ProtectSystem=full"]
         service += [f"SupplementaryGroups={' '.join(groups)}"] if groups else []
+    if secrets_file is not None:
+        service.append(f"EnvironmentFile={str(secrets_file).replace('%', '%%')}")
     lines = [
         "[Unit]",
         *unit,
@@ -114,14 +119,21 @@ class Manager:
             raise ConfigError(f"{name!r}: names of services have letters, digits, - and _ only")
         return self.folder / f"{PREFIX}{name}.service"
 
+    def secrets_path(self, name: str) -> Path:
+        """The private file beside a unit."""
+        return self.path(name).with_suffix(".secrets")
+
     def installed(self) -> list[str]:
         """Names of the units that gossipfl has written."""
         paths = sorted(self.folder.glob(f"{PREFIX}*.service"))
         names = [path.stem.removeprefix(PREFIX) for path in paths if is_ours(path)]
         return [name for name in names if _NAME.fullmatch(name)]
 
-    def write(self, name: str, text: str) -> Path:
-        """Creates or replaces a unit. Raises ConfigError if it is not ours, or not writable."""
+    def write(self, name: str, text: str, secrets: str = "") -> Path:
+        """Creates or replaces a unit. Raises ConfigError if it is not ours, or not writable.
+
+        secrets: the content of its private file, or "" if it has none.
+        """
         path = self.path(name)
         try:
             if path.exists() and not is_ours(path):
@@ -129,6 +141,10 @@ class Manager:
             if path.exists():
                 self._keep_edits(path, text)
             path.parent.mkdir(parents=True, exist_ok=True)
+            if secrets:
+                write_output(self.secrets_path(name), secrets.encode())
+            else:
+                self.secrets_path(name).unlink(missing_ok=True)
             path.write_text(text, "utf-8")
         except OSError as error:
             raise ConfigError(f"cannot write {path}: {error.strerror}") from None
@@ -145,6 +161,7 @@ class Manager:
             self._keep_edits(path)
             for link in self.folder.glob(f"*.wants/{path.name}"):  # left if systemd was not there
                 link.unlink()
+            self.secrets_path(name).unlink(missing_ok=True)
             path.unlink()
         except OSError as error:
             raise ConfigError(f"cannot remove {path}: {error.strerror}") from None
