@@ -233,6 +233,7 @@ def _condition(status: NodeStatus, watched: MachinesStatus, *, is_brief: bool = 
         ("state", _state(status)),
         *([("joining", status.joining)] if status.joining else []),
         *alarm_lines(watched),
+        *([("buttons", status.buttons)] if status.buttons else []),
         *_group(status.job.group),
         *_hindrances(status, watched),
         *(brief_live_lines(watched) if is_brief else live_lines(watched)),

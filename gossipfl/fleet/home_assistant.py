@@ -109,12 +109,15 @@ def describe(
     alarms: Sequence[str] = (),
     former: Mapping[str, str] | None = None,
     more: Entities | None = None,
+    *,
+    has_commands: bool = True,
 ) -> str:
     """The device and its entities, for the topic `discovery`.
 
     task: None for a node with several machines, each of which is a device of its own.
     alarms: the rules of all alarms.  more: further entities.
     former: see `entities_in`. Those that the node no longer has are removed.
+    has_commands: whether it has the buttons and other entities that send commands.
     """
     entities = _own_entities(topics.prefix)
     if task is None:
@@ -124,6 +127,8 @@ def describe(
     entities |= {_alarm_key(rule): _alarm_entity(rule) for rule in alarms}
     if topics.machine:
         del entities["neighbours"]
+    if not has_commands:
+        entities = {key: each for key, each in entities.items() if "command_topic" not in each}
     entities = {key: each | {"unique_id": f"{topics.id}_{key}"} for key, each in entities.items()}
     # Home Assistant keeps entities that are only left out.
     entities = {key: {"platform": kind} for key, kind in (former or {}).items()} | entities

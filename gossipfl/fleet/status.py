@@ -397,6 +397,7 @@ class NodeStatus:
 
     job: the first one. `tasks` has all that have a model.
     joining: what the device waits for, until --join has admitted it.
+    buttons: how to get the commands by MQTT, if the node has a broker and refuses them.
     best_error, errors: root mean squared error of the best model, and of each predicted value.
     best_rows: number of validation rows that have chosen the best model.
     recognised: for each class, the rows with a correct prediction, and all of them. Among new
@@ -411,6 +412,7 @@ class NodeStatus:
     cluster: str
     definition: DefinitionStatus | None = None
     joining: str | None = None
+    buttons: str | None = None
     uptime_s: float
     watched: MachinesStatus = field(metadata=INLINE)
     job: JobStatus = field(metadata=INLINE)

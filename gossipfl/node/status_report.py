@@ -11,6 +11,7 @@ from attrs import evolve
 from gossipfl import __version__
 from gossipfl.common.listing import NAMES_MAX, first_names, join_names
 from gossipfl.common.systems.memory import peak_bytes
+from gossipfl.config import NodeConfig
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.fleet.groups import group_problem
@@ -73,6 +74,7 @@ def report_status(
         cluster=context.agreement.cluster,
         definition=_definition(context),
         joining=context.joining.text if context.joining else None,
+        buttons=_advise_on_buttons(context.config),
         uptime_s=round(time.monotonic() - started_s, 1),
         watched=report_machines(context, machines, replica.rounds),
         job=_job(first),
@@ -137,6 +139,7 @@ def report_start(
         address="",
         cluster=agreement.cluster,
         definition=_definition(context),
+        buttons=_advise_on_buttons(context.config),
         uptime_s=round(time.monotonic() - started_s, 1),
         watched=report_machines(context, machines, 0),
         job=job,
@@ -158,6 +161,14 @@ def report_start(
         members=peers.counts(),
         neighbours=[],
     )
+
+
+def _advise_on_buttons(config: NodeConfig) -> str | None:
+    if config.mqtt is None:
+        return None
+    from gossipfl.monitoring.home_assistant.call_rights import NEEDS_LOGIN, takes_commands
+
+    return None if takes_commands(config) else NEEDS_LOGIN
 
 
 def _no_room(job: RunningJob) -> list[NoRoomStatus]:

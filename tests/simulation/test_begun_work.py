@@ -169,7 +169,7 @@ async def test_orders_from_the_page_and_the_broker_outlive_a_new_definition(
         statuses.append((await request(pi, "POST /alarm?name=pi&action=snooze"))[0])
 
     monkeypatch.setattr(Desk, "obey", obey_slowly)
-    pi = admit(cluster, page=f"127.0.0.1:{free_port()}", mqtt="localhost")
+    pi = admit(cluster, page=f"127.0.0.1:{free_port()}", mqtt="localhost", mqtt_user="pi")
     statuses = []
     async with cluster.open(), trio.open_nursery() as nursery:
         await until(lambda: pi.found("mqtt.connected"), within_s=10)

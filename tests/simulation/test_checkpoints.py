@@ -105,7 +105,7 @@ def send(broker: Broker, topic: str, text: str) -> None:
 
 async def open_pi(cluster: Drafted) -> Machine:
     """A stopped node with a sensor, a recording, a model, an alarm, a page and MQTT."""
-    outlets = {"page": f"127.0.0.1:{free_port()}", "mqtt": "localhost"}
+    outlets = {"page": f"127.0.0.1:{free_port()}", "mqtt": "localhost", "mqtt_user": "pi"}
     pi = cluster.admit("pi", data="python://", row_s=1.0, **outlets)
     data, pi_inbox = with_inbox(pi.config.data)
     pi.config = evolve(pi.config, data=data, interval_s=30.0)

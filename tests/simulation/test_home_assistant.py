@@ -220,7 +220,7 @@ async def test_a_command_labels_its_machine_once_and_gets_an_answer(
         await trio.sleep(10)
         return broker.stored()[f"{prefix}/state"]["answer"]
 
-    async with cluster.open(), connected(pi.agent, broker, monkeypatch):
+    async with cluster.open(), connected(pi.agent, broker, monkeypatch, mqtt_user="pi"):
         await trio.sleep(10.05)  # while the broker sends nothing
         iced = b'{"word": "iced", "since": "2020-01-01T10:00Z", "until": 1577876400}'
         assert (await answer(iced)).startswith("Label 1: room3, “iced” from")
@@ -238,7 +238,7 @@ async def test_orders_from_the_broker_outlast_a_crash(autojump_clock, tmp_path, 
     write(device, "right")
 
     async def delivery(*commands):
-        async with connected(device.running, broker, monkeypatch):
+        async with connected(device.running, broker, monkeypatch, mqtt_user="pi"):
             await trio.sleep(10.05)
             topic = next(at for at in broker.stored() if at.endswith("/state"))
             for command in commands:

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -27,8 +28,14 @@ from gossipfl.fleet.view import DeviceView, Silent
 from gossipfl.fleet.words import in_zone
 from gossipfl.jobs.calls.limits import Refusal
 from gossipfl.jobs.calls.requests import decode
-from gossipfl.monitoring.home_assistant.call_rights import closed_calls, takes_calls
+from gossipfl.monitoring.home_assistant.call_rights import (
+    NEEDS_LOGIN,
+    closed_calls,
+    takes_calls,
+    takes_commands,
+)
 from gossipfl.monitoring.home_assistant.commands import parse_command
+from gossipfl.monitoring.home_assistant.forgetting import call_without_ids
 from gossipfl.monitoring.home_assistant.own_id import OwnId
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
@@ -64,6 +71,7 @@ class ShownNode:
         context = agent.context
         self.calls = ("predict", "learn") if takes_calls(config) else ()
         self._closed = closed_calls(config, context.agreement.protection)
+        self._takes_commands = takes_commands(config)
         self.id = OwnId(context.agreement.cluster, context.name)
         self._agent, self._fleet, self._machines = agent, fleet, [*agent.machines.values()]
         self.commands = {self._topics(x).normal: x for x in self._machines if x.can_accept}
@@ -84,15 +92,19 @@ class ShownNode:
 
     async def call(self, name: str, body: bytes) -> object:
         """`Calls.call`, if the broker's clients may make it."""
-        if name not in self._closed:
+        if name in self._closed:
+            request = None
+            with suppress(Refusal):
+                request = decode(body)
+            return Refusal("", self._closed[name], HTTPStatus.FORBIDDEN).reply(request)
+        if self._takes_commands:
             return await self._agent.call(name, body)
-        request = None
-        with suppress(Refusal):
-            request = decode(body)
-        return Refusal("", self._closed[name], HTTPStatus.FORBIDDEN).reply(request)
+        return await call_without_ids(partial(self._agent.call, name), body)
 
     async def obey(self, message: Published) -> str:
         """Carry out a command. Returns the answer."""
+        if not self._takes_commands:
+            return f"Refused: {NEEDS_LOGIN}"
         machine = self.commands.get(message.topic)
         if machine is None:
             return "Refused: the cluster's new model does not take this command"
@@ -163,7 +175,9 @@ class ShownNode:
             task = _Undefined() if is_undefined else machine.predictions[0].task
             rules = machine.alarms.rules if machine.alarms else ()
             removed = former.get(topics.discovery)
-            found[topics.discovery] = describe(topics, __version__, task, rules, removed, more)
+            found[topics.discovery] = describe(
+                topics, __version__, task, rules, removed, more, has_commands=self._takes_commands
+            )
         return found
 
     async def states(self) -> dict[str, str]:
