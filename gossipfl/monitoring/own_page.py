@@ -47,7 +47,8 @@ class OwnPage:
     def __init__(self, config: NodeConfig) -> None:
         """Raises ConfigError if the page needs a password."""
         assert config.page is not None
-        self._server = PageServer(config.page, config.page_password_file)
+        is_proxied = config.page_url is not None
+        self._server = PageServer(config.page, config.page_password_file, is_proxied=is_proxied)
         self._address = ""
 
     async def run(

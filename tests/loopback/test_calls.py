@@ -160,7 +160,7 @@ def test_a_refusal_names_the_field(dryer, path, document, status, field):
     assert (got, reply["field"]) == (status, field)
 
 
-def test_other_sites_cannot_call_and_other_users_cannot_teach(dryer, monkeypatch):
+def test_other_sites_and_other_users_cannot_call(dryer, monkeypatch):
     truth = {"time": at(301), "value": dryer.truths[301]}
     for path, document in ("/predict", {"readings": ROW}), ("/learn", truth):
         assert post(dryer, path, document)[0] == 200
@@ -169,7 +169,7 @@ def test_other_sites_cannot_call_and_other_users_cannot_teach(dryer, monkeypatch
         assert post(dryer, path, document, **{"Content-Type": "text/plain"})[0] == 415
         assert post(dryer, path, b"", **{"Content-Length": str(CALL_BYTES_MAX + 1)})[0] == 413
     monkeypatch.setattr(server, "user_of", lambda _: os.geteuid() + 1)
-    assert post(dryer, "/predict", {"readings": ROW})[0] == 200
+    assert post(dryer, "/predict", {"readings": ROW})[0] == 403
     assert post(dryer, "/learn", truth)[0] == 403
 
 
@@ -250,6 +250,18 @@ async def test_mqtt_answers_every_request_in_order(dryer, broker):
         assert (receipt["id"], receipt["status"], refusal["status"]) == ("m3", 403, 400)
         await session.send(publish(f"{prefix}/predict", b" " * 2 * CALL_BYTES_MAX))
         assert json.loads((await session.receive()).payload)["status"] == 413
+
+
+async def test_a_client_without_a_login_cannot_choose_what_an_id_teaches(dryer, broker):
+    async with subscribed(broker, "gossipfl/+/+/state") as session:
+        prefix = (await session.receive()).topic.removesuffix("/state")
+    questions = [{"id": "guest", "readings": ROW}, {"readings": ROW}, {"id": 0}, {"id": ""}, 5]
+    async with subscribed(broker, f"{prefix}/predict/reply") as session:
+        replies = await exchange(session, f"{prefix}/predict", questions)
+    assert [reply.get("id") for reply in replies] == ["guest", None, 0, None, None]
+    assert [reply.get("status") for reply in replies] == [None, None, 400, 400, 400]
+    lesson = {"id": "guest", "value": 26.7}
+    assert (await trio.to_thread.run_sync(post, dryer, "/learn", lesson))[0] == 404
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="no Chromium is installed")

@@ -2,6 +2,7 @@
 
 import socket
 import struct
+import sys
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -14,6 +15,8 @@ _PEER = 1
 _OWN = 2
 _USER = 7
 _INODE = 9  # columns of these tables in /proc/net
+# The accounts under which distributions run nginx, Caddy and Apache. `nobody` serves anything.
+WEB_SERVER_ACCOUNTS: Final = ("www-data", "nginx", "caddy", "apache", "http", "wwwrun")
 
 
 def user_of(connection: Any, tables: Path = Path("/proc/net")) -> int | None:
@@ -36,6 +39,15 @@ def user_of(connection: Any, tables: Path = Path("/proc/net")) -> int | None:
                 if [columns[_PEER], columns[_OWN]] == wanted and columns[_INODE] != b"0":
                     return int(columns[_USER])
     return None
+
+
+def web_server_users() -> list[int]:
+    """The ids of those `WEB_SERVER_ACCOUNTS` that this computer has."""
+    if sys.platform == "win32":
+        return []
+    import pwd
+
+    return [each.pw_uid for each in pwd.getpwall() if each.pw_name in WEB_SERVER_ACCOUNTS]
 
 
 def _encode(family: int, host: str, port: int) -> bytes:

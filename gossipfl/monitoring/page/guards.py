@@ -3,7 +3,7 @@
 import hmac
 import ipaddress
 from base64 import b64decode
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import asynccontextmanager
 from functools import lru_cache
 from http import HTTPStatus
@@ -13,7 +13,7 @@ from typing import Final
 import trio
 
 from gossipfl.common.encodings import as_utf8
-from gossipfl.common.systems import system
+from gossipfl.common.systems import IS_LINUX, system
 from gossipfl.errors import ConfigError
 from gossipfl.monitoring.page.messages import CALLS, JSON, Request, Response, say
 from gossipfl.transports.address import is_loopback
@@ -24,34 +24,46 @@ PASSWORD_MIN: Final = 8
 PASSWORD_BYTES_MAX: Final = 1024
 # One customer of a provider, or one network, has this many bits of an IPv6 address in common.
 _NETWORK_BITS: Final = 64
+# Monitoring programs run under accounts of their own. These paths show them no reading.
+HEALTH: Final = "/healthz"
+OPEN_PATHS: Final = (HEALTH, "/metrics")
+# Returns the user of this computer who sends a request, or None if it is unknown.
+UserOf = Callable[[], int | None]
 
 
 class Guard:
-    """Refuses requests that other sites cause in the browser of a user, and those without password.
+    """Refuses requests of other users, of other sites, and those without the password.
 
     token: must accompany all that a browser posts. It is in the page, which no other site can read.
+    proxies: the users of reverse proxies on this computer. They can read without a password.
 
     Without a password, the Host header must name this machine. Otherwise a site could make its own
     name point to this machine, and read the page through a visitor's browser. With a password it
     could not, because browsers send passwords only to the name for which they were entered.
     """
 
-    def __init__(self, token: str, password: str | None = None) -> None:
+    def __init__(self, token: str, password: str | None, proxies: Collection[int]) -> None:
         self._token = token
         self._password = password
+        self._owners = (system.user(), system.ADMINISTRATOR)
+        self._readers = (*self._owners, *proxies)
 
-    def refuse(self, request: Request, user_of: Callable[[], int | None]) -> Response | None:
-        """The answer to a request that is refused, otherwise None.
+    def refuse(self, request: Request, user_of: UserOf) -> Response | None:
+        """The answer to a request that is refused, otherwise None."""
+        if refused := self._refuse_visitor(request.headers):
+            return refused
+        if request.method not in ("GET", "HEAD"):
+            return self._refuse_other_site(request) or self._refuse_change(user_of)
+        if request.path in OPEN_PATHS or self.may_read(user_of):
+            return None
+        return _refuse_user("open this page", user_of())
 
-        user_of: returns the user of this computer who sends it, or None if it is unknown.
-        """
-        refused = self._refuse_reader(request.headers)
-        if refused is not None or request.method in ("GET", "HEAD"):
-            return refused
-        refused = self._refuse_other_site(request)
-        if refused is not None or request.path == "/predict":  # it only reads
-            return refused
-        return self._refuse_change(user_of)
+    def may_read(self, user_of: UserOf) -> bool:
+        """Whether the sender of a request with the right host or password may see readings."""
+        # Other systems cannot tell another user from an own program whose sockets they hide.
+        if self._password is not None or not IS_LINUX:
+            return True
+        return user_of() in self._readers
 
     def _refuse_other_site(self, request: Request) -> Response | None:
         """Browsers name the origin of each POST, and send JSON only to sites that allow it."""
@@ -65,7 +77,7 @@ class Guard:
             return say(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, f"send the header Content-Type: {JSON}")
         return None
 
-    def _refuse_reader(self, headers: Mapping[str, str]) -> Response | None:
+    def _refuse_visitor(self, headers: Mapping[str, str]) -> Response | None:
         if self._password is None:
             if names_this_machine(headers.get("host", "")):
                 return None
@@ -81,19 +93,11 @@ class Guard:
             ("WWW-Authenticate", 'Basic realm="gossipfl", charset="UTF-8"'),
         )
 
-    def _refuse_change(self, user_of: Callable[[], int | None]) -> Response | None:
-        # Other users of this computer can read the page, and the token in it.
-        if self._password is not None:
+    def _refuse_change(self, user_of: UserOf) -> Response | None:
+        """`/predict` counts as a change: its id decides which readings a later result teaches."""
+        if self._password is not None or user_of() in self._owners:
             return None
-        user = user_of()
-        if user is not None and user in (system.user(), system.ADMINISTRATOR):
-            return None
-        unknown = ", and this system does not say who you are" if user is None else ""
-        return say(
-            HTTPStatus.FORBIDDEN,
-            f"Only the user who started gossipfl can change something here{unknown}. With a "
-            "--page-password-file, all who know the password can.",
-        )
+        return _refuse_user("ask the model or change something here", user_of())
 
     def _knows_password(self, header: str) -> bool:
         scheme, _, encoded = header.partition(" ")
@@ -104,6 +108,15 @@ class Guard:
         except ValueError:
             return False
         return _is_equal(given.partition(":")[2], self._password)
+
+
+def _refuse_user(action: str, user: int | None) -> Response:
+    unknown = ", and this system does not say who you are" if user is None else ""
+    return say(
+        HTTPStatus.FORBIDDEN,
+        f"Only the user who started gossipfl can {action}{unknown}. With a "
+        "--page-password-file, all who know the password can.",
+    )
 
 
 @lru_cache(maxsize=8)

@@ -1,7 +1,7 @@
 """The routes for cameras. The query has `name`, the machine, and `camera`.
 
 All are POST, also those that only read. So the guard gives a picture only to a request that could
-change something, and not to other users of this computer, who can read the rest of the page.
+change something, and not to a reverse proxy without a password, which can read the rest.
 """
 
 import json

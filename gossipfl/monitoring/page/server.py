@@ -3,20 +3,22 @@
 import secrets
 import socket
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 
 import trio
 
-from gossipfl.common.systems.connections import user_of
+from gossipfl.common.systems.connections import user_of, web_server_users
 from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import ConfigError
 from gossipfl.monitoring.page.connection import Connection
 from gossipfl.monitoring.page.guards import (
+    HEALTH,
     Guard,
     Turns,
+    UserOf,
     read_password,
     source_of,
 )
@@ -44,8 +46,13 @@ class PageServer:
     token: the text that must accompany requests which change something, see `Guard`.
     """
 
-    def __init__(self, address: str, password_file: Path | None = None) -> None:
-        """Raises ConfigError if the address is invalid, or needs a password."""
+    def __init__(
+        self, address: str, password_file: Path | None = None, *, is_proxied: bool = False
+    ) -> None:
+        """Raises ConfigError if the address is invalid, or needs a password.
+
+        is_proxied: the owner publishes the page through a web server, which may therefore read it.
+        """
         self._host, self._port = parse_address(address)
         if password_file is None and not is_loopback(self._host):
             raise ConfigError(
@@ -54,7 +61,7 @@ class PageServer:
             )
         password = None if password_file is None else read_password(password_file)
         self.token = secrets.token_urlsafe()
-        self._guard = Guard(self.token, password)
+        self._guard = Guard(self.token, password, web_server_users() if is_proxied else ())
         self._routes: Routes = {}
         self._note_guess: NoteGuess = lambda _: None
         self._turns = Turns()
@@ -108,7 +115,9 @@ class PageServer:
         async with withhold(stream):
             if len(self._open) >= CONNECTIONS_MAX and not self._make_room():
                 return
-            connection = Connection(stream, partial(self._refuse, stream), self._respond)
+            user = cache(partial(user_of, stream.socket))  # the system takes milliseconds to say it
+            refuse = partial(self._refuse, stream, user)
+            connection = Connection(stream, refuse, partial(self._respond, user))
             with trio.CancelScope() as scope:
                 self._open[connection] = scope
                 try:
@@ -130,8 +139,9 @@ class PageServer:
             waiting[min(waiting)].cancel()
         return bool(waiting)
 
-    async def _refuse(self, stream: trio.SocketStream, request: Request) -> Response | None:
-        user = partial(user_of, stream.socket)
+    async def _refuse(
+        self, stream: trio.SocketStream, user: UserOf, request: Request
+    ) -> Response | None:
         if "authorization" not in request.headers:
             return self._guard.refuse(request, user)
         try:
@@ -145,10 +155,14 @@ class PageServer:
                 await trio.sleep(GUESS_S)
         return refused
 
-    async def _respond(self, request: Request) -> Response | Stream:
+    async def _respond(self, user: UserOf, request: Request) -> Response | Stream:
         if _is_change(request) and request.path not in LASTING:
             return await self._changes.serve(partial(self._route, request), _INTERRUPTED)
-        return await self._route(request)
+        answer = await self._route(request)
+        if request.path == HEALTH and not self._guard.may_read(user):
+            # The sentence about a problem can quote readings.
+            return say(answer.status, answer.status.phrase, *answer.headers)
+        return answer
 
     async def _route(self, request: Request) -> Response | Stream:
         while not self._shown.is_set() and request.path not in LASTING:

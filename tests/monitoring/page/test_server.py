@@ -235,16 +235,17 @@ def test_the_system_names_the_user_of_a_connection_while_it_is_open(
         assert user_of(accepted) is None
 
 
+@ON_LINUX
 @pytest.mark.parametrize("user", [os.geteuid() + 1, None], ids=["another", "unknown"])
-async def test_other_users_of_the_computer_can_only_read(
+async def test_other_users_of_the_computer_neither_read_nor_change(
     monkeypatch: pytest.MonkeyPatch, user: int | None
 ) -> None:
     async with serving(ROUTES) as (running, port):
         monkeypatch.setattr(server, "user_of", lambda _: user)
-        assert (await ask(port)).status == 200
-        answer = await ask(port, "/change", "POST", x_gossipfl_token=running.token)
-        assert answer.status == 403
-        assert "--page-password-file" in answer.text
+        for method, path in ("GET", "/"), ("POST", "/change"), ("POST", "/predict"):
+            answer = await ask(port, path, method, x_gossipfl_token=running.token)
+            assert answer.status == 403
+            assert "--page-password-file" in answer.text
 
 
 async def test_one_connection_carries_several_requests() -> None:
