@@ -38,13 +38,14 @@ jobs:
     # .ci/run installs programs by their names in Debian 12.
     container:
       image: python:3.11-bookworm
-      options: --init --shm-size 1g
+      options: --init --shm-size 1g --privileged  # for emulated devices and their networks
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0  # for the code of earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
+      - uses: mamba-org/setup-micromamba@v2  # for programs that Debian 12 lacks
       - run: .ci/run --shard ${{ matrix.shard }}
         env:
           CONSTRAINTS: /dev/null

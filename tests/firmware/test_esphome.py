@@ -19,7 +19,6 @@ from gossipfl.microcontrollers.forecasts import forecast_manifest
 from gossipfl.microcontrollers.library import library_files, write_library
 from tests.equipment.mosquitto import free_port
 from tests.firmware import test_libraries
-from tests.firmware.library import COMPILER
 from tests.firmware.test_libraries import CPP, STANDINS, STUBS, needs_compilers
 from tests.firmware.values import TEMPERATURE, facts_for
 
@@ -75,38 +74,20 @@ def component(tmp_path: Path) -> Path:
 def generate(
     folder: Path, text: str, action: tuple[str, ...] = ("compile", "--only-generate")
 ) -> subprocess.CompletedProcess[str]:
-    """Lets ESPHome write the sources of a device."""
+    """Lets ESPHome write the sources of a device, or take another action."""
     (folder / "room.yaml").write_text(text)
     command = [PYTHON, "-m", "esphome", *action, "room.yaml"]
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
 
 
-def join_sources(files: list[Path], folder: Path) -> Path:
-    """One unit, so that their headers are compiled once."""
-    parts = []
-    for number, file in enumerate(files):
-        for name in ("TAG", "API_MAX_LOG_BYTES", "BASE64_CHARS"):  # several files define these
-            parts.append(f"#undef {name}\n#define {name} {name}_{number}\n")
-        parts.append(f'#include "{file}"\n')
-    joined = folder / "joined.cpp"
-    joined.write_text("".join(parts))
-    return joined
-
-
-def build(folder: Path) -> Path:
-    """Compiles them without PlatformIO, which would download its tools."""
-    sources = folder / ".esphome/build/room/src"
-    sockets = sources / "esphome/components/socket/socket.cpp"
+def listen_on_loopback(folder: Path) -> Path:
+    """Changes the compiled device, because ESPHome has no setting for it. Returns the program."""
+    build = folder / ".esphome/build/room"
+    sockets = build / "src/esphome/components/socket/socket.cpp"
     assert "ESPHOME_INADDR_ANY" in sockets.read_text()
     sockets.write_text(sockets.read_text().replace("ESPHOME_INADDR_ANY", "htonl(INADDR_LOOPBACK)"))
-    lines = (sources.parent / "platformio.ini").read_text().split()
-    flags = [f"-I{sources}", *(each for each in lines if each.startswith(("-D", "-ffp")))]
-    subprocess.run([COMPILER, *flags, "-c", *sources.rglob("*.c")], cwd=sources, check=True)
-    own = [sources / "main.cpp", *sources.glob("esphome/components/gossipfl/*.cpp")]
-    others = sorted({*sources.rglob("*.cpp")} - {*own})
-    files = *own, join_sources(others, folder), *sources.glob("*.o")
-    subprocess.run([CPP, "-std=gnu++20", *flags, *files, "-o", folder / "room"], check=True)
-    return folder / "room"
+    subprocess.run([PYTHON, "-m", "ninja"], cwd=build / ".pioenvs/room", check=True)
+    return build / ".pioenvs/room/program"
 
 
 @contextmanager
@@ -212,9 +193,9 @@ def test_a_device_learns_behind_a_gateway_and_publishes_its_prediction(
     api, udp = free_port(), free_port()
     flags = "--udp", f"127.0.0.1:{udp}", "--no-mdns", "--interval-s", "1"
     gateway, codes = enrol_devices(Swarm(tmp_path, MANIFEST, []), ["room"], *flags)
-    done = generate(tmp_path, HOST.format(api=api, udp=udp, code=codes["room"]))
+    done = generate(tmp_path, HOST.format(api=api, udp=udp, code=codes["room"]), ("compile",))
     assert not done.returncode, done.stdout + done.stderr
-    program = build(tmp_path)
+    program = listen_on_loopback(tmp_path)
 
     async def run() -> dict[str, list]:
         await gateway.start([])
