@@ -8,7 +8,7 @@ from enum import IntEnum
 from typing import Final
 
 from scripts.ci.passes import CHECKS, Pass
-from scripts.ci.times import SCRIPTS, WAITING_S, SlowFile
+from scripts.ci.times import AFTER_EACH_CHANGE, SCRIPTS, WAITING_S, SlowFile
 from scripts.ci.tree import Tree
 
 SHARDS: Final = 8
@@ -64,6 +64,8 @@ def choose_share(
         return changes[file], passes[file].turn, cost_s([file], times), file
 
     changed = [file for file in times if changes[file] is not Change.NOTHING]
+    if AFTER_EACH_CHANGE in changed:
+        chosen.append(AFTER_EACH_CHANGE)
     fill(sorted(changed, key=urgency), budget_s * (1 - OLDEST_FRACTION))
     fill(sorted(times, key=lambda file: (passes[file].turn, file)), budget_s)
     return sorted(chosen)

@@ -12,6 +12,8 @@ SLOW_TESTS: Final = ".ci/slow-tests.json"
 SLOW_S: Final = 0.5
 # This real cluster is part of each run, however long it takes.
 ALWAYS: Final = "tests/examples/test_first_tutorial.py"
+# The slow tests of this file are part of each run until they have passed on the present kernels.
+AFTER_EACH_CHANGE: Final = "tests/deploy/test_aarch64.py"
 # What has to run before the tests of a file, and its seconds. It installs or tests more.
 SCRIPTS: Final = {
     # The level that most processors have; scripts/soak tests all.

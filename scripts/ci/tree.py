@@ -19,6 +19,10 @@ _FORMATS: Final = "gossipfl/runtime/state/", "gossipfl/sources/results/", "gossi
 SUBJECTS: Final = {
     "tests/bench/": ("scripts/bench/", "scripts/last_release/costs/"),
     "tests/compatibility/": (*_FORMATS, "gossipfl/cluster/", "gossipfl/api/"),
+    "tests/deploy/test_aarch64.py": (
+        *("gossipfl/kernels/", "scripts/machine_code.py", "scripts/wheel"),
+        "constraints.txt",  # has the versions of Numba and LLVM
+    ),
     "tests/deploy/test_release.py": ("scripts/release", "scripts/wheel", "gossipfl/kernels/"),
     "tests/deploy/": ("deploy/", "scripts/last_release/", "pyproject.toml"),
     "tests/examples/": ("examples/", "README.md", "docs/tutorial"),

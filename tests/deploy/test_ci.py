@@ -13,6 +13,7 @@ from scripts.ci import main, shares
 from scripts.ci.passes import CHECKS, find_unproven, note_passes, read_passes
 from scripts.ci.steps import NEWCOMER, select_skipped
 from scripts.ci.times import (
+    AFTER_EACH_CHANGE,
     ALWAYS,
     SCRIPTS,
     SLOW_TESTS,
@@ -114,6 +115,18 @@ def test_a_changed_test_comes_first_and_then_the_tests_of_changed_code(project):
     write(project / FILES[3], SAMPLE + "\n")
     assert share_of(project) == FILES[2:]
     assert share_of(project, budget_s=400) == FILES[3:]
+
+
+def test_a_changed_kernel_is_compiled_for_aarch64_however_many_tests_have_changed(project):
+    write(project / AFTER_EACH_CHANGE, SAMPLE)
+    files = [*FILES, AFTER_EACH_CHANGE]
+    write(project / SLOW_TESTS, json.dumps({x: {"seconds": {"test_slow": 300}} for x in files}))
+    note_passes(project, Tree(project), [AFTER_EACH_CHANGE])
+    for file in FILES:
+        write(project / file, SAMPLE + "\n")
+    assert share_of(project) == FILES[:2]
+    write(project / "gossipfl/kernels/toolchain/compiler.py", "")
+    assert share_of(project) == [FILES[0], AFTER_EACH_CHANGE]
 
 
 def test_unchanged_files_take_turns(project):
@@ -235,7 +248,7 @@ def test_only_a_new_test_or_one_that_has_its_turn_installs_the_frameworks():
 @pytest.mark.skipif(not (ROOT / ".git").exists(), reason="this is no clone")
 def test_the_tables_of_this_repository_name_what_exists_and_its_shards_have_all_parts():
     times = read_times(ROOT)
-    assert {*SCRIPTS, *WAITING_S} <= times.keys()
+    assert {AFTER_EACH_CHANGE, *SCRIPTS, *WAITING_S} <= times.keys()
     assert (ROOT / ALWAYS).exists()
     assert ALWAYS not in times
     names = git(ROOT, "ls-files").splitlines()
