@@ -43,6 +43,7 @@ from gossipfl.node.model_loading import (
     with_known_format,
 )
 from gossipfl.node.saved_settings.device_files import machines_of
+from gossipfl.node.saved_settings.restrictions import with_saved_restrictions
 from gossipfl.node.settings import given_config, replaced_lists
 from gossipfl.node.unused_security import find_unused
 from gossipfl.operator.custody import Custody
@@ -184,6 +185,7 @@ class Node:
             refuse_folder_of_parent(self._config.state)
         if self._device is not None:
             raise StateError("this node runs already: stop it first")
+        self._config = with_saved_restrictions(self._config)
         keep_kernels_in(self._config.state)
         self._token = trio.lowlevel.current_trio_token()
         self._pid = os.getpid()

@@ -72,7 +72,7 @@ ABSENT: Final = {
 @click.option(
     "--save",
     is_flag=True,
-    help="Keep these flags, without secrets, in saved.toml in the state directory. Later starts "
+    help="Keep these flags in the state directory, secrets in a private file. Later starts "
     "and the service then need none. A running node takes --columns, --labels and --unit at once.",
 )
 @config_options(*KEYS)

@@ -1,16 +1,20 @@
 """`gossipfl node --save`, and the commands that read its file."""
 
+import json
 import os
 import tomllib
 from pathlib import Path
 
 import pytest
 
+import gossipfl
 from gossipfl.cli import node, watch
 from gossipfl.cli.support import saved_start
 from gossipfl.config import NodeConfig
+from gossipfl.errors import ConfigError
+from gossipfl.runtime.state.erasing import erase
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.settings_file import MARK
+from gossipfl.runtime.state.settings_file import MARK, SECRETS
 from tests.cli.opened_nodes import opened, write_rows  # noqa: F401
 
 
@@ -124,21 +128,47 @@ def test_paths_become_absolute(start, file, tmp_path, flag, given, saved):
         ("--run-config", "wandb=hunter2"),
     ],
 )
-def test_a_secret_is_missed_aloud_until_the_advice_is_followed(start, file, flag, value):
+def test_a_secret_is_saved_in_a_private_file_of_its_own(start, file, flag, value):
     first, notes = start(flag, value, "--view", "2", "--save")
-    key = flag[2:].replace("-", "_")
     assert "hunter2" not in file.read_text() + notes
-    assert f'write {key} = ["..."]' in notes
-    assert "`gossipfl node --config FILE --save`" in notes
-    assert f"warning: {flag} is not saved" in start()[1]
-    assert "warning" not in start(flag, value)[1]
-
-    Path("own.toml").write_text(f'{key} = ["{value}"]')
-    start("--config", "own.toml", "--save")
+    assert file.with_name(SECRETS).stat().st_mode & 0o777 == 0o600
+    start("--view", "2", "--save")
     settings, notes = start()
     assert settings == first
     assert "warning" not in notes
     assert "hunter2" not in file.read_text()
+
+
+def test_a_saved_camera_keeps_its_query_and_finds_its_file_from_any_folder(start, tmp_path):
+    start("--data", "http://me@cam/a%2Fb?size=1%2B2+3&password_file=word", "--save")
+    (address,) = start()[0].data
+    assert address.written.startswith("/a%2Fb?size=1%2B2+3&")
+    assert (address.user, address.option("password_file")) == ("me", f"{tmp_path}/word")
+
+
+def test_a_replaced_secret_leaves_the_disk(start, file):
+    start("--data", "command://read?args=hunter2", "--save")
+    start("--data", "rows.csv", "--save")
+    assert not file.with_name(SECRETS).exists()
+    assert "secrets" not in file.read_text()
+
+
+def test_erasing_a_device_deletes_its_secrets_also_after_an_edit(start, file):
+    start("--alarm-url", "https://ntfy.example/hunter2", "--save")
+    secrets = file.with_name(SECRETS)
+    secrets.write_text(secrets.read_text().replace("hunter2", "hunter22"))
+    erase(Home(file.parent))
+    assert not secrets.exists()
+
+
+def test_a_secret_that_release_0_11_did_not_save_is_asked_for_until_it_is_saved(start, file):
+    start()
+    file.write_text(f'{MARK}\nunsaved = ["alarm_url"]\n')
+    assert "warning: the value of --alarm-url is not saved" in start()[1]
+    start("--alarm-url", "https://ntfy.example/hunter2", "--save")
+    settings, notes = start()
+    assert settings.alarm_url == ("https://ntfy.example/hunter2",)
+    assert "warning" not in notes
 
 
 def test_what_is_for_one_start_is_not_saved(start, tmp_path):
@@ -173,6 +203,79 @@ def test_a_column_that_saved_settings_leave_out_stays_out_with_a_named_file(star
     assert sorted(settings.format.columns) == [("clerk", ""), ("customer", "")]
 
 
+RESTRICTIONS = {
+    "without": ["site"],
+    "columns": ["clerk="],
+    "labels": ["test="],
+    "where": ["consent=yes"],
+    "require": ["privacy"],
+    "forget_before": "2026-03-01",
+    "bytes_per_day": 10_000_000,
+    "hide_predictions": True,
+    "alarm_hide_values": True,
+    "share_summaries": False,
+}
+
+
+@pytest.fixture
+def start_in_python(monkeypatch):
+    """Returns the settings with which `gossipfl.Node` opens its device."""
+
+    def refuse(settings, *_, **__):
+        raise ConfigError(settings)
+
+    def run_node(**settings) -> NodeConfig:
+        with pytest.raises(ConfigError) as raised:
+            gossipfl.Node(data="rows.csv", **settings).start()
+        return raised.value.args[0]
+
+    monkeypatch.setattr("gossipfl.api.node.Device", refuse)
+    return run_node
+
+
+@pytest.mark.parametrize("place", ["saved.toml", "the saved --config"])
+@pytest.mark.parametrize("key", RESTRICTIONS)
+def test_a_saved_restriction_holds_however_the_node_is_started(
+    start, start_in_python, file, key, place
+):
+    line = f"{key} = {json.dumps(RESTRICTIONS[key])}\n"
+    Path("first.toml").write_text(line if place == "the saved --config" else "")
+    start("--config", "first.toml", "--save")
+    if place == "saved.toml":
+        file.write_text(file.read_text() + line)
+    restricted = getattr(start()[0], key)
+    assert restricted != getattr(NodeConfig(), key)
+    Path("own.toml").write_text("rounds = 3")
+    assert getattr(start("--config", "own.toml")[0], key) == restricted
+    assert getattr(start_in_python(), key) == restricted
+    assert getattr(start_in_python(config="own.toml"), key) == restricted
+
+
+def test_a_program_adds_to_saved_restrictions_and_lifts_only_a_column_that_it_names(
+    start, start_in_python
+):
+    start("--without", "site", "--without", "dose", "--hide-predictions", "--save")
+    settings = start_in_python(without=["clerk"], columns=["dose=dose"], hide_predictions=False)
+    assert ({*settings.format.left_out}, settings.hide_predictions) == ({"site", "clerk"}, True)
+
+
+def test_a_program_does_not_start_if_its_restrictions_cannot_be_read(start, start_in_python):
+    Path("own.toml").write_text('without = ["site"]')
+    start("--config", "own.toml", "--save")
+    Path("own.toml").unlink()
+    assert "own.toml" in start_in_python()
+
+
+def test_a_file_and_the_saved_flags_both_leave_their_columns_out(start):
+    start("--without", "site", "--columns", "clerk=", "--save")
+    Path("own.toml").write_text('without = ["dose"]\ncolumns = { air = "temp" }')
+    start("--config", "own.toml", "--save")
+    Path("own.toml").write_text('without = ["dose", "blend"]\ncolumns = { air = "temp" }')
+    settings, _ = start()
+    assert {*settings.format.left_out} == {"site", "clerk", "dose", "blend"}
+    assert ("air", "temp") in settings.columns
+
+
 def test_the_relative_paths_of_a_saved_file_hold_in_another_folder(start, tmp_path, monkeypatch):
     Path("own.toml").write_text('data = "rows.csv"\npage_password_file = "word"')
     start("--config", "own.toml", "--save")
@@ -191,7 +294,7 @@ def test_a_left_out_column_stays_out_until_a_flag_names_it(start):
 
 
 @pytest.mark.parametrize(
-    "line", ["view = 0", "veiw = 2", "view =", 'events = "all"', "unsaved = 1", "config = 1"]
+    "line", ["view = 0", "veiw = 2", "view =", 'events = "all"', "secrets = 1", "config = 1"]
 )
 def test_a_mistake_in_the_file_names_it(run, start, file, line):
     start()

@@ -1,16 +1,13 @@
 """The settings of this device's node, for all commands that take them."""
 
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import click
-from attrs import evolve
 
 from gossipfl.cli.support.running import warn_of_replaced
 from gossipfl.common.options import flag_of
-from gossipfl.config import NodeConfig, build_config
-from gossipfl.errors import ConfigError
+from gossipfl.config import NodeConfig
 from gossipfl.node.settings import given_config
 from gossipfl.runtime.state.settings_file import find_settings_file
 
@@ -27,28 +24,24 @@ def load_node(config: Path | None, flags: dict[str, Any]) -> NodeConfig:
 
 
 def _beside_saved(config: Path, settings: NodeConfig) -> NodeConfig:
-    """Of the saved settings, only the columns that they leave out still apply."""
-    with suppress(ConfigError):  # the node does not need that file
-        if (path := find_settings_file(settings.state)) is None:
-            return settings
-        from gossipfl.node.saved_settings.reading import read_saved
+    """Of the saved settings, only the restrictions still apply."""
+    if (path := find_settings_file(settings.state)) is None:
+        return settings
+    from gossipfl.node.saved_settings.reading import read_saved
+    from gossipfl.node.saved_settings.restrictions import KEYS, with_saved_restrictions
 
-        saved = read_saved(path)
-        unused = [flag_of(key) for key in saved.values if key != "without"]
-        if saved.config is not None and saved.config.resolve() != config.resolve():
-            unused.append(str(saved.config))
-        if unused:
-            click.echo(
-                f"gossipfl: --config sets the saved settings in {path} aside: {', '.join(unused)}. "
-                "To use both, add --save",
-                err=True,
-            )
-        keys = saved.values.keys() & {"without", "columns"}
-        left_out = build_config({key: saved.values[key] for key in keys}, str(path)).format.left_out
-        named = {*dict(settings.columns), *settings.without}
-        kept = [name for name in left_out if name not in named]
-        settings = evolve(settings, columns=(*settings.columns, *((name, "") for name in kept)))
-    return settings
+    saved = read_saved(path)
+    keys = (*saved.values, *saved.secrets)
+    unused = [flag_of(key) for key in keys if key not in KEYS or key in ("columns", "labels")]
+    if saved.config is not None and saved.config.resolve() != config.resolve():
+        unused.append(str(saved.config))
+    if unused:
+        click.echo(
+            f"gossipfl: --config sets the saved settings in {path} aside: {', '.join(unused)}. "
+            "To use both, add --save",
+            err=True,
+        )
+    return with_saved_restrictions(settings)
 
 
 def uses_saved(config: Path | None, state: Path | None = None, **_: object) -> bool:

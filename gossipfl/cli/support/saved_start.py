@@ -15,13 +15,14 @@ from gossipfl.common.toml import read_toml, write_pair
 from gossipfl.config import COMMAND_LINE, SOURCES, NodeConfig, build_config
 from gossipfl.errors import ConfigError
 from gossipfl.node.saved_settings.paths import paths_from, with_absolute_paths
-from gossipfl.node.saved_settings.reading import TASK_KEYS, SavedSettings, read_saved
+from gossipfl.node.saved_settings.reading import TASK_KEYS, SavedSettings, read_saved, with_secrets
+from gossipfl.node.saved_settings.restrictions import with_left_out_of
 from gossipfl.node.saved_settings.writing import repeated_flags, with_flags, write_saved
 from gossipfl.node.settings import ANSWER_KEYS, given_config
 from gossipfl.runtime.state.commands import state_flag
 from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.state.moving import FORMER, JOINING, stored_admission
-from gossipfl.runtime.state.settings_file import NAME, find_settings_file
+from gossipfl.runtime.state.settings_file import NAME, SECRETS, find_settings_file
 
 # Settings that can name a Python module.
 MODULES: Final = tuple(key for key in SOURCES if key != "data")
@@ -107,14 +108,14 @@ class Start:
             _say("restart the running node, so that it takes them")
 
     def save(self, events: str | None) -> None:
-        """Write the file, and name each flag that a later start will lack."""
+        """Write the files, and name each flag that a later start will lack."""
         state = self.settings.state
         saved = with_flags(self.saved, self.flags)
         path = write_saved(state, evolve(saved, events=events))
         _say(f"saved the settings in {path}, for `gossipfl node{state_flag(state)}`")
-        for key in saved.unsaved:
+        for key in saved.secrets:
             if key in self.flags:
-                _say(_describe_unsaved(key, saved, state))
+                _say(f"{flag_of(key)} can hold a secret, so it is in the private file {SECRETS}")
         if self.flags.get("allow_downgrade"):
             _say("--allow-downgrade is not saved, because it is consent to one move")
         if self.flags.get("unused_rows"):
@@ -137,8 +138,8 @@ def read_start(config: Path | None, flags: dict[str, Any]) -> Start:
     where = COMMAND_LINE
     repeated = frozenset[str]()
     if path := find_settings_file(state):
-        saved = read_saved(path)
-        given = saved.with_left_out(given)
+        saved = with_secrets(read_saved(path), state)
+        given |= saved.with_left_out(chosen)
         repeated = repeated_flags(saved, given)
         saved = saved.overridden(chosen)
         where = f"{path} with {COMMAND_LINE}" if given.keys() - {"state"} else str(path)
@@ -149,16 +150,19 @@ def read_start(config: Path | None, flags: dict[str, Any]) -> Start:
     if path:
         _say(f"reads the settings in {path}" + (f" and {config}" if config else ""))
         warn_of_replaced(path, {key: with_absolute_paths(key, given[key]) for key in given})
-    written = _read_config(config) | saved.values
-    unsaved = tuple(key for key in saved.unsaved if key not in written)
-    saved = evolve(saved, config=config, unsaved=unsaved)
-    for key in unsaved:
-        remedy = f"To do without it, remove it from the list unsaved in {NAME}"
-        _say(f"warning: {_describe_unsaved(key, saved, state)}. {remedy}")
+    table = _read_config(config)
+    secrets = tuple(key for key in saved.secrets if key in saved.values or key not in table)
+    saved = evolve(saved, config=config, secrets=secrets)
+    for key in secrets:
+        if key not in saved.values:
+            _say(
+                f"warning: the value of {flag_of(key)} is not saved. Give it once more, with "
+                f"--save. To do without it, remove {key} from {NAME}"
+            )
     joined = {**saved.values, **given, "state": state}
-    paths = paths_from(saved.config_folder, _read_config(config))
-    settings = given_config(config, paths | joined, where)
-    warn_of_replaced(config, joined)
+    paths = paths_from(saved.config_folder, table)
+    settings = with_left_out_of(table, given_config(config, paths | joined, where), str(config))
+    warn_of_replaced(config, joined | {"without": settings.without})
     return Start(settings, saved, given, repeated)
 
 
@@ -187,16 +191,6 @@ def _has_other_operator(state: Path) -> bool:
 
     home = Home(state)
     return home.admission.exists() and own_operator(home) is None
-
-
-def _describe_unsaved(key: str, saved: SavedSettings, state: Path) -> str:
-    value = '"..."' if key in ("page_url", "mqtt") else '["..."]'
-    command = f"gossipfl node{state_flag(state)} --config FILE --save"
-    place = saved.config or f"a file that only you can read, and run `{command}`"
-    return (
-        f"{flag_of(key)} is not saved, because it can hold a secret. Give it at each start, or "
-        f"write {key} = {value} into {place}"
-    )
 
 
 def _say(sentence: str) -> None:

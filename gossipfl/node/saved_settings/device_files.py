@@ -27,7 +27,7 @@ from gossipfl.runtime.state.settings_file import find_settings_file
 
 ENDING: Final = ".toml"
 _KEYS: Final = (*FORMAT_KEYS, "data", "machine", "without")
-# Stands for addresses that are not saved. All of them have their rows in the recording.
+# Stands for addresses that are saved as secrets. All of them have their rows in the recording.
 _ANY_ADDRESS: Final = "python://"
 
 
@@ -117,9 +117,9 @@ def _find_rows(place: Path, data: Path | None, *, is_only: bool) -> Path:
 def _read_config(file: Path, state: Path) -> NodeConfig:
     """Only the settings for reading files, also from the file that --config has named."""
     table = read_toml(file)
-    if "config" in table or "unsaved" in table:
+    if table.keys() & {"config", "secrets", "unsaved"}:
         saved = read_saved(file)
-        table = {"data": _ANY_ADDRESS} if "data" in saved.unsaved else {}
+        table = {"data": _ANY_ADDRESS} if "data" in saved.secrets else {}
         if saved.config is not None:
             copy = file.with_name(saved.config.name)
             written = read_toml(copy if copy.exists() and copy != file else saved.config)

@@ -4,10 +4,17 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
+from urllib.parse import quote
 
 import attrs
 
-from gossipfl.common.addresses import COMMAND, Address, is_address, parse_source_address
+from gossipfl.common.addresses import (
+    COMMAND,
+    Address,
+    is_address,
+    parse_option,
+    parse_source_address,
+)
 from gossipfl.common.options import element_of
 from gossipfl.common.paths import expand
 from gossipfl.config import KEYS, NodeConfig
@@ -21,7 +28,7 @@ def with_absolute_paths(key: str, value: Any, folder: Path = Path()) -> Any:
     if isinstance(value, tuple | list):
         return [with_absolute_paths(key, entry, folder) for entry in value]
     if isinstance(value, Address):
-        return str(_absolute_address(value, folder))
+        return _as_text(value, folder)
     if key == "topology":
         from gossipfl.topologies.named import EDGES  # it loads all topologies
 
@@ -57,6 +64,21 @@ def _text_from(folder: Path, key: str, text: str) -> str | Address:
     address = parse_source_address(text)
     absolute = _absolute_address(address, folder)
     return text if absolute == address else absolute  # as text, it would lose its secrets
+
+
+def _as_text(address: Address, folder: Path) -> str:
+    """A camera's path and query stay as they were written, because it can tell `%2B` from `+`."""
+    absolute = _absolute_address(address, folder)
+    if not address.written:
+        return str(absolute)
+    moved = dict({*absolute.options} - {*address.options})
+    path, _, query = address.written.partition("?")
+    parts = []
+    for part in query.split("&"):
+        name, _ = parse_option(part)
+        parts.append(f"{name}={quote(moved[name])}" if name in moved else part)
+    server = attrs.evolve(absolute, path="", options=())
+    return f"{server}{path}?{'&'.join(parts)}".removesuffix("?")
 
 
 def _absolute_address(address: Address, folder: Path) -> Address:

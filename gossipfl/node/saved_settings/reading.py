@@ -4,16 +4,16 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 from attrs.validators import deep_iterable, in_, optional
 
 from gossipfl.common.toml import build, check_keys, read_toml, write_pair
 from gossipfl.config import COMMAND_LINE, KEYS, MODEL_KEYS, SOURCES, build_config
 from gossipfl.data.cells.words import find_name
-from gossipfl.runtime.state.settings_file import NAME
+from gossipfl.runtime.state.settings_file import NAME, SECRETS, find_settings_file
 
 # Keys of the file that are no settings of a node.
-OWN_KEYS: Final = ("config", "config_folder", "events", "unsaved")
+OWN_KEYS: Final = ("config", "config_folder", "events", "secrets")
 # The place of the file gives the state directory, and consent holds for one start.
 NEVER_SAVED: Final = ("state", "allow_downgrade", "unused_rows")
 TASK_KEYS: Final = ("anomalies", "target", "ahead", *MODEL_KEYS)
@@ -25,14 +25,15 @@ class SavedSettings:
 
     config, events: the values of these flags.
     config_folder: where the relative paths in `config` begin, if it has any.
-    unsaved: the settings that were given, but can hold a secret.
+    secrets: the settings that can hold a secret, and so have a file of their own. `values` lacks
+        those that are not in it.
     """
 
     values: dict[str, Any] = field(factory=dict)
     config: Path | None = None
     config_folder: Path | None = None
     events: str | None = field(default=None, validator=optional(in_(("text", "json", "none"))))
-    unsaved: tuple[str, ...] = field(default=(), validator=deep_iterable(in_(KEYS)))
+    secrets: tuple[str, ...] = field(default=(), validator=deep_iterable(in_(KEYS)))
 
     def overridden(self, given: Mapping[str, Any]) -> "SavedSettings":
         """What remains beside these settings. Any source or task replaces the saved one."""
@@ -47,33 +48,43 @@ class SavedSettings:
             config=self.config,
             config_folder=self.config_folder,
             events=self.events,
-            unsaved=tuple(key for key in self.unsaved if key not in replaced),
+            secrets=tuple(key for key in self.secrets if key not in replaced),
         )
 
     def with_left_out(self, given: Mapping[str, Any]) -> dict[str, Any]:
-        """These flags, and the columns that the saved ones leave out. Raises ConfigError.
+        """Those of the given lists that lack a column which is saved as left out, with it added.
 
-        A flag replaces all its saved values, but must not disclose a column that it does not name.
+        A list replaces the saved one, but must not disclose a column that it does not name.
+        Raises ConfigError.
         """
-        joined = dict(given)
+        joined: dict[str, Any] = {}
         keys = {"columns", "without"}
         if not keys & given.keys():
             return joined
         saved = build_config({key: self.values[key] for key in keys & self.values.keys()}, NAME)
         flags = build_config({key: given[key] for key in keys & given.keys()}, COMMAND_LINE)
         named = [name for pair in flags.columns for name in pair]
-        if "without" in given:
+        if "without" in given and {*saved.without} - {*flags.without}:
             joined["without"] = tuple(dict.fromkeys((*saved.without, *flags.without)))
-        if "columns" in given:
-            left_out = (name for name, own in saved.columns if not own)
-            kept = [write_pair(name, "") for name in left_out if not find_name(name, named)]
-            joined["columns"] = (*given["columns"], *kept)
+        kept = [(name, own) for name, own in saved.columns if not (own or find_name(name, named))]
+        if "columns" in given and kept:
+            joined["columns"] = tuple(write_pair(*pair) for pair in (*flags.columns, *kept))
         return joined
 
 
 def read_saved(path: Path) -> SavedSettings:
     """Raises ConfigError. The values are checked when they are joined with the flags."""
     values = read_toml(path)
+    if "unsaved" in values:  # release 0.11 stored only the names of its secrets
+        values["secrets"] = values.pop("unsaved")
     check_keys(values, [key for key in (*KEYS, *OWN_KEYS) if key not in NEVER_SAVED], str(path))
     own: dict[str, Any] = {key: values.pop(key) for key in OWN_KEYS if key in values}
     return build(SavedSettings, {**own, "values": values}, str(path))
+
+
+def with_secrets(saved: SavedSettings, state: Path) -> SavedSettings:
+    """Adds the values of its secrets, as far as they are stored. Raises ConfigError."""
+    path = find_settings_file(state, SECRETS) if saved.secrets else None
+    stored = {} if path is None else read_toml(path)
+    secrets = {key: stored[key] for key in saved.secrets if key in stored}
+    return evolve(saved, values=secrets | saved.values)

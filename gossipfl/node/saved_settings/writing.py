@@ -1,4 +1,4 @@
-"""Adds flags to the saved ones, and writes the file."""
+"""Adds flags to the saved ones, and writes their files."""
 
 import json
 import os
@@ -15,21 +15,18 @@ from gossipfl.node.saved_settings.paths import with_absolute_paths
 from gossipfl.node.saved_settings.reading import NEVER_SAVED, SavedSettings
 from gossipfl.node.saved_settings.secrets import may_be_secret
 from gossipfl.node.settings import check_data_exists
-from gossipfl.runtime.state.settings_file import MARK, NAME, find_settings_file
+from gossipfl.runtime.state.moving import file_errors
+from gossipfl.runtime.state.settings_file import MARK, NAME, SECRETS, find_settings_file
 
 HEAD: Final = f"{MARK} Without this line, the file is not read."
 
 
 def with_flags(saved: SavedSettings, flags: Mapping[str, Any]) -> SavedSettings:
-    """Of a flag that can hold a secret, only the name is added."""
-    values = dict(saved.values)
-    unsaved = list(saved.unsaved)
-    for key, value in flags.items():
-        if may_be_secret(key, value):
-            unsaved.append(key)
-        elif key not in NEVER_SAVED:
-            values[key] = with_absolute_paths(key, value)
-    return evolve(saved, values=values, unsaved=tuple(unsaved))
+    """saved: without the settings that these flags override."""
+    keys = [key for key in flags if key not in NEVER_SAVED]
+    values = {key: with_absolute_paths(key, flags[key]) for key in keys}
+    secrets = [key for key in keys if may_be_secret(key, flags[key])]
+    return evolve(saved, values=saved.values | values, secrets=(*saved.secrets, *secrets))
 
 
 def repeated_flags(saved: SavedSettings, flags: Mapping[str, Any]) -> frozenset[str]:
@@ -42,33 +39,42 @@ def repeated_flags(saved: SavedSettings, flags: Mapping[str, Any]) -> frozenset[
 def check_savable(settings: NodeConfig) -> None:
     """Raises ConfigError if data is missing, or if the owner has another file at the place."""
     check_data_exists(settings)  # some nodes would wait for it
-    state = settings.state
-    path = state / NAME
-    if os.path.lexists(path) and find_settings_file(state) is None:
-        raise ConfigError(
-            f"--save would replace {path}, which it has not written: rename that file"
-        )
+    for name in (NAME, SECRETS):
+        path = settings.state / name
+        if os.path.lexists(path) and find_settings_file(settings.state, name) is None:
+            raise ConfigError(
+                f"--save would replace {path}, which it has not written: rename that file"
+            )
 
 
 def write_saved(state: Path, saved: SavedSettings) -> Path:
-    """After a crash, the file is the old or the new one. Raises ConfigError or StateError."""
+    """After a crash, each file is the old or the new one. Raises ConfigError or StateError."""
     table = dict(sorted(saved.values.items()))
+    secrets = {key: table.pop(key) for key in saved.secrets if key in table}
     if saved.config is not None:
         table["config"] = str(saved.config.absolute())
     if saved.config_folder is not None:
         table["config_folder"] = str(saved.config_folder)
     if saved.events is not None:
         table["events"] = saved.events
-    if saved.unsaved:
-        table["unsaved"] = saved.unsaved
+    if saved.secrets:
+        table["secrets"] = saved.secrets
+    content = _encode(table)
+    if secrets:  # first, so that the other file names no secret that is missing
+        write_private(state / SECRETS, _encode(secrets))
+    write_private(state / NAME, content)
+    if not secrets:
+        with file_errors(state):
+            (state / SECRETS).unlink(missing_ok=True)
+    return state / NAME
+
+
+def _encode(table: Mapping[str, Any]) -> bytes:
     lines = [HEAD, *(f"{key} = {_toml(value)}" for key, value in table.items()), ""]
     try:
-        content = "\n".join(lines).encode()
+        return "\n".join(lines).encode()
     except UnicodeEncodeError:
         raise ConfigError("--save: a flag or a path is not UTF-8; rename that file") from None
-    path = state / NAME
-    write_private(path, content)
-    return path
 
 
 def _toml(value: Any) -> str:

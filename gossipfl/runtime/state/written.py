@@ -24,7 +24,7 @@ from gossipfl.common.older_files import is_older_name, is_private, recognise
 from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state import memory_folder
-from gossipfl.runtime.state.settings_file import NAME, find_settings_file
+from gossipfl.runtime.state.settings_file import NAME, SECRETS, find_settings_file
 
 # The temporary file of `write_private`.
 TEMPORARY: Final = re.compile(r"\.(.+)\.[0-9a-f]{8}")
@@ -77,15 +77,15 @@ def _is_written(path: Path, entries: Mapping[str, Fingerprint] | None) -> bool:
     name = path.name
     if name == INVENTORY:
         return False
-    if name == NAME:
-        return find_settings_file(path.parent) is not None
+    if name in (NAME, SECRETS):
+        return find_settings_file(path.parent, name) is not None
     if name == "status.sock":
         return system.is_local_socket(path)
     if beside := _BESIDE_DATABASE.fullmatch(name):
         return beside[1] in ("state.db", *(entries or ())) and path.is_file()
     if temporary := TEMPORARY.fullmatch(name):
         final = temporary[1]
-        is_known = final in (INVENTORY, NAME, *(entries or ())) or is_older_name(final)
+        is_known = final in (INVENTORY, NAME, SECRETS, *(entries or ())) or is_older_name(final)
         return is_known and path.is_file() and is_private(path)
     if entries and name in entries:
         return entries[name].fits(path)
