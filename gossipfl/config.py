@@ -210,8 +210,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     hide_predictions: bool = setting(
         False,
-        "Send no predictions to members that watch the cluster. They get them in a cluster that a "
-        "node has made, and in others with --show-predictions, unless the cluster is protected.",
+        "Send no predictions or alarms to viewers. They get them in a cluster that a node has "
+        "made, and in others with --show-predictions, unless the cluster is protected.",
     )
     require: tuple[str, ...] = setting(
         (),

@@ -87,7 +87,7 @@ CREATE_ABSENT: Final = dict.fromkeys(
 @click.option(
     "--show-predictions/--hide-predictions",
     default=None,
-    help="Let all members see what the model says about each device, such as on the page of "
+    help="Let viewers see what the model says about each device, such as on the page of "
     "`gossipfl watch`. Owners can refuse that with `gossipfl node --hide-predictions`. Default: "
     "only the device itself shows it, except with anomaly detection and without --like.",
 )
@@ -199,9 +199,7 @@ def create(
     for line in _describe_tasks(operator):
         click.echo(line)
     if show_predictions:
-        click.echo(
-            "All members see what the model says about each device, unless its owner refuses."
-        )
+        click.echo("Viewers see what the model says about each device, unless its owner refuses.")
     if former is None:
         click.echo("Next: run `gossipfl key` on each device, then here")
         click.echo(f"      gossipfl cluster admit NAME --public-key KEY{cluster_flag(path)}")
@@ -426,9 +424,7 @@ def show(name: str | None, cluster: str | None) -> None:
         if not tasks:
             console.print(describe_subject(manifest.schema), highlight=False)
         if manifest.show_predictions:
-            console.print(
-                "predictions for each device are shown to all members, unless its owner refuses"
-            )
+            console.print("viewers see each device's predictions, unless its owner refuses")
         else:
             console.print("predictions for a device are shown only there")
     if people and (privacy := manifest.protection.privacy):

@@ -96,7 +96,7 @@ SECTIONS: Final = {
 @click.option(
     "--show-predictions/--hide-predictions",
     default=None,
-    help="Let all members see what the model says about each device, as in `cluster create`.",
+    help="Let viewers see what the model says about each device, as in `cluster create`.",
 )
 @path_option(
     "--like",

@@ -106,7 +106,7 @@ class Manifest(Agreement):
         of the start, and are never sent. Empty: all layers learn.
     exchange_basis: form in which nodes exchange the first layer: "identity" for its weights,
         "dct1:TxC" or "dct2:HxW" for their frequencies; see models/frequencies.py.
-    show_predictions: whether programs that watch the cluster see what the model says about each
+    show_predictions: whether the viewers of the cluster see what the model says about each
         device.
     first_scale: factor of the first layer's initial weights.
     secure_aggregation: whether updates and statistics leave a device only as parts of a sum.

@@ -117,7 +117,7 @@ class Roster:
     ) -> None:
         """targets: what the models of the cluster predict.  unshown: see `explain_unshown`.
 
-        hides_alarms: whether devices do, until their owners release them.
+        hides_alarms: whether devices send no alarms, unless their owners release them.
         adds_noise_alone: see `explain_group`.
         """
         self._hides_alarms = hides_alarms

@@ -30,6 +30,11 @@ LEVELS: Final = 32
 SOME_UNSHOWN: Final = (
     "Some devices show no predictions: they have none yet, or run with --hide-predictions."
 )
+NOT_A_VIEWER: Final = (
+    "Only viewers get predictions and alarms, and this computer's certificate lacks that role. "
+    "To admit it again as a viewer, run `gossipfl cluster invite --role viewer` on the computer "
+    "with the signing key. Then run `gossipfl watch --join INVITATION` here."
+)
 _ONLY_THERE: Final = "only the device itself shows what its model says, with `gossipfl status`"
 _RELEASE: Final = "Its owner can release its alarms there: `gossipfl disclose alarms`"
 _ALSO_HIDDEN: Final = (
@@ -48,8 +53,13 @@ _VALUE_BYTES: Final = 3
 Steps = NDArray[np.int64]
 
 
-def explain_unshown(agreement: Agreement) -> str:
-    """Why members get no predictions of each other, and how to get them. Empty if they do."""
+def explain_unshown(agreement: Agreement, *, is_viewer: bool) -> str:
+    """Why `gossipfl watch` gets no predictions, and how to get them. Empty if it gets them.
+
+    is_viewer: whether its certificate has that role.
+    """
+    if not is_viewer:
+        return NOT_A_VIEWER
     if not agreement.protection.is_plain("predictions"):
         reason = "is private" if agreement.promises_privacy else "uses secure aggregation"
         return f"This cluster {reason}, so {_ONLY_THERE}. {_RELEASE}. {_ALSO_HIDDEN}."

@@ -166,7 +166,7 @@ class DeviceView:
     neighbours: names of the devices to which it has links.
     predictions: for each target of the model. Empty if the device keeps them to itself.
     alarm_rules: all alarms that the owner wants, and `alarms` those that hold now.
-    hides_alarms: the cluster's protection hides its alarms, so their absence says nothing.
+    hides_alarms: this computer does not get its alarms, so their absence says nothing.
     silences: what has been silent for much longer than usual.
     tells_silence: whether the device notices that itself, as those of earlier releases do not.
     group, waits_for: see `Vitals`.

@@ -109,6 +109,10 @@ class Trouble(IntFlag):
     CHIP = 2**25
 
 
+# The problems that are alarms. They show when a machine or a home was not in use.
+SILENCES: Final = Trouble.NO_ROWS | Trouble.NO_READINGS
+
+
 @frozen(kw_only=True)
 class Vitals:
     """Values that are unknown are None.
@@ -163,6 +167,10 @@ class Vitals:
     silent_s: float | None = None
     group: str | None = None
     waits_for: tuple[tuple[str, str], ...] = ()
+
+    def without_silences(self) -> "Vitals":
+        """Without the values that show when rows arrive, for members that are not viewers."""
+        return evolve(self, troubles=self.troubles & ~SILENCES, reading_s=None, silent_s=None)
 
     def without_rows(self) -> "Vitals":
         """Only values that do not depend on the node's rows, for private clusters."""

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from gossipfl.data.schema_inference.outline import Outline
     from gossipfl.data.table import Table
     from gossipfl.protocol.groups.ranges import Series
+    from gossipfl.protocol.security.certificates import Certificate
     from gossipfl.runtime.state.weights_file import WeightsFile
 
 # Name under which the store keeps alarms and the messages about them.
@@ -276,3 +277,7 @@ class JobContext(Context):
         is_offered = self.job.manifest is not None and self.job.manifest.show_predictions
         is_allowed = self.agreement.protection.is_plain("predictions")
         return is_offered and is_allowed and not self.config.hide_predictions
+
+    def shows_predictions_to(self, reader: "Certificate") -> bool:
+        """Whether this member gets predictions and alarms. The signed role decides."""
+        return reader.is_viewer and self.shares_predictions

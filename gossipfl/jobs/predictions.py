@@ -44,8 +44,8 @@ READING_SHARE: Final = 0.05
 # Seconds between two writes to the store.
 KEEP_S: Final = 600.0
 SHARED_ADVICE: Final = (
-    "members that watch the cluster see what the model says about this device; --hide-predictions "
-    "keeps it here"
+    "the cluster's viewers see what the model says about this device; --hide-predictions keeps it "
+    "here"
 )
 T = TypeVar("T")
 

@@ -9,7 +9,7 @@ from gossipfl.errors import GossipFLError
 from gossipfl.fleet.fleet import Labelling
 from gossipfl.fleet.report import TASK_BYTES, DeviceReport, MachineReport, encode_label
 from gossipfl.fleet.shown_predictions import with_predictions
-from gossipfl.fleet.vitals import Trouble, Vitals
+from gossipfl.fleet.vitals import SILENCES, Trouble, Vitals
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.monitoring.alarms.link import address_key, public_page
@@ -22,8 +22,6 @@ from gossipfl.tasks.forecasting.energy import describe_day
 
 # Seconds after the end of an event for which its answer is shown.
 ANSWER_S: Final = 86_400.0
-# A silence can hide any alarm, so it is released with them.
-SILENCES: Final = Trouble.NO_ROWS | Trouble.NO_READINGS
 NO_VIEWER: Final = (
     "only a viewer can give labels from another computer: admit this one with `gossipfl cluster "
     "admit NAME --role viewer`"
@@ -44,7 +42,7 @@ class Viewed:
         """Alarms, faults and answers tell as much as predictions, and are shown like these."""
         config = self._context.config
         alarms = self._machines.first.alarms
-        is_shown = self._context.shares_predictions
+        is_shown = self._context.shows_predictions_to(reader)
         only = self._machines.first
         has_words = self._context.agreement.protection.is_plain("signatures")
         is_released = reader.is_viewer and self._context.protection.is_released("alarms")
@@ -56,7 +54,8 @@ class Viewed:
             question = (asked.problem, asked.advice) if asked and has_questions else None
             # Its command repeats the device's --columns.
             is_sent = question is not None and self._may_leave(" ".join(question))
-            machines.append(evolve(await describe(machine), question=question if is_sent else None))
+            described = await describe(machine, reader)
+            machines.append(evolve(described, question=question if is_sent else None))
         rules = alarms.rules if alarms is not None and (is_shown or is_released) else ()
         return DeviceReport(
             machines=tuple(map(self._without_left_out, machines)),
@@ -83,8 +82,9 @@ class Viewed:
             acknowledged=tuple(filter(self._may_leave, machine.acknowledged)),
         )
 
-    async def _report_alarms(self, machine: Machine) -> MachineReport:
-        found = await self._report(machine)
+    async def _report_alarms(self, machine: Machine, reader: Certificate) -> MachineReport:
+        """A silence can hide any alarm, so it is released with them."""
+        found = await self._report(machine, reader)
         own = await self._vitals.read(machine)
         troubles = found.vitals.troubles | own.troubles & SILENCES
         return evolve(
@@ -94,12 +94,12 @@ class Viewed:
             acknowledged=_acknowledged(machine),
         )
 
-    async def _report(self, machine: Machine) -> MachineReport:
-        vitals = await self._vitals.read_public(machine)
+    async def _report(self, machine: Machine, reader: Certificate) -> MachineReport:
+        vitals = await self._vitals.read_public(reader, machine)
         is_only = len(self._machines) == 1
         own = Vitals(troubles=vitals.troubles, reading_s=vitals.reading_s, silent_s=vitals.silent_s)
         found = MachineReport() if is_only else MachineReport(name=machine.name, vitals=own)
-        if not self._context.shares_predictions:
+        if not self._context.shows_predictions_to(reader):
             return found
         tasks = []
         for place, job in enumerate(machine.predictions):
@@ -152,7 +152,7 @@ class Viewed:
 
     async def answer(self, request: LabelRequest, reader: Certificate) -> LabelAnswer:
         """Do what a viewer asks for."""
-        if not reader.is_viewer or not self._context.shares_predictions:
+        if not self._context.shows_predictions_to(reader):
             return LabelAnswer(request.ticket, False, HIDDEN if reader.is_viewer else NO_VIEWER)
         labelling = self._labelling
         times = (request.since_s, request.until_s)

@@ -1,6 +1,7 @@
 """The links of viewers: programs that watch the cluster. Nodes send them vitals and reports.
 
-- Only certificates of viewers get offers and can give labels.
+- Any member can link in this way. Only one whose certificate has the role *viewer* gets
+  predictions, alarms and offers, and can give labels.
 - A viewer does not probe by itself, because a ping each probe interval would cost 500 bytes a
   minute. If a neighbour of a node gets no answer and asks other members to probe, it asks the
   viewers too. So they notice a failure as early as the node's neighbours. Only if no neighbour is
@@ -26,6 +27,7 @@ from gossipfl.gossip.links.session import Handle
 from gossipfl.jobs.context import JobContext
 from gossipfl.protocol.membership.overlay import SERVED_MAX
 from gossipfl.protocol.membership.token_bucket import TokenBucket
+from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.wire import messages
 from gossipfl.protocol.wire.definitions import OFFER_MAX, Offer, OfferWanted, RangesWanted
 from gossipfl.protocol.wire.messages import Members, Ping, Pong, Refusal
@@ -44,7 +46,7 @@ REQUESTS_MAX = 32
 ANSWER_S = 0.05
 BUSY: Final = "this device is busy with other labels: try again"
 
-ReadVitals = Callable[[], Awaitable[Vitals]]
+ReadVitals = Callable[[Certificate], Awaitable[Vitals]]
 
 
 class Viewing:
@@ -58,7 +60,7 @@ class Viewing:
         open_viewed: Callable[[], "Viewed"],
         offer: Callable[[RangesWanted | None], Awaitable[bytes]],
     ) -> None:
-        """read: the present vitals of this node, as other members may see them."""
+        """read: the present vitals of this node, as a member may see them."""
         self._config = context.config
         self._credentials = context.credentials
         self._observer = context.observer
@@ -111,7 +113,7 @@ class Viewing:
             await self._send_vitals(viewer, feed)
 
     async def _send_vitals(self, viewer: Neighbour, feed: VitalsFeed) -> None:
-        body = feed.next(await self._read(), trio.current_time())
+        body = feed.next(await self._read(viewer.link.identity), trio.current_time())
         if body is None:
             return
         with viewer.ended_by_errors():

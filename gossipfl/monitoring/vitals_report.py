@@ -27,6 +27,7 @@ from gossipfl.learning.quality import lowest_share
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.troubles import find_troubles
+from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.wire.releases import MODEL
 
 # Seconds between two readings of the disk and the battery.
@@ -66,23 +67,25 @@ class VitalsReport:
     _device: DeviceState = Factory(DeviceState)
     _read_s: float = -math.inf
 
-    async def read_public(self, machine: Machine | None = None) -> Vitals:
-        """What `read` returns, as other members may see it."""
+    async def read_public(self, reader: Certificate, machine: Machine | None = None) -> Vitals:
+        """What `read` returns, as this member may see it."""
         vitals = await self.read(machine)
+        if not reader.is_viewer:
+            vitals = vitals.without_silences()
         protection = self._context.agreement.protection
         if protection.privacy.has_days and self._context.progress.state in ("waiting", "following"):
             vitals = evolve(vitals, activity=Activity.TRAINING)  # or its first rows would show
         return vitals if protection.is_plain("scores") else vitals.without_rows()
 
-    async def read_for_viewers(self) -> Vitals:
-        """With the first task's predictions. Those of several machines are only in reports."""
-        vitals = await self.read_public()
+    async def read_for(self, reader: Certificate) -> Vitals:
+        """A viewer also gets the first task's predictions, if the device has only one machine."""
+        vitals = await self.read_public(reader)
         context = self._context
         stand_ins = sum(
             {other for trouble, other in STAND_INS.items() if trouble in vitals.troubles}
         )
         vitals = evolve(vitals, troubles=vitals.troubles | stand_ins)
-        is_shown = context.shares_predictions and len(self._machines) == 1
+        is_shown = context.shows_predictions_to(reader) and len(self._machines) == 1
         newest = await self._machines.first.predictions[0].for_others() if is_shown else None
         # Viewers of earlier releases would count the last prediction for silent rows as present.
         targets = context.job.task.targets

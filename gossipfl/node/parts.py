@@ -125,7 +125,7 @@ class Parts:
             return Viewed(self._context, self._machines, self.vitals.get(), self.teaching.get())
 
         def build() -> Viewing:
-            read = self.vitals.get().read_for_viewers
+            read = self.vitals.get().read_for
             return Viewing(self._context, self._peers, read, open_viewed, self._jobs[0].offer)
 
         return build

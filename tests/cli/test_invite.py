@@ -118,6 +118,29 @@ def test_a_directory_elsewhere_needs_the_state_once(rows, run, ok, refused):
 
 
 @pytest.mark.long
+def test_a_viewer_whose_certificate_shows_no_role_is_admitted_again_as_it_is_told(
+    rows, ok, run, monkeypatch
+):
+    monkeypatch.setattr("gossipfl.operator.viewer.viewer.SETTLED_S", 0.1)
+    create(ok, "home", "--show-predictions")
+    key = ok("key", "--state", "laptop").strip()
+    certify = Operator._certify
+    with monkeypatch.context() as patch:  # as releases before 0.4 signed it
+        patch.setattr(Operator, "_certify", lambda *a: certify(*a[:3], ("peer",), *a[4:]))
+        ok("cluster", "admit", "laptop", "--role", "viewer", "--public-key", key)
+    with node("first", join="first.join") as first:
+        first.wait(1, timeout_s=PATIENCE_S)
+        peer = first.status()["address"]
+        watch = "watch", "--state", "laptop", "--text", "--no-mdns", "--peer", peer
+        advice = "gossipfl cluster invite --role viewer"
+        assert advice in " ".join(run(*watch, "--join", "laptop.join")[1].split())
+        invitation = run(*INVITE, "--role", "viewer")[1].strip()
+        status, shown, notes = run(*watch, "--join", invitation)
+    assert (status, notes) == (0, "gossipfl: this device is admitted as laptop\n")
+    assert advice not in " ".join(shown.split())
+
+
+@pytest.mark.long
 def test_seeds_viewers_and_chips_join_by_invitations(rows, run, ok, refused, monkeypatch):
     def invite(role, *options):
         status, text, advice = run(*INVITE, "--role", role, *options)

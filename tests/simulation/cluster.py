@@ -123,13 +123,17 @@ class Cluster:
         self.devices = [self.admit(f"{name}-{i}", each) for i, each in enumerate(readings)]
         self._nursery: trio.Nursery | None = None
 
-    def admit(self, name: str, readings: NodeInput, *, clock_s: float = 0.0) -> Device:
+    def admit(
+        self, name: str, readings: NodeInput, *, clock_s: float = 0.0, is_viewer: bool = False
+    ) -> Device:
         """Create a device with a new certificate, valid from `clock_s` on; it is not started."""
         key = DeviceKey(self.rng.bytes(32))
         serial = 1 + int(self.rng.integers(2**31))
         roles = ("seed",) if isinstance(readings, CoordinatorSettings) else ("peer",)
         now_s = START_S + clock_s
-        signed = self._authority.admit(name, key.public, roles, serial, now_s, VALID_DAYS)
+        signed = self._authority.admit(
+            name, key.public, roles, serial, now_s, VALID_DAYS, marks_viewer=is_viewer
+        )
         admission = Admission(
             authority=self._authority.public,
             cluster_key=self._cluster_key,
@@ -213,11 +217,11 @@ class Cluster:
 
     @asynccontextmanager
     async def watch(
-        self, *peers: Device, clock_off_s: float = 0.0, **settings: Any
+        self, *peers: Device, clock_off_s: float = 0.0, is_viewer: bool = True, **settings: Any
     ) -> AsyncIterator[Viewer]:
-        """Run a viewer that first dials these peers."""
+        """Run a viewer that first dials these peers.  is_viewer: whether its certificate says so."""
         addresses = tuple(peer.address for peer in peers)
-        device = self.admit(f"viewer-{len(self.trace)}", Job(self.manifest))
+        device = self.admit(f"viewer-{len(self.trace)}", Job(self.manifest), is_viewer=is_viewer)
         device.config = evolve(device.config, peer=addresses, mdns=False, **settings)
         device.clock_off_s += clock_off_s
         device.store, saved, _ = open_store(device.directory / "state.db", device.manifest.id)

@@ -196,7 +196,7 @@ async def test_nodes_of_version_0_1_0_keep_working_and_show_less(
     names = {device.name for device in cluster.devices}
     async with cluster.open():
         await cluster.start()
-        async with cluster.watch(cluster.devices[0]) as viewer:
+        async with cluster.watch(cluster.devices[0], is_viewer=False) as viewer:
             await until(lambda: in_state(viewer, Condition.LEARNING) == names, within_s=60)
             assert shown(viewer)["node-1"].certificate_until_s is not None
             assert shown(viewer)["node-1"].rounds is None
@@ -221,7 +221,7 @@ async def test_all_devices_get_what_the_operator_signs(
     gone, *others = cluster.devices
     async with cluster.open():
         await cluster.start()
-        async with cluster.watch(others[0]) as viewer:
+        async with cluster.watch(others[0], is_viewer=not is_old) as viewer:
             await until(lambda: len(in_state(viewer, Condition.LEARNING)) == 5, within_s=60)
             await trio.sleep(60)
             plan = Plan(stages=(1.0,), judge_s=5)

@@ -57,8 +57,10 @@ def sent(monkeypatch) -> list[bytes]:
 
 
 @asynccontextmanager
-async def rooms(folder: Path, monkeypatch: Any, **second: Any) -> AsyncIterator[Drafted]:
-    """pi1 has a warm room1 and room2, and pi2 has room2 and room3."""
+async def rooms(
+    folder: Path, monkeypatch: Any, machines: int = 2, **second: Any
+) -> AsyncIterator[Drafted]:
+    """pi1 has a warm room1 and room2, and pi2 has room2 and room3. Or each has only its first."""
     start_s = START_S - trio.current_time()
     monkeypatch.setattr(DeviceClock, "__call__", lambda _: start_s + trio.current_time())
     like = Path(write(folder / "like.csv", 4))
@@ -71,7 +73,7 @@ async def rooms(folder: Path, monkeypatch: Any, **second: Any) -> AsyncIterator[
         ("pi2", {"room2": 4, "room3": 4}, second),
     ):
         data = [write(folder / f"{name}-rows" / f"{room}.csv", air) for room, air in airs.items()]
-        cluster.admit(name, data=data, interval_s=5.0, **more)
+        cluster.admit(name, data=data[:machines], interval_s=5.0, **more)
     async with cluster.open():
         yield cluster
 
@@ -278,3 +280,38 @@ async def test_a_node_watches_256_machines_and_a_viewer_sees_the_alarm_of_the_la
     assert all(machine.reading_s == START_S for machine in machines.values())
     assert [name for name, machine in machines.items() if machine.alarms] == ["warm"]
     assert [json.loads(message)["machine"] for message in sent] == ["warm"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("machines", [1, 2])
+async def test_a_member_that_is_no_viewer_gets_no_prediction_alarm_or_time_of_a_row(
+    autojump_clock, tmp_path, monkeypatch, sent, machines
+):
+    """The predictions of one machine travel in the vitals, and those of several in the report."""
+    async with rooms(tmp_path, monkeypatch, machines=machines) as cluster:
+        viewer = cluster.watch()
+        member = cluster.watch("neighbour", role="peer")
+
+        def secrets(watcher: Viewer) -> set[str]:
+            names = "predictions", "alarms", "silences", "reading_s"
+            devices = watcher.view().devices
+            return {name for name in names for device in devices if getattr(device, name)}
+
+        await until(lambda: secrets(viewer) >= {"predictions", "alarms", "reading_s"}, within_s=60)
+        assert secrets(member) == set()
+        await until(lambda: "silences" in secrets(viewer), within_s=7200)
+        await trio.sleep(600)
+        assert secrets(member) == set()
+        view = member.view()
+        assert shown(member).keys() == shown(viewer).keys()
+        assert all(device.rounds and device.hides_alarms for device in view.devices)
+        assert "cluster invite --role viewer" in view.unshown
+        assert "air > 10" not in str(view)
+
+
+async def test_a_member_that_is_no_viewer_is_refused_a_rule_that_could_never_fire(
+    autojump_clock, tmp_path, monkeypatch, sent
+):
+    async with rooms(tmp_path, monkeypatch) as cluster:
+        with pytest.raises(ConfigError, match="admit it again as a viewer"):
+            cluster.watch(role="peer", alarm=["power > 400"])

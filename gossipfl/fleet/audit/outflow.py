@@ -93,15 +93,18 @@ FLOWS: Final = (
          "UsualErrors", "profiles", Need.ANOMALIES),
     Flow("The word of each label of a fault, and how its sensors reacted", "all members",
          "KnownWords WordsWanted WordsUpdate Report", "signatures"),
-    Flow("Predictions and recognised faults", _WATCHERS, "Vitals Report UsualErrors", "predictions",
+    Flow("Predictions and recognised faults", "viewers", "Vitals Report", "predictions",
          Need.PREDICTIONS),
+    Flow("In anomaly detection, the hours in which a column was near its threshold", "neighbours",
+         "UsualErrors", "predictions", Need.PREDICTIONS),
     Flow("Labels with their machines and times", "viewers", "LabelRequest LabelAnswer",
          "predictions", Need.PREDICTIONS),
-    Flow("Alarm rules, alarms with machine and time, and their acknowledgement", _WATCHERS,
+    Flow("Alarm rules, alarms with machine and time, and their acknowledgement", "viewers",
          "Report", "alarms", Need.PREDICTIONS),
-    Flow("Which machine has silent sensors, and since when", _WATCHERS, "Vitals Report", "alarms"),
-    Flow("Quality, gain, numbers of classes and ranges from others, drift, problems with data, the "
-         "newest row's time, and free disk space", _WATCHERS, "Vitals Report", "scores"),
+    Flow("Which machine has silent sensors, and since when", "viewers", "Vitals Report", "alarms"),
+    Flow("The newest row's time", "viewers", "Vitals Report", "scores"),
+    Flow("Quality, gain, numbers of classes and ranges from others, drift, problems with data, and "
+         "free disk space", _WATCHERS, "Vitals Report", "scores"),
     Flow("Whether a released model is worse on this device", "all members", "ReleaseUpdate",
          "verdicts"),
     Flow("Version, activity, rounds, traffic, battery, neighbours, names of machines, and the "
@@ -191,10 +194,8 @@ def list_outflow(
             if release[0] == flow.item and protection.is_released(*release)
         ]
         leaves = True
-        to = flow.to
         form = " and ".join(rules)
         if names:
-            to = _released_to(flow)
             form = f"plain, but only what you have released: {', '.join(names)}"
         elif "never" in rules:
             when = "not unless you release it with `gossipfl disclose`"
@@ -206,12 +207,8 @@ def list_outflow(
             form = f"{form}, only {flow.need}" if leaves else f"only {flow.need}"
         counts_days = flow.item == "row count" and protection.privacy.has_days
         what = _DAY_COUNT if counts_days else flow.what
-        found.append(Outflow(what=what, to=to, leaves=leaves, form=form))
+        found.append(Outflow(what=what, to=flow.to, leaves=leaves, form=form))
     return found
-
-
-def _released_to(flow: Flow) -> str:
-    return "viewers" if flow.to == _WATCHERS else flow.to
 
 
 def write_table() -> str:
@@ -238,5 +235,5 @@ def _cell(flow: Flow, protection: Protection) -> str:
     if flow.need is Need.BOARD and not protection.is_plain(flow.item):
         return "never"  # a gateway requests only what may leave as it is
     if flow.item in RELEASABLE and not protection.is_plain(flow.item):
-        return f"only if released, to {_released_to(flow)}"
+        return f"only if released, to {flow.to}"
     return " and ".join(protection.rules(flow.item))

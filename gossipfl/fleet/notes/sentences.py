@@ -243,7 +243,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "The model says {label} for {target}.", about=("target", "label")
     ),
     "prediction.shared": Sentence(
-        "The members of cluster {cluster} can see this device's predictions.",
+        "The viewers of cluster {cluster} can see this device's predictions.",
         "`--hide-predictions` keeps them here.",
         about=("cluster",),
     ),

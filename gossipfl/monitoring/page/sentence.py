@@ -6,6 +6,7 @@ from typing import Final
 from gossipfl.common.listing import join_names
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import clean_text
+from gossipfl.fleet.shown_predictions import NOT_A_VIEWER
 from gossipfl.fleet.view import PROBLEMS, Condition, DeviceView, FleetView, by_device
 from gossipfl.fleet.words import common_since
 from gossipfl.monitoring.page.machines import (
@@ -19,6 +20,7 @@ from gossipfl.monitoring.page.machines import (
 # What a device that is well can do instead of learning.
 _PAUSES: Final = {Condition.RESTING: "paused training", Condition.WAITING: "not begun to learn"}
 _DISCLOSE: Final = "The cluster keeps them private. `gossipfl disclose alarms` there shows them."
+_ADMIT: Final = "Only viewers get them. Admit it again as a viewer, as described below."
 
 
 @frozen
@@ -101,7 +103,7 @@ def _find_concerns(view: FleetView) -> Iterator[Concern]:
     yield from _find_problems(view)
     yield from map(Concern, describe_changes(view))
     for text in _describe_hidden(view):
-        yield Concern(text, _DISCLOSE)
+        yield Concern(text, _ADMIT if view.unshown == NOT_A_VIEWER else _DISCLOSE)
 
 
 def _find_problems(view: FleetView) -> Iterator[Concern]:

@@ -242,14 +242,19 @@ def _cluster_in(home: Home, join_file: Path) -> str:
 def _with_invitation(home: Home, join: Join, invitation: Invitation) -> Join:
     """A member asks only for its own replacement or after its revocation, and once.
 
-    It also asks if its certificate has expired, which can be due to a wrong clock.
+    It also asks if its certificate has expired, which can be due to a wrong clock. A viewer asks
+    if its certificate does not show that role.
     """
     is_used = _is_used(home, invitation)
     stored = _find_stored(home, invitation.cluster_id)
     if stored is None or (not is_used and invitation.replaces):
         return evolve(join, invitation=invitation)
     join = evolve(join, sealed=read_bytes(stored, JOIN_FILE_MAX))
-    if _has_expired(home, stored) or (not is_used and _is_revoked(home, stored)):
+    key = home.device_key()
+    certificate = open_with(key, join.sealed).certificate_of(key)
+    has_expired = time.time() > certificate.not_after_s
+    lacks_role = invitation.role == "viewer" and not certificate.is_viewer
+    if has_expired or (not is_used and (lacks_role or _is_revoked(home, stored))):
         return evolve(join, invitation=invitation, patience=BRIEF)
     return join
 
@@ -331,12 +336,6 @@ def _find_stored(home: Home, cluster_id: bytes) -> Path | None:
         if admission is not None and cluster_id_of(admission.authority) == cluster_id:
             return path
     return None
-
-
-def _has_expired(home: Home, join_file: Path) -> bool:
-    key = home.device_key()
-    admission = open_with(key, read_bytes(join_file, JOIN_FILE_MAX))
-    return time.time() > admission.certificate_of(key).not_after_s
 
 
 def _is_revoked(home: Home, join_file: Path) -> bool:

@@ -19,6 +19,7 @@ from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.fleet.delivery.orders import Action, Order
 from gossipfl.fleet.delivery.routes import rule_text
 from gossipfl.fleet.roster import Roster
+from gossipfl.fleet.shown_predictions import NOT_A_VIEWER
 from gossipfl.fleet.view import Delivery, DeviceView, FleetView, Silent, sort_devices
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quality import USEFUL_ROUNDS
@@ -48,6 +49,8 @@ class FleetAlarms:
 
     def __init__(self, context: JobContext, roster: Roster) -> None:
         """Raises ConfigError."""
+        if context.config.alarm and not context.credentials.certificate.is_viewer:
+            raise ConfigError(f"alarm: {NOT_A_VIEWER}")
         self._config = context.config
         self._observer = context.observer
         tasks = () if context.is_drafted else context.manifests

@@ -62,12 +62,13 @@ class Viewer:
         self._history = history
         self._wall_clock = context.environment.wall_clock
         agreement = context.agreement
+        self._is_viewer = context.credentials.certificate.is_viewer
         self.roster = Roster(
             agreement.cluster,
             context.observer,
             context.job.task.targets,
-            explain_unshown(agreement),
-            hides_alarms=not agreement.protection.is_plain("alarms"),
+            explain_unshown(agreement, is_viewer=self._is_viewer),
+            hides_alarms=not (self._is_viewer and agreement.protection.is_plain("alarms")),
             adds_noise_alone=agreement.adds_noise_alone,
         )
         self.timeline = self.roster.timeline
@@ -227,7 +228,7 @@ class Viewer:
 
     def _note_tasks(self, manifests: Sequence[Manifest]) -> None:
         found = {each.id[:TASK_BYTES]: live_task(each).targets for each in manifests}
-        unshown = explain_unshown(manifests[0])
+        unshown = explain_unshown(manifests[0], is_viewer=self._is_viewer)
         self.timeline.has_target = task_of(manifests[0].schema).is_supervised
         self.timeline.hidden_by = manifests[0].protection.hiding("scores")
         self.roster.note_tasks({task: each for task, each in found.items() if each}, unshown)

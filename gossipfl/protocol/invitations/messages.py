@@ -69,7 +69,10 @@ REFUSALS: Final = {
         "to return with all that it has learnt, it needs the invitation of `gossipfl cluster "
         "invite --replace NAME`, with its former name",
     ),
-    Verdict.OTHER_ROLE: ("the device is a member with another role", _BY_KEY),
+    Verdict.OTHER_ROLE: (
+        "the device is a member with another role",
+        "give this program a state directory of its own, with --state",
+    ),
     Verdict.NOT_STORED: (
         "the inviting device cannot store the admission",
         "see `gossipfl journal` there, and repeat this command",

@@ -49,7 +49,7 @@ async def test_a_sleeping_chip_rests_after_the_restart_of_its_gateway(
         await until(lambda: rig.services[0].status().state == "asleep", within_s=30)
         await rig.kill_agent(0)
         await rig.start_agent(nursery, 0)
-        read = rig.machine(0).running.vitals_report.read_for_viewers
+        read = rig.machine(0).running.vitals_report.read
         await trio.sleep(90 + SILENT_S)
         vitals = await read()
         assert (vitals.activity, vitals.troubles) == (Activity.RESTING, Trouble.NONE)
