@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.start import Start
+from gossipfl.common.arrays import Exact
 from gossipfl.common.conversion import Writer
 from gossipfl.common.plugins import is_full_name
 from gossipfl.common.records import frozen
@@ -138,6 +139,11 @@ class Agreement(ABC):
     def groups(self) -> int:
         """Number of input statistics of a node, or 0 if inputs are not standardised."""
         return 0
+
+    @property
+    def group_offsets(self) -> Exact:
+        """f64[groups]: what is subtracted from the readings behind each input statistic."""
+        return np.zeros(self.groups)
 
     @property
     def task_name(self) -> str:

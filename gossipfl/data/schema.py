@@ -6,8 +6,9 @@ from itertools import accumulate
 from typing import Final, Literal
 
 import attrs
+import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Exact, Floats
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
@@ -424,6 +425,11 @@ class Schema:
         """What is subtracted from each feature of a raw row. Empty if all are 0."""
         found = [rule.offset * (place == 0) for rule in self.recipe for place in range(rule.width)]
         return tuple(found) if any(found) else ()
+
+    @property
+    def input_offsets(self) -> Exact:
+        """f64[inputs]: the `offsets` of each row of a window. Computed features have none."""
+        return np.resize(() if self.extractor else self.offsets, self.inputs).astype(np.float64)
 
     @property
     def is_tabular(self) -> bool:

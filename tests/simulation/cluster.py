@@ -219,7 +219,7 @@ class Cluster:
     async def watch(
         self, *peers: Device, clock_off_s: float = 0.0, is_viewer: bool = True, **settings: Any
     ) -> AsyncIterator[Viewer]:
-        """Run a viewer that first dials these peers.  is_viewer: whether its certificate says so."""
+        """Run a viewer that first dials these peers.  is_viewer: as its certificate says."""
         addresses = tuple(peer.address for peer in peers)
         device = self.admit(f"viewer-{len(self.trace)}", Job(self.manifest), is_viewer=is_viewer)
         device.config = evolve(device.config, peer=addresses, mdns=False, **settings)

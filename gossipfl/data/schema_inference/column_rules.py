@@ -12,6 +12,7 @@ from gossipfl.data.preprocessing.labels import labels_of, one_spelling
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.table import Column
+from gossipfl.data.transforms.constants import is_constant, round_constant
 
 # An input that marks missing readings is added only if they are more frequent. A mark that is
 # hardly ever 1 has too much weight in the few cases.
@@ -57,6 +58,20 @@ def with_fill(rule: ColumnRule, finding: Finding, choices: Choices) -> ColumnRul
     if rule.kind != "number" or rule.fill or finding.name in choices.fills:
         return rule
     return attrs.evolve(rule, fill=_median(finding.column, rule.unit))
+
+
+def without_constant(rule: ColumnRule, finding: Finding) -> ColumnRule:
+    """The rule as all members may get it. The median of a constant column is its reading."""
+    if rule.kind != "number" or not (rule.fill or rule.offset):
+        return rule
+    values = finding.column.values[~finding.column.missing].astype(np.float64)
+    if not (values.size and is_constant(values.mean(), values.std())):
+        return rule
+    offset = float(round_constant(np.array(rule.offset)))
+    fill = rule.fill + rule.offset
+    if not rule.is_fill_given:
+        fill = float(round_constant(np.array(fill)))
+    return attrs.evolve(rule, fill=fill - offset, offset=offset)
 
 
 def _median(column: Column, unit: str) -> float:

@@ -34,7 +34,7 @@ from gossipfl.data.resampling.inference import infer_kinds
 from gossipfl.data.resampling.settings import Resampling
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
-from gossipfl.data.schema_inference.column_rules import rule_for, with_fill
+from gossipfl.data.schema_inference.column_rules import rule_for, with_fill, without_constant
 from gossipfl.data.schema_inference.columns import (
     choose_inputs,
     find_classes,
@@ -115,6 +115,8 @@ class Proposer:
 
     # Whether the model learns one device's readings over time, so that all rows are resampled.
     is_series: ClassVar[bool] = False
+    # Whether the schema stays on its device, so that it may hold constant readings.
+    stays_local: ClassVar[bool] = False
 
     def __init__(
         self, targets: Sequence[str], windowing: Windowing, choices: Choices, given: FileFormat
@@ -250,6 +252,8 @@ class Proposer:
         if any(rule != ColumnRule() for rule in rules.values()) or choices.clock:
             # Other devices may have missing readings even if this file has none.
             rules = {each.name: with_fill(rules[each.name], each, choices) for each in chosen}
+        if not self.stays_local:
+            rules = {each.name: without_constant(rules[each.name], each) for each in chosen}
         recipe = [*rules.values(), *(ColumnRule(kind="clock", unit=p) for p in choices.clock)]
         if all(rule == ColumnRule() for rule in recipe):
             recipe = []  # without a recipe, nodes of version 0.1.0 can read the manifest

@@ -3,7 +3,7 @@
 Training needs no exact scale. So similar inputs, such as the same reading at successive times of a
 window, get common numbers. Then a variance keeps one bit after its leading one, and a mean becomes
 a multiple of a power of two between an eighth and a quarter of the deviation. The mean of a
-constant input stays exact.
+constant input keeps its bits, so `constants.py` has to round it before it leaves a device.
 
 Rounded numbers are ordinary float32. So nodes that know nothing of the packed form get the same
 numbers, and all nodes compute the same scale.

@@ -21,6 +21,7 @@ from gossipfl.common.limits import COUNT_MIN as COUNT_MIN
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, noise_floor, pack, round_moments, unpack
+from gossipfl.data.transforms.constants import is_constant, round_constant, rounding_step
 from gossipfl.data.transforms.imputation import Imputer
 from gossipfl.data.transforms.outliers import faulty_nodes, faulty_readings
 from gossipfl.data.transforms.steps import (
@@ -87,10 +88,28 @@ class Moments:
                 packed = [change]
         return bytes(msgpack.packb([self.owner, self.version, self.count, packed]))
 
-    def rounded(self) -> "Moments":
-        """What to publish instead, see `coarse.py`."""
-        mean, variance = round_moments(self.mean, self.variance)
+    def rounded(self, offsets: Exact | float = 0.0) -> "Moments":
+        """What to publish instead, see `coarse.py` and `constants.py`.
+
+        offsets: f64[g], what was subtracted from the readings.
+        """
+        mean = self.mean.astype(np.float64)
+        constant = is_constant(mean, np.sqrt(self.variance, dtype=np.float64))
+        readings = round_constant(mean + offsets)
+        steps = rounding_step(readings)
+        # A constant input keeps its unit. With a larger step, it would then be far from 0.
+        blur = np.minimum(np.where(steps > 1, steps, 0) ** 2, FLOAT32_MAX)
+        mean, variance = round_moments(
+            np.where(constant, readings - offsets, mean).astype(np.float32),
+            np.where(constant, blur, self.variance).astype(np.float32),
+        )
         return attrs.evolve(self, mean=mean, variance=variance)
+
+    def shows_constant(self, offsets: Exact | float = 0.0) -> bool:
+        """Whether it has a constant that `rounded` would change, as release 0.11 published it."""
+        mean = self.mean.astype(np.float64)
+        constant = is_constant(mean, np.sqrt(self.variance, dtype=np.float64))
+        return bool((self.rounded(offsets).mean != self.mean)[constant].any())
 
     def digest(self) -> bytes:
         """A hash of this entry, 8 bytes."""

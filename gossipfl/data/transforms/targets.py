@@ -12,6 +12,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.transforms.coarse import RELATIVE_FLOOR
+from gossipfl.data.transforms.constants import round_constant
 from gossipfl.data.transforms.outliers import faulty_readings
 from gossipfl.data.transforms.steps import (
     Apply,
@@ -40,6 +41,7 @@ def _scale_of(values: Exact) -> tuple[float, float]:
     mean = float(values.mean())
     deviation = float(values.std())
     if deviation <= abs(mean) * RELATIVE_FLOOR:
+        mean = float(round_constant(np.array(mean)))  # all members get a definition's scales
         # The value can vary on other nodes. A scale that is too large slows down training, one
         # that is too small prevents it.
         deviation = abs(mean) or 1.0

@@ -47,6 +47,8 @@ class Limits:
 class _TableProposer(Proposer):
     """Another machine or a caller can lack a column, so each rule gets a usual reading."""
 
+    stays_local = True
+
     def rule(self, finding: Finding) -> ColumnRule:
         return with_fill(super().rule(finding), finding, self.choices)
 

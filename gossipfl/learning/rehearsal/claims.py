@@ -86,6 +86,7 @@ def draw_claims(
     summaries: Sequence[Summary], coverage: Coverage, rng: np.random.Generator
 ) -> list[Claim]:
     """One for each class and range that only these summaries have."""
+    summaries = [*map(coverage.without_vague, summaries)]
     classes = defaultdict(list)
     ranges = defaultdict(list)
     places: dict[str, int] = {}

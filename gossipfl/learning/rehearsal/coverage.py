@@ -6,10 +6,12 @@ from functools import cached_property
 from typing import Final
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.common.arrays import Exact, Flags, Floats, Indices, squared_distances
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.constants import rounding_step
 from gossipfl.learning.rehearsal.grouping import sample_places
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary
 from gossipfl.learning.trainer.offsets import RARE
@@ -52,6 +54,18 @@ class Coverage:
         self._deviation: Exact = sample.features.std(0, dtype=np.float64)
         self.tolerance: Exact = TOLERANCE * self._deviation
 
+    def without_vague(self, summary: Summary) -> Summary:
+        """Makes the constants unknown that are too coarse to place among the node's readings."""
+        return evolve(summary, mean=self._without_vague(summary.mean, summary.deviation))
+
+    def _without_vague(self, mean: Floats, deviation: Floats) -> Floats:
+        """A device at the latitude 48.14 publishes 48.25. Its values do not hold at that place."""
+        error = rounding_step(mean + self.schema.input_offsets) / 2
+        overlaps = (mean + error >= self.lowest) & (mean - error <= self.highest)
+        is_own = (mean == self.lowest) & (mean == self.highest)
+        is_vague = (deviation == 0) & overlaps & (error > self.tolerance) & ~is_own
+        return np.where(is_vague, np.float32(np.nan), mean)
+
     def lacks(self, summary: Summary) -> bool:
         """Whether the node has too few rows of the summary's class, or in its region."""
         if self.lacks_class(summary):
@@ -83,7 +97,7 @@ class Coverage:
 
     def has_region(self, mean: Floats, deviation: Floats) -> bool:
         """Whether the node has readings around this mean f32[inputs], in each input."""
-        return self._surround(self.sample.features, mean, deviation)
+        return self._surround(self.sample.features, self._without_vague(mean, deviation), deviation)
 
     def _surround(self, features: Floats, mean: Floats, deviation: Floats) -> bool:
         tolerance = self.tolerance

@@ -37,7 +37,8 @@ def draw_rehearsal(
     """
     lacking: list[Summary] = []
     for device in devices:
-        lacking += at_own_level([*filter(coverage.lacks, device)], device, coverage)
+        summaries = [*map(coverage.without_vague, device)]
+        lacking += at_own_level([*filter(coverage.lacks, summaries)], summaries, coverage)
     if not lacking:
         return None
     shares = _shares(lacking, devices, coverage)

@@ -1,11 +1,15 @@
-"""Chooses which of a device's summaries travel."""
+"""Chooses which of a device's summaries travel, and rounds their constants."""
 
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import evolve
 
+from gossipfl.common.arrays import Exact
+from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.constants import is_constant, round_constant
 from gossipfl.learning.rehearsal.encoding import SummaryCodec, key_of
 from gossipfl.learning.rehearsal.summary import NO_CLASS, Summary
 
@@ -13,6 +17,8 @@ from gossipfl.learning.rehearsal.summary import NO_CLASS, Summary
 DEVICES_PER_CLASS: Final = 2
 # A further one does if another class has at most this share of the squared distance.
 NEARER: Final = 0.75
+# The step of a constant value, as a share of the deviation of the cluster's values.
+LEVEL_STEP: Final = 1 / 32
 
 
 def choose_published(
@@ -25,6 +31,7 @@ def choose_published(
 
     preceding: the summaries of each device that comes before this one, in an order that all share.
     """
+    own = [_with_rounded_constants(summary, codec.schema) for summary in own]
     devices = Counter(label for device in preceding for label in {x.label for x in device})
     if codec.schema.has_features and codec.classes:
         described = [summary for device in preceding for summary in device]
@@ -45,6 +52,35 @@ def choose_published(
         if len(codec.encode(chosen)) <= bytes_max:
             return chosen
         ranked.pop()
+
+
+def _with_rounded_constants(summary: Summary, schema: Schema) -> Summary:
+    """The mean of an input or a value that is the same in all rows would be an exact reading."""
+    mean = summary.mean.astype(np.float64)
+    varies = ~is_constant(mean, summary.deviation.astype(np.float64))
+    slopes = summary.slopes * varies
+    level = summary.level.astype(np.float64)
+    is_level = is_constant(level, np.abs(slopes).sum(1, dtype=np.float64))
+    if varies.all() and not is_level.any():
+        return summary
+    offsets = schema.input_offsets
+    return evolve(
+        summary,
+        mean=np.where(varies, mean, round_constant(mean + offsets) - offsets).astype(np.float32),
+        variance=summary.variance * varies,
+        loadings=summary.loadings * varies,
+        level=np.where(is_level, _round_level(level, schema), level).astype(np.float32),
+        slopes=slopes,
+    )
+
+
+def _round_level(level: Exact, schema: Schema) -> Exact:
+    """Other devices learn these values, so the step follows the deviation of all values."""
+    if not schema.target_scale:
+        return round_constant(level)
+    deviations = np.array(schema.target_scale)[:, 1]
+    steps = LEVEL_STEP * np.exp2(np.floor(np.log2(deviations)))
+    return np.asarray(steps * np.rint(level / steps))
 
 
 def _is_new_form(summary: Summary, described: Sequence[Summary]) -> bool:

@@ -45,7 +45,7 @@ def test_rounded_numbers_are_near_the_exact_ones():
     np.testing.assert_allclose(np.sqrt(variance), deviation, rtol=0.3)
 
 
-def test_means_of_constant_inputs_are_exact():
+def test_means_of_constant_inputs_keep_their_bits():
     mean, variance = round_moments(f4(101325.3, -0.1, 1e9), f4(0, 1e-30, 1))
     np.testing.assert_array_equal(mean, f4(101325.3, -0.1, 1e9))
     np.testing.assert_array_equal(variance, 0)

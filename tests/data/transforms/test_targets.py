@@ -34,10 +34,10 @@ def test_each_target_has_its_own_scale():
     assert second == measure_scale(values[:, 1:])[0]
 
 
-@pytest.mark.parametrize("values", [column(21), column(*[101_325] * 50)])
-def test_a_constant_target_is_scaled_by_its_size(values):
+@pytest.mark.parametrize(("values", "size"), [(column(21), 21), (column(*[101_325] * 50), 101_376)])
+def test_a_constant_target_is_scaled_by_its_rounded_size(values, size):
     (mean, deviation) = measure_scale(values)[0]
-    assert mean == deviation == values[0, 0]
+    assert mean == deviation == size
     assert measure_scale(values * 0) == ((0.0, 1.0),)
 
 

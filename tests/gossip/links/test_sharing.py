@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 from attrs import evolve
 
@@ -18,7 +19,7 @@ def outside_the_sample() -> Sharing:
     plain = SimpleNamespace(is_plain=lambda _: True)
     context = SimpleNamespace(
         agreement=SimpleNamespace(
-            groups=2, given_scale=None, pools_statistics=True, protection=plain
+            groups=2, group_offsets=0.0, given_scale=None, pools_statistics=True, protection=plain
         ),
         saved=SimpleNamespace(model=None, carried=None),
         own_key=OWNERS[LAST],
@@ -52,3 +53,12 @@ async def test_a_stale_own_version_from_a_neighbour_is_replaced():
     receive(sharing, evolve(FAULTY, version=3))
     assert sharing.moments.of(OWNERS[LAST]).version == 4
     assert sharing.moments.scale().inverse_deviation[1] == 1
+
+
+async def test_an_exact_constant_that_release_0_11_has_published_is_replaced():
+    sharing = outside_the_sample()
+    first = sharing.moments.entries()[0].owner
+    exact = evolve(statistics(0, (1, 0)), owner=first, mean=np.float32([0, 48.137154]), version=1)
+    sharing.moments.add(exact)
+    sharing.note_own(exact)
+    assert sharing.moments.of(first).mean[1] == 48.25

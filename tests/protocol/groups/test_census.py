@@ -39,13 +39,16 @@ def test_the_totals_are_the_moments_of_all_rows(unit, mean, deviation, count):
     )
 
 
-@pytest.mark.parametrize("value", [0.0, 1e-3, 0.1, 1013.25, -1e9])
-def test_a_constant_input_stays_constant(value):
+@pytest.mark.parametrize(
+    ("value", "rounded", "step"),
+    [(0.0, 0, 0), (0.1, 205 / 2048, 0), (1013.25, 1012, 4), (-1e9, -238 * 2**22, 2**22)],
+)
+def test_a_constant_input_is_rounded_as_that_of_one_device(value, rounded, step):
     group = Group()
     group.rows = [summary(each.samples, value, 0) for each in group.rows]
     found = moments_in(group.train().host.totals, INPUTS)
-    assert found.mean.tolist() == [np.float32(value)] * INPUTS
-    assert not found.variance.any()
+    assert found.mean.tolist() == [rounded] * INPUTS
+    assert found.variance.tolist() == [step**2] * INPUTS
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Floats
+from gossipfl.data.transforms.constants import rounding_step
 from gossipfl.tasks.anomaly_detection.detectors.states import State, States
 
 # States with a smaller share of the rows are neither told nor compared.
@@ -28,6 +29,8 @@ SCORE_MIN: Final = 1.5
 # In the other columns, a machine that counts is within this share of the own limits, in each main
 # state. With a wider share, healthy machines of another size would differ.
 ALIKE: Final = 0.25
+# Other devices get a mean in steps of at most this many deviations.
+STEP: Final = 0.25
 
 
 @attrs.frozen
@@ -44,8 +47,17 @@ class Difference:
 
 
 def typical(states: States) -> Floats:
-    """f32[s, c]: the mean readings in the main states."""
-    return np.stack([each.mean for each in _main(states)])
+    """f32[s, c]: the rounded mean readings in the main states, for other devices."""
+    return np.stack([_rounded_mean(each) for each in _main(states)])
+
+
+def _rounded_mean(state: State) -> Floats:
+    """The exact mean of a constant column would be its reading."""
+    mean = state.mean.astype(np.float64)
+    # A column that never changes has a huge deviation, and a size of 0 has no step.
+    finest = np.minimum(STEP * state.units.min(axis=0), rounding_step(mean))
+    steps = np.exp2(np.floor(np.log2(np.maximum(finest, np.finfo(np.float32).tiny))))
+    return np.asarray(steps * np.rint(mean / steps), np.float32)
 
 
 def find_difference(states: States, others: Sequence[Floats]) -> Difference | None:

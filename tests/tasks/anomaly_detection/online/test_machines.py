@@ -211,6 +211,18 @@ def test_healthy_rooms_of_different_sizes_find_no_fault_in_each_other(tmp_path):
     assert find_difference(own, [*map(typical, others)]) is None
 
 
+@pytest.mark.parametrize("jitter", [0, 2e-5])
+def test_the_usual_readings_for_other_devices_hide_a_constant_position(tmp_path, jitter):
+    room = ColdRoom(1)
+    columns = dict(zip(HEADINGS, np.array([room.step() for _ in range(1440)]).T, strict=True))
+    log = write_rows(tmp_path / "room.csv", columns)
+    rows = read(log, schema=(schema := schema_of(log)), given=UTC)
+    rows.targets[:, 0] = np.random.default_rng(0).normal(48.137154, jitter, len(rows))
+    states = normal_readings(schema, rows).states
+    assert np.abs(states.known[0].mean[0] - 48.137154) < 1e-4
+    assert (np.abs(typical(states)[:, 0] - 48.137154) > 1e-3).all()
+
+
 def profile(threshold: float) -> NormalProfile:
     ones = np.ones(2, np.float32)
     return NormalProfile(centre=ones, size=ones, threshold=threshold, rows=100)

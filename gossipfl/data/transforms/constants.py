@@ -1,0 +1,34 @@
+"""Rounds the constant readings of a device, such as its position, before they leave it.
+
+Other means are rounded by their deviation. A constant has none, so it is rounded by its size.
+Leaving it out would not work: without a mean, the cluster could not standardise a column that is
+constant on each device, such as a machine's rated power.
+"""
+
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Flags
+from gossipfl.data.transforms.coarse import ABSOLUTE_FLOOR, FLOAT32_MAX
+
+# Significant bits of a rounded constant. Steps are 0.4 to 0.8 % of it: 28 km at the latitude 48.
+KEPT_BITS: Final = 8
+# A deviation below this share of the mean is jitter: 80 m at that latitude.
+JITTER: Final = 2.0**-16
+
+
+def is_constant(mean: Exact, deviation: Exact) -> Flags:
+    return deviation <= np.maximum(JITTER * np.abs(mean), ABSOLUTE_FLOOR)
+
+
+def rounding_step(readings: Exact) -> Exact:
+    """The distance between two rounded constants of this size. It is 0 for the reading 0."""
+    exponents = np.frexp(readings)[1]
+    return np.where(readings == 0, 0.0, np.ldexp(1.0, exponents - KEPT_BITS))
+
+
+def round_constant(readings: Exact) -> Exact:
+    fractions, exponents = np.frexp(readings)
+    rounded = np.ldexp(np.rint(np.ldexp(fractions, KEPT_BITS)), exponents - KEPT_BITS)
+    return np.asarray(np.clip(rounded, -FLOAT32_MAX, FLOAT32_MAX))
