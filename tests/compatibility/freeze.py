@@ -15,6 +15,7 @@ from tests.compatibility.answers import answers
 from tests.compatibility.command_line import command_line
 from tests.compatibility.defaults import defaults
 from tests.compatibility.eighth_release import eighth_release
+from tests.compatibility.eleventh_release import eleventh_release
 from tests.compatibility.events import events
 from tests.compatibility.fifth_release import fifth_release
 from tests.compatibility.fourth_release import fourth_release
@@ -42,6 +43,7 @@ SUBJECTS = {
     "defaults": (defaults, 2),
     "documented": (documented, 2),
     "eighth": (eighth_release, 1),
+    "eleventh": (eleventh_release, 1),
     "events": (named_events, 1),
     "fifth": (fifth_release, 1),
     "fourth": (fourth_release, 1),

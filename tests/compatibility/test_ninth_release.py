@@ -49,11 +49,11 @@ def when_started(node, method, *arguments, **options):
     return node.until(attempt)
 
 
-def extract_release(folder):
-    command = "git", "archive", NINTH, "gossipfl"
+def extract_release(folder, commit=NINTH):
+    command = "git", "archive", commit, "gossipfl"
     archive = subprocess.run(command, cwd=HERE.parents[1], capture_output=True, check=False)
     if archive.returncode:
-        pytest.skip(f"needs a clone with the commit {NINTH}")
+        pytest.skip(f"needs a clone with the commit {commit}")
     extract(archive.stdout, folder)  # `python -m` prefers the package in the working directory
 
 
