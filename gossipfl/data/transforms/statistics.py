@@ -93,23 +93,23 @@ class Moments:
 
         offsets: f64[g], what was subtracted from the readings.
         """
-        mean = self.mean.astype(np.float64)
-        constant = is_constant(mean, np.sqrt(self.variance, dtype=np.float64))
-        readings = round_constant(mean + offsets)
+        constant = self._constants()
+        readings = round_constant(self.mean.astype(np.float64) + offsets)
         steps = rounding_step(readings)
         # A constant input keeps its unit. With a larger step, it would then be far from 0.
         blur = np.minimum(np.where(steps > 1, steps, 0) ** 2, FLOAT32_MAX)
         mean, variance = round_moments(
-            np.where(constant, readings - offsets, mean).astype(np.float32),
+            np.where(constant, readings - offsets, self.mean).astype(np.float32),
             np.where(constant, blur, self.variance).astype(np.float32),
         )
         return attrs.evolve(self, mean=mean, variance=variance)
 
     def shows_constant(self, offsets: Exact | float = 0.0) -> bool:
         """Whether it has a constant that `rounded` would change, as release 0.11 published it."""
-        mean = self.mean.astype(np.float64)
-        constant = is_constant(mean, np.sqrt(self.variance, dtype=np.float64))
-        return bool((self.rounded(offsets).mean != self.mean)[constant].any())
+        return bool((self.rounded(offsets).mean != self.mean)[self._constants()].any())
+
+    def _constants(self) -> Flags:
+        return is_constant(self.mean.astype(np.float64), np.sqrt(self.variance, dtype=np.float64))
 
     def digest(self) -> bytes:
         """A hash of this entry, 8 bytes."""
