@@ -26,6 +26,7 @@ from gossipfl.data.readers.endings import SUFFIXES
 from gossipfl.data.recordings.media import medium_of
 from gossipfl.data.sampling.block import shares_of_files
 from gossipfl.data.sampling.origin import Arrival
+from gossipfl.data.sampling.quota import QUOTA_MIN, count_classes
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.sampling.rewrites import COMPARED_ROWS
 from gossipfl.data.schema import Schema
@@ -529,13 +530,18 @@ def _read_all(rows: TrainingRows, folder: Folder, observer: Observer) -> None:
 def _read_rotated(
     rows: TrainingRows, paths: Sequence[Path], present: Arrival | None, observer: Observer
 ) -> list[Arrival]:
-    """The examples of a log's newest rotated files, while there is room. The oldest come first."""
+    """The examples of a log's newest rotated files, while there is room. The oldest come first.
+
+    Older files count too if they have a class of which the newer ones have few rows.
+    """
     found: list[Arrival] = []
     room = rows.readings.rows_max - rows.readings.seen - len(present or ())
     has_days = rows.readings.days is not None  # no day may displace another one
     later = present
     for path in paths:
-        if (room <= 0 and not has_days) or rows.folder is None:
+        is_full = room <= 0 and not has_days
+        rare = _find_rare(rows, [*found, *filter(None, [present])]) if is_full else []
+        if (is_full and not rare) or rows.folder is None:
             break
         try:
             arrival = rows.folder.read_rotated(path)
@@ -545,10 +551,22 @@ def _read_rotated(
             observer.emit("data.refused", file=path.name, reason=str(error))
             break
         if arrival and not (later and _is_copy(arrival, later)):
-            found.append(arrival)
+            if not is_full or np.isin(arrival.dataset.targets, rare).any():
+                found.append(arrival)
             room -= len(arrival)
             later = arrival
     return found[::-1]
+
+
+def _find_rare(rows: TrainingRows, arrivals: Sequence[Arrival]) -> list[int]:
+    """The classes of which these have few rows. None under privacy, where no class may decide."""
+    if rows.folder is None or rows.privacy is not None:
+        return []
+    counts = Counter[int]()
+    for arrival in arrivals:
+        if arrival.dataset.classification:
+            counts += count_classes(np.asarray(arrival.dataset.targets, np.int64))
+    return [label for label in range(len(rows.folder.schema.classes)) if counts[label] < QUOTA_MIN]
 
 
 def _is_copy(earlier: Arrival, later: Arrival) -> bool:

@@ -25,6 +25,7 @@ from gossipfl.data.known_rows import KnownRows
 from gossipfl.data.preprocessing.blanks import are_blank, without_blanks
 from gossipfl.data.sampling.days import DaySamples
 from gossipfl.data.sampling.origin import Arrival, Origin
+from gossipfl.data.sampling.quota import ClassQuota
 from gossipfl.data.sampling.reservoir import Reservoir
 from gossipfl.data.sampling.rewrites import are_among, find_changes
 from gossipfl.data.sampling.split import Correction, Splitter
@@ -77,7 +78,11 @@ class Readings:
         self.known = KnownRows() if known is None else known
         held_max = math.ceil(rows_max * min(1.0, HELD_ROOM * validation))
         self._splitter = Splitter(validation, seed, self.known, blind=blind)
-        self._train = Reservoir(rows_max, self._splitter.rng("training"))
+        # Under privacy, no class may decide whether another row is kept.
+        keeps_rare = is_supervised and not blind
+        quota = ClassQuota(rows_max, self._splitter.rng("quota")) if keeps_rare else None
+        self._train = Reservoir(rows_max, self._splitter.rng("training"), quota)
+        # They get no quota, so that the measured quality is that on all rows.
         self._held_back = Reservoir(max(1, held_max), self._splitter.rng("validation"))
         self.unlabelled = Reservoir(UNLABELLED_MAX, self._splitter.rng("unlabelled"))
         self._newest: Dataset | None = None  # validation rows
@@ -173,7 +178,7 @@ class Readings:
         return [*filter(None, (*self.with_blanks(), self._newest))]
 
     def kept_once(self) -> list[Dataset]:
-        """The parts of `kept` that are uniform samples, and repeat no row."""
+        """The parts of `kept` that are random samples, and repeat no row."""
         return [*filter(None, map(self._usable, self.with_blanks()))]
 
     @property

@@ -1,4 +1,4 @@
-"""Keeps a uniform sample of limited size from an unbounded stream of rows."""
+"""Keeps a random sample of limited size from an unbounded stream of rows."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,19 +10,23 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Flags, Indices
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.sampling.quota import ClassQuota
 
 # What is kept of each row. All rows have the optional parts, or none.
 _PARTS: Final = ("features", "targets", "spans", "stamps")
 
 
 class Reservoir:
-    """Contains each row received so far with the same probability.
+    """Contains each row received so far with the same probability, apart from rare classes.
 
     Algorithm R of J. S. Vitter, "Random Sampling with a Reservoir", ACM TOMS 11(1), 1985.
     """
 
-    def __init__(self, limit: int, rng: np.random.Generator) -> None:
-        """limit: number of rows to keep, at least 1."""
+    def __init__(
+        self, limit: int, rng: np.random.Generator, quota: ClassQuota | None = None
+    ) -> None:
+        """limit: number of rows to keep, at least 1.  quota: without it, classes do not matter."""
+        self._quota = quota
         self.limit = limit
         self.seen = 0
         self._count = 0
@@ -66,7 +70,7 @@ class Reservoir:
         if len(arrived) == 1 and self._order is None and not self._is_deferring:
             self._add_row(arrived)
             return
-        places = self._places(len(arrived))
+        places = self._with_quota(self._places(len(arrived)), arrived)
         overflows = len(self) + len(arrived) > self.limit
         self.seen += len(arrived)
         self._count = min(len(self) + len(arrived), self.limit)
@@ -94,6 +98,7 @@ class Reservoir:
         self.seen += 1
         drawn = int(self._rng.integers(self.seen))
         place = len(self) if len(self) < self.limit else drawn
+        place = int(self._with_quota(np.array([place]), row)[0])
         if place >= self.limit:
             return
         is_full = len(self) == self.limit
@@ -117,6 +122,9 @@ class Reservoir:
         if self._held is None or not is_gone.any():
             return
         kept = np.flatnonzero(~is_gone)
+        if self._quota is not None and self._held.classification:
+            classes = self._classes()
+            self._quota.note_removed(classes, classes[kept])
         self.seen = self.seen * len(kept) // len(self)
         self._count = len(kept)
         self._held = self._held.take(kept) if kept.size else None
@@ -135,6 +143,18 @@ class Reservoir:
         drawn = self._rng.integers(0, numbers + 1)
         free = len(self) + np.arange(count)
         return np.where(free < self.limit, free, drawn)
+
+    def _with_quota(self, places: Indices, arrived: Dataset) -> Indices:
+        if self._quota is None or not arrived.classification:
+            return places
+        return self._quota.correct(places, np.asarray(arrived.targets, np.int64), self._classes())
+
+    def _classes(self) -> Indices:
+        """Those of the kept rows, in the order of arrival."""
+        if self._held is None:
+            return np.zeros(0, np.int64)
+        classes = np.asarray(self._held.targets[: len(self)], np.int64)
+        return classes if self._order is None else classes[self._order]
 
     def _with_room(self, like: Dataset) -> Dataset:
         """The arrays, enlarged to twice their size when they are full."""

@@ -9,6 +9,7 @@ import msgpack
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.data.sampling.quota import quota_of
 from gossipfl.errors import RemoteProtocolError, StateError
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 
@@ -16,7 +17,8 @@ from gossipfl.protocol.wire.messages import SAMPLES_MAX
 class Uploads:
     """The newest rows of one device.
 
-    inputs, classes: number of features and of classes. rows_max: older rows are removed.
+    inputs, classes: number of features and of classes. rows_max: older rows are removed,
+        apart from the newest few of each class.
     wanted: number of the next row.
     """
 
@@ -46,8 +48,19 @@ class Uploads:
         rows = self._read(content)
         if first != self.wanted or self.wanted + len(rows) > SAMPLES_MAX:
             return
-        self._rows = np.concatenate([self._rows, rows])[-self._rows_max :]
+        self._rows = self._limited(np.concatenate([self._rows, rows]))
         self.wanted += len(rows)
+
+    def _limited(self, rows: NDArray[Any]) -> NDArray[Any]:
+        excess = len(rows) - self._rows_max
+        if excess <= 0:
+            return rows
+        labels = np.unique(rows["class"])
+        quota = quota_of(self._rows_max, len(labels))
+        is_spared = np.zeros(len(rows), np.bool_)
+        for label in labels:
+            is_spared[np.flatnonzero(rows["class"] == label)[::-1][:quota]] = True
+        return np.delete(rows, np.flatnonzero(~is_spared)[:excess])
 
     def _read(self, content: bytes) -> NDArray[Any]:
         if not content or len(content) % self._layout.itemsize:
@@ -67,7 +80,7 @@ class Uploads:
             wanted, rows = msgpack.unpackb(content, use_list=False)
             if type(wanted) is not int or not 0 <= wanted <= SAMPLES_MAX or type(rows) is not bytes:
                 raise ValueError
-            self._rows = self._read(rows)[-self._rows_max :] if rows else self._rows[:0]
+            self._rows = self._limited(self._read(rows)) if rows else self._rows[:0]
             self.wanted = wanted
         except (ValueError, TypeError, msgpack.UnpackException, RemoteProtocolError):
             raise StateError(
