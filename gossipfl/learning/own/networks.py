@@ -9,10 +9,12 @@ import numpy as np
 
 from gossipfl.common.arrays import Exact, Flags, Indices, Vector
 from gossipfl.common.records import frozen
+from gossipfl.learning.learner import NO_OFFSETS
 from gossipfl.learning.own.history import History
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.model_rows import ModelRows
+from gossipfl.learning.trainer.offsets import with_offsets
 
 STEPS: Final = 2000
 BATCH_MAX: Final = 64
@@ -43,6 +45,10 @@ CALL_OPERATIONS: Final = 2_000_000
 FADED_MOMENT: Final = 1e-25
 FADED_WEIGHT: Final = 1e-10
 FADING_STEPS: Final = 300
+# From this number of rows on, each class gets this share of the drawn rows, within a total.
+LONG_ROWS: Final = 5000
+DRAWN_SHARE: Final = 0.02
+DRAWN_SHARES_MAX: Final = 0.2
 
 
 @frozen(eq=False)
@@ -84,15 +90,16 @@ def train_network(
     judged = every if is_left_out is None else every[is_left_out]
     most = min(JUDGED_ROWS, max(BATCH_MAX, COPIED_BYTES // (4 * history.spec.inputs)))
     judge = history.take(run.draw(judged, most) if len(judged) > most else judged)
+    best = start = with_offsets(start, run.boosts)
     run.begin(start)
-    best = start
     lowest = first = loss_of(judge, start)
     made = best_at = 0
     can_be_solved = is_left_out is not None and _shows_each_class(judge, history)
     solved = SOLVED_LOSS / max(len(judge), SOLVED_ROWS) if can_be_solved else -math.inf
+    solved /= math.exp(run.boosts.max(initial=0))  # the result must be sure without them
     while made < min(steps_max, 2 * best_at + patience):
         if run.operations > operations:
-            return Network(best, run.operations, is_cut_short=made < STEPS)
+            return Network(with_offsets(best, -run.boosts), run.operations, made < STEPS)
         steps = min(max(int(GROWTH * made), CHECK_STEPS_MIN), CHECK_STEPS_MAX)
         loss = loss_of(judge, run.mean) if run.step(steps) else math.inf
         made += steps
@@ -106,7 +113,25 @@ def train_network(
             best_at = made
             if loss < solved:
                 break
-    return Network(best, run.operations)
+    return Network(with_offsets(best, -run.boosts), run.operations)
+
+
+def _find_boosts(history: History) -> Vector:
+    """f32[classes]: the logarithm of the factor by which the rows of each class are drawn more.
+
+    In a long log, a network would stop before it has drawn a rare fault. Subtracting these from
+    its outputs restores the true odds (G. King and L. Zeng, "Logistic Regression in Rare Events
+    Data", Political Analysis 9(2), 2001). It is empty if no class needs that.
+    """
+    if history.spec.loss != "cross-entropy" or len(history) < LONG_ROWS:
+        return NO_OFFSETS
+    classes = history.targets[:, 0].astype(np.intp)
+    shares = np.bincount(classes, history.weights, history.spec.outputs) / history.weights.sum()
+    least = min(DRAWN_SHARE, DRAWN_SHARES_MAX / int(np.count_nonzero(shares)))
+    is_rare = (shares > 0) & (shares < least)
+    if not is_rare.any():
+        return NO_OFFSETS
+    return np.log(least / np.where(is_rare, shares, least)).astype(np.float32)
 
 
 def _shows_each_class(judge: ModelRows, history: History) -> bool:
@@ -124,7 +149,7 @@ def training_operations(forward: int, rows: int) -> int:
 class _Run:
     """The optimizer of one network.
 
-    mean: f32[d], the running mean of its parameters.
+    mean: f32[d], the running mean of its parameters.  boosts: see `_find_boosts`.
     """
 
     def __init__(
@@ -132,6 +157,11 @@ class _Run:
     ) -> None:
         """places: of the rows to train on, ascending."""
         self.operations = 0
+        self.boosts = _find_boosts(history)
+        self._weights = history.weights if history.recent else None
+        if len(self.boosts):
+            factors = np.exp(self.boosts)[history.targets[:, 0].astype(np.intp)]
+            self._weights = history.weights * factors
         self._history = history
         self._places = places
         self._passes = passes
@@ -168,9 +198,9 @@ class _Run:
         return places[self._draw_indices(places, count)]
 
     def _draw_indices(self, places: Indices, count: int) -> Indices:
-        if not self._history.recent:
+        if self._weights is None:
             return self._rng.integers(len(places), size=count)
-        weights = self._history.weights[places]
+        weights = self._weights[places]
         return self._rng.choice(len(places), count, p=weights / weights.sum())
 
     def step(self, steps: int) -> bool:

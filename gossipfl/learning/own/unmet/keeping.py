@@ -194,6 +194,9 @@ class _Pupil:
         if self.table is not None and sample.spec.loss == "cross-entropy":
             is_known = is_known & find_known(teacher, sample, drawn, self.is_rare)
             is_known &= ~(self.is_rare & find_missed(teacher, own, sample))
+            if self.is_rare.any():  # a narrow lead of the teacher can be lost in the sum
+                taught = keep_rare(own, teacher, sample, self.is_rare, is_known)
+                is_known &= ~(self.is_rare & find_missed(taught, own, sample))
         if self.is_rare.any():
             own = keep_rare(own, teacher, sample, self.is_rare, is_known)
         if sample.spec.loss == "binary":
