@@ -76,20 +76,6 @@ async def test_the_page_shows_damage_without_a_failing_condition(
         nursery.cancel_scope.cancel()
 
 
-async def test_the_advice_withdraws_a_lesson_that_states_its_time(autojump_clock, cluster, rng):
-    hall = found(cluster)
-    lesson = {"readings": {"outdoor": 3, "pressure": 1000}, "value": 19.5, "time": 1.2e9}
-    async with cluster.open():
-        await teach(hall, rooms(rng, 100))
-        await until(lambda: schema_of(hall) and hall.agent.model.rounds, within_s=60)
-        since_s = hall.agent.context.environment.wall_clock() - 60
-        await teach(hall, [lesson])
-        refusal = await call(hall, "learn", {"withdraw": True, "time": 1.2e9})
-        assert "a stretch around the moment of its call" in str(refusal)
-        request = {"withdraw": True, "value": 19.5, "since": since_s, "until": since_s + 3600}
-        assert (await call(hall, "learn", request))["withdrawn"] == 1
-
-
 async def test_withdrawn_lessons_leave_all_files_while_the_node_runs(
     autojump_clock, cluster, rng, tmp_path
 ):

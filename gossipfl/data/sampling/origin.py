@@ -80,7 +80,7 @@ class Arrival:
     whole: a random number of 64 bits for the recording that they are part of. All its examples are
         for training, or all for validation.
     rewrite: set if these are all examples of a file that was read before.
-    stated_times: f64[n], only for lessons with privacy per day. Their other times are arrivals.
+    stated_times: f64[n], the `Result.lesson_s` of lessons. Their other times are arrivals.
     """
 
     dataset: Dataset
@@ -136,11 +136,12 @@ class Arrival:
         """
         if self.origin is None or (times := self.origin.times) is None or not stretches:
             return self
-        times = times if self.origin.utc else times - local_offsets(times, zone)
-        is_inside = np.searchsorted(np.ravel(stretches), times, side="right") % 2 == 1
-        if not is_inside.any():
-            return self
-        return self._take(np.flatnonzero(self.origin.share(is_inside) == 0))
+        if self.stated_times is None:
+            times = times if self.origin.utc else times - local_offsets(times, zone)
+            is_gone = self.origin.share(_are_inside(times, stretches)) > 0
+        else:
+            is_gone = _are_inside(self.stated_times, stretches)
+        return self._take(np.flatnonzero(~is_gone)) if is_gone.any() else self
 
     def _take(self, new: Places) -> "Arrival | None":
         assert self.origin is not None
@@ -151,6 +152,10 @@ class Arrival:
         return attrs.evolve(
             self, dataset=self.dataset.take(new), origin=origin, stated_times=stated
         )
+
+
+def _are_inside(times: Times, stretches: Sequence[tuple[float, float]]) -> Flags:
+    return np.asarray(np.searchsorted(np.ravel(stretches), times, side="right") % 2 == 1)
 
 
 def arrival_of(

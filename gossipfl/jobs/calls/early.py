@@ -9,9 +9,10 @@ import trio
 
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.preprocessing.named_rows import Row
-from gossipfl.data.results.matching import Cell, Result
+from gossipfl.data.results.matching import Cell, Key, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.answerer import Answerer
+from gossipfl.jobs.calls.by_time import TimedLessons
 from gossipfl.jobs.calls.early_results import EarlyResults
 from gossipfl.jobs.calls.lessons import (
     Remarks,
@@ -167,23 +168,27 @@ class EarlyEndpoint:
         waiting.begin_call()
         truths = [*map(self._read_stretch, requests)]
         times = await self._timed.read_times([*filter(None, truths)])
+        has_log = not self._context.config.has_only_calls
+        of_lessons = [*filter(is_withdrawal, requests)] if has_log else requests
+        stored = await self._ids.recall_timed(of_lessons, self._given.zone)
+        gone: set[Key] = set()
         lessons: list[Result] = []
         timed: list[Result] = []
         replies = []
         for request, truth in zip(requests, truths, strict=True):
             try:
                 if is_withdrawal(request):
-                    replies.append(await self._withdraw(request, waiting))
+                    replies.append(await self._withdraw(request, waiting, stored, gone))
                     continue
                 if self._is_unnamed and not _has_plain_value(request):
                     raise Refusal("value", NO_TARGET, UNAVAILABLE)
-                if truth is not None:
+                if truth is not None and has_log:
                     result, rows = self._timed.match(truth, self._read_values(truth.value), times)
                     self._check_kind([*lessons[:1], *timed[:1], result])
                     timed.append(result)
                     replies.append(write_receipt(request, rows))
                     continue
-                lot, remarks = self._read(request, waiting, learnt)
+                lot, remarks = self._read(request, waiting, learnt, stored)
                 self._check_kind([*lessons[:1], *timed[:1], lot[0]])
                 lessons += lot
                 replies.append(write_receipt(request, len(lot), *remarks))
@@ -231,16 +236,20 @@ class EarlyEndpoint:
         self._definitions.note_lessons(self._timed.store.tally.kept)
         await self._job.follow_results()
 
-    async def _withdraw(self, request: Any, waiting: WaitingIds) -> Document:
+    async def _withdraw(
+        self, request: Any, waiting: WaitingIds, stored: TimedLessons, gone: set[Key]
+    ) -> Document:
+        """gone: the lessons that this call has withdrawn. It gets those of this request."""
         truth = read_truth(request, self._given.zone)
         learnt = await self._ids.recall([request])
         timed: list[Result] = []
         if truth.id is None:
             stretch = truth.since_s, truth.until_s
-            lot = await self._ids.find_nameless(*stretch)
+            lot = [lesson for lesson in stored.find(truth) if lesson.key not in gone]
             timed = await self._context.run_blocking(self._timed.store.find_within, *stretch)
         else:
             lot = waiting.find_learnt(str(truth.id), learnt)
+        has_any = bool(lot or timed)
         if truth.value is not None:
             values = self._read_values(truth.value)
             lot = [lesson for lesson in lot if lesson.values == values]
@@ -249,9 +258,10 @@ class EarlyEndpoint:
             await self._store_timed([result.withdrawal for result in timed])
         if lot:
             await self._store([lesson.withdrawal for lesson in lot])
+            gone.update(lesson.key for lesson in lot)
             waiting.reopen(lot, learnt)
             await self.save()
-        return write_withdrawal(request, len(lot) + len(timed))
+        return write_withdrawal(request, len(lot) + len(timed), has_others=has_any)
 
     async def _store(self, lessons: Sequence[Result]) -> Overflow | None:
         if self._describe_wait()[0]:
@@ -277,7 +287,7 @@ class EarlyEndpoint:
         return overflow
 
     def _read(
-        self, request: Any, waiting: WaitingIds, learnt: Learnt
+        self, request: Any, waiting: WaitingIds, learnt: Learnt, stored: TimedLessons
     ) -> tuple[list[Result], Remarks]:
         ignored = []
         note = ""
@@ -290,7 +300,10 @@ class EarlyEndpoint:
         else:
             truth = read_truth(request, self._given.zone)
             value = truth.value
-            lot = waiting.find(str(truth.id), learnt)
+            if truth.id is None:
+                lot = stored.find_stated(truth)
+            else:
+                lot = waiting.find(str(truth.id), learnt)
         named = name_values(value, self._targets)
         spelling = write_spelling(self._given, [*named])
         values = tuple(map(read_cell, named.values()))

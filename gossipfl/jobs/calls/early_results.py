@@ -6,8 +6,6 @@ from math import inf, nextafter
 from gossipfl.common.arrays import Exact
 from gossipfl.data.results.matching import Cell, Result, find_rows
 from gossipfl.jobs.calls.lessons import check_ended, refuse_unmatched
-from gossipfl.jobs.calls.limits import Refusal
-from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Truth
 from gossipfl.jobs.context import JobContext
 from gossipfl.sources.results.store import open_timed_only
@@ -45,8 +43,6 @@ class EarlyResults:
         self, truth: Truth, values: tuple[Cell, ...], times: Sequence[Exact]
     ) -> tuple[Result, int]:
         """The result, and the number of its rows.  times: from `read_times`. Raises Refusal."""
-        if self._context.config.has_only_calls:
-            raise Refusal("time", "this node has no log: give the readings, or an id", UNFIT)
         now_s = self._context.environment.wall_clock()
         check_ended(truth, max([now_s, *(own[-1] for own in times if len(own))]))
         result = Result(truth.since_s, truth.until_s, values, now_s)

@@ -20,6 +20,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError
 from gossipfl.fleet.columns import warnings_of
 from gossipfl.jobs.calls.answerer import Answerer, check_task
+from gossipfl.jobs.calls.by_time import TimedLessons
 from gossipfl.jobs.calls.lessons import (
     Remarks,
     all_readings,
@@ -267,6 +268,8 @@ class Endpoint:
     ) -> list[Document]:
         waiting = await ids.open()
         learnt = await ids.recall(requests)
+        corrections = () if self._source.has_log else requests
+        timed = await ids.recall_timed(corrections, self._source.format.zone)
         self._follow_format()
         replies: dict[int, Document] = {}
         lots: dict[int, list[Result]] = {}
@@ -274,7 +277,7 @@ class Endpoint:
         waiting.begin_call()
         for place, request in enumerate(requests):
             try:
-                lots[place], remarks[place] = self._read_results(request, waiting, learnt)
+                lots[place], remarks[place] = self._read_results(request, waiting, learnt, timed)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request)
         joined = await late.learn([result for lot in lots.values() for result in lot])
@@ -306,6 +309,7 @@ class Endpoint:
     ) -> list[Document]:
         waiting = await ids.open()
         learnt = await ids.recall(requests)
+        timed = await ids.recall_timed(requests, self._source.format.zone)
         self._follow_format()
         gone: dict[Key, Result] = {}
         replies = []
@@ -316,14 +320,15 @@ class Endpoint:
                     stored = waiting.find_learnt(str(truth.id), learnt)
                 else:
                     stored = await late.find_timed(truth.since_s, truth.until_s)
-                    stored += await ids.find_nameless(truth.since_s, truth.until_s)
+                    stored += timed.find(truth)
                 meant = self._with_value(stored, truth.value)
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
             else:
                 own = {result.key: result for result in meant if result.key not in gone}
                 gone |= own
-                replies.append(write_withdrawal(request, len(own)))
+                has_others = bool(stored) and not meant
+                replies.append(write_withdrawal(request, len(own), has_others=has_others))
         await late.withdraw([*gone.values()])
         waiting.reopen([*gone.values()], learnt)
         await ids.save()
@@ -348,12 +353,12 @@ class Endpoint:
             self._context.definitions.note_lessons(self._late.count)
 
     def _read_results(
-        self, request: Any, waiting: WaitingIds, learnt: Learnt
+        self, request: Any, waiting: WaitingIds, learnt: Learnt, timed: TimedLessons
     ) -> tuple[list[Result], Remarks]:
         now_s = self._context.environment.wall_clock()
         targets = self._naming.own_targets
         if not has_readings(request, targets):
-            return self._find_results(request, waiting, learnt, now_s), ([], "")
+            return self._find_results(request, waiting, learnt, timed), ([], "")
         reader = self._reader
         question, value = read_lesson(request, targets, reader.zone)
         asked = self._to_keep(question, reader.check(question, now_s), reader, now_s)
@@ -362,13 +367,13 @@ class Endpoint:
         return lot, (ignored, describe_misnamed(question, reader, targets))
 
     def _find_results(
-        self, request: Any, waiting: WaitingIds, learnt: Learnt, now_s: float
+        self, request: Any, waiting: WaitingIds, learnt: Learnt, timed: TimedLessons
     ) -> list[Result]:
         truth = read_truth(request, self._source.format.zone)
         if truth.id is not None:
             return self._as_lessons(waiting.find(str(truth.id), learnt), truth.value, "id")
         if not self._source.has_log:
-            raise Refusal("time", "this node has no log: give the readings, or an id", UNFIT)
+            return self._as_lessons(timed.find_stated(truth), truth.value, "time")
         if has_local_time(request) and (
             doubt := self._source.clock.zone_question(self._source.format)
         ):
@@ -376,6 +381,7 @@ class Endpoint:
         definitions = self._context.definitions
         grows = definitions is not None and definitions.grows
         values = self._read_values(truth.value, may_be_new=grows and truth.since_s < truth.until_s)
+        now_s = self._context.environment.wall_clock()
         check_ended(truth, max(now_s, self._source.newest_s or 0))
         return [Result(truth.since_s, truth.until_s, values, now_s)]
 

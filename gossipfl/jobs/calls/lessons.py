@@ -229,15 +229,18 @@ def note_overflows(replies: Sequence[Document], overflows: Sequence[Overflow]) -
         reply["note"] = ". ".join(filter(None, (reply.get("note"), overflow.note)))
 
 
-def write_withdrawal(request: Document, count: int) -> Document:
+def write_withdrawal(request: Document, count: int, *, has_others: bool) -> Document:
+    """has_others: whether its id or time has results, but none with its value."""
     if count:
         return write_receipt(request, 0) | {"withdrawn": count}
+    if has_others:
+        reason = "the stored result has another value: give that one, or none"
+        return Refusal("value", reason, HTTPStatus.NOT_FOUND).reply(request)
     field = next(key for key in ("id", "time", "since") if key in request)
     reason = (
         "no such result is stored: give the id or the exact time that it had, or a stretch "
-        "around that. A lesson with readings is not found by its own time: give its id, or if it "
-        "has none, a stretch around the moment of its call. Delete results of a log or of the "
-        "data folder in their file"
+        "around that. A lesson without an id and a time is found by the moment of its call. "
+        "Delete results of a log or of the data folder in their file"
     )
     return Refusal(field, reason, HTTPStatus.NOT_FOUND).reply(request)
 

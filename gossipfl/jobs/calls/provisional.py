@@ -50,7 +50,7 @@ class Provisional:
         if changes != (present := self._store.count_changes()):
             stored = [result for part in self._store.read_parts(WINDOW) for result in part]
             lessons = [x for x in stored if x.readings and x.values[0] is not None]
-            lessons.sort(key=lambda lesson: lesson.time_s or lesson.since_s)
+            lessons.sort(key=lambda lesson: lesson.lesson_s)
             guesser = _Guesser(lessons, has_classes=self._has_classes) if lessons else None
             self._known = present, guesser
         return [None] * len(rows) if guesser is None else guesser.answer(rows)

@@ -2,20 +2,19 @@
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from datetime import tzinfo
 from http import HTTPStatus
 from typing import Any, Final
 
 import trio
 
-from gossipfl.data.results.matching import Result
 from gossipfl.errors import StateError
+from gossipfl.jobs.calls.by_time import TimedLessons, read_stretches
 from gossipfl.jobs.calls.limits import Document, Refusal, is_id
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.context import JobContext
-from gossipfl.sources.results.store import NAMELESS, ResultStore
+from gossipfl.sources.results.store import ResultStore
 
-# Begins the ids that the page makes for its Undo. The owner never sees them.
-OF_PAGE: Final = "gossipfl-page-"
 NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "
     "the readings that are asked with it from now on"
@@ -80,13 +79,12 @@ class StoredIds:
         if is_reused:  # after a power cut, its result would go to the former readings
             await self.save()
 
-    async def find_nameless(self, since_s: float, until_s: float) -> list[Result]:
-        """The lessons that were given in this stretch without an id, or on the page."""
-        lessons: list[Result] = []
-        for prefix in NAMELESS, OF_PAGE:
-            lessons += await self._run_blocking(
-                self._store.find_by_prefix, prefix, since_s, until_s
-            )
+    async def recall_timed(self, requests: Iterable[Any], zone: tzinfo | None) -> TimedLessons:
+        """The lessons that the times of these requests have."""
+        stretches = read_stretches(requests, zone)
+        if not stretches:
+            return TimedLessons(self._store, ())
+        lessons: TimedLessons = await self._run_blocking(TimedLessons, self._store, stretches)
         return lessons
 
     async def save(self) -> None:

@@ -172,13 +172,18 @@ class WaitingIds:
                 self._lots.remove(name)
 
     def reopen(self, withdrawn: Sequence[Result], learnt: Learnt) -> None:
-        """Their requests wait again, so that their ids do not fall back to earlier lots."""
+        """Their requests wait again, so that their ids do not fall back to earlier lots.
+
+        Only those of the ids in `learnt` do. A stretch can have so many that they would displace
+        all that wait, and lessons whose ids have a new meaning.
+        """
         gone = {lesson.key for lesson in withdrawn}
         for lot in learnt.values():
             if all(lesson.key in gone for lesson in lot):
                 self.note_dropped([lot[0].key])
         for lesson in withdrawn:
-            is_named = lesson.id and not lesson.id.startswith(NAMELESS)
+            lot = learnt.get(lesson.id, [])
+            is_named = lot and lot[0].lot_s == lesson.lot_s
             if is_named and _find_equal(self._waiting.get(lesson.id, []), lesson.readings) is None:
                 self._put(_as_request(lesson))
 

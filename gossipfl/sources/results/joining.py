@@ -130,7 +130,8 @@ class Joiner:
             arrival = None if examples is None else self._salted(examples)
             if self._schema.independent:
                 self._source.taught.note_marks(group)
-            if arrival is not None and self._source.has_days:
+            has_times = self._source.has_days or any(lesson.time_s for lesson in group)
+            if arrival is not None and has_times:
                 arrival = _with_stated_times(arrival, group)
             if not are_new:
                 joined.parts.append((np.array([lesson.since_s for lesson in group]), arrival))
@@ -303,5 +304,6 @@ def _find_overruled(
 
 def _with_stated_times(arrival: Arrival, lessons: Sequence[Result]) -> Arrival:
     assert arrival.times is not None
-    stated = {lesson.since_s: lesson.time_s or lesson.since_s for lesson in lessons}
-    return evolve(arrival, stated_times=np.array([stated[time_s] for time_s in arrival.times]))
+    stated = {lesson.since_s: lesson.lesson_s for lesson in lessons}
+    times = [stated.get(time_s, time_s) for time_s in arrival.times.tolist()]
+    return evolve(arrival, stated_times=np.array(times))

@@ -50,7 +50,7 @@ class Lessons:
 
     def offer(self, lessons: Sequence[Result]) -> Joined:
         """Store those that can teach, now or with a later definition."""
-        stored = self._store.find(x.key for x in lessons if not _is_nameless(x))
+        stored = self._store.find(x.key for x in lessons if not _is_new(x))
         joined = self._joiner.join_lessons([x for x in lessons if x.key not in stored])
         if stored:
             joined.extend(self._join_repeated([x for x in lessons if x.key in stored], stored))
@@ -88,6 +88,6 @@ class Lessons:
         return Joined(parts=[(np.array([lesson.since_s for lesson in lessons]), None)])
 
 
-def _is_nameless(lesson: Result) -> bool:
-    """Such a lesson has just got a time of its own, so the store cannot have it."""
-    return lesson.id == f"{NAMELESS}{lesson.since_s}"
+def _is_new(lesson: Result) -> bool:
+    """Without an id and a stated time, nothing can correct a lesson. So the store lacks it."""
+    return lesson.time_s is None and lesson.id == f"{NAMELESS}{lesson.since_s}"

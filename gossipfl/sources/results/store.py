@@ -185,12 +185,6 @@ class ResultStore:
             found.setdefault(lesson.id, []).append(lesson)
         return found
 
-    def find_by_prefix(self, prefix: str, since_s: float, until_s: float) -> list[Result]:
-        """The lessons of this stretch whose id begins with a prefix."""
-        first = encode_text(prefix)
-        condition = "id >= ? AND id < ? AND since_s BETWEEN ? AND ?"
-        return self._select(condition, [(first, first + b"\xff", since_s, until_s)])
-
     def read_lots(self) -> tuple[LotIndex, float]:
         """The newest lot of each id, unless that is withdrawn, and the latest time of a lesson."""
         if not self._connection.exists:

@@ -1,0 +1,74 @@
+"""Finds the lessons that requests mean by a time or a stretch."""
+
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from datetime import tzinfo
+from typing import Any, Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Exact, Flags
+from gossipfl.data.results.matching import Result
+from gossipfl.jobs.calls.limits import Refusal
+from gossipfl.jobs.calls.reading import UNFIT
+from gossipfl.jobs.calls.requests import Truth, read_truth
+from gossipfl.sources.results.store import NAMELESS, ResultStore
+
+# Begins the ids that the page makes for its Undo. The owner never sees them.
+OF_PAGE: Final = "gossipfl-page-"
+# Seconds by which two ways of writing one time can differ.
+ROUNDING_S: Final = 1e-6
+
+Stretch = tuple[float, float]
+
+
+class TimedLessons:
+    """The stored lessons in some stretches. One pass over the store serves a whole call.
+
+    A lesson that states a time is found by it. Others are found by the moment of their call,
+    unless their caller has an id for them.
+    """
+
+    def __init__(self, store: ResultStore, stretches: Collection[Stretch]) -> None:
+        """It blocks unless there are no stretches, and raises StateError."""
+        lessons = []
+        for part in store.read_parts() if stretches else ():
+            times = np.array([lesson.lesson_s for lesson in part])
+            is_meant = np.zeros(len(part), np.bool_)
+            for stretch in stretches:
+                is_meant |= _are_within(times, stretch)
+            lessons += filter(_is_found_by_time, (part[at] for at in np.flatnonzero(is_meant)))
+        self._lessons = lessons
+        self._times = np.array([lesson.lesson_s for lesson in lessons])
+
+    def find(self, truth: Truth) -> list[Result]:
+        places = np.flatnonzero(_are_within(self._times, (truth.since_s, truth.until_s)))
+        return [self._lessons[place] for place in places]
+
+    def find_stated(self, truth: Truth) -> list[Result]:
+        """Those that a result corrects on a node without a log. Raises Refusal without any."""
+        lessons = [lesson for lesson in self.find(truth) if lesson.time_s is not None]
+        if not lessons:
+            reason = "this node has no log, and no lesson states this time"
+            raise Refusal("time", f"{reason}: give the readings, or an id", UNFIT)
+        return lessons
+
+
+def read_stretches(requests: Iterable[Any], zone: tzinfo | None) -> set[Stretch]:
+    """Those of the valid requests that have a time or a stretch, and no readings."""
+    stretches = set()
+    for request in requests:
+        if isinstance(request, dict) and "readings" not in request and "id" not in request:
+            with suppress(Refusal):
+                truth = read_truth(request, zone)
+                stretches.add((truth.since_s, truth.until_s))
+    return stretches
+
+
+def _are_within(times: Exact, stretch: Stretch) -> Flags:
+    since_s, until_s = stretch
+    return np.asarray((times >= since_s - ROUNDING_S) & (times <= until_s + ROUNDING_S))
+
+
+def _is_found_by_time(lesson: Result) -> bool:
+    return lesson.time_s is not None or lesson.id.startswith((NAMELESS, OF_PAGE))

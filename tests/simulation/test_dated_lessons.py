@@ -1,0 +1,70 @@
+"""A lesson that states a time is found by that time, and not by the moment of its call."""
+
+import pytest
+
+from gossipfl.runtime.state.maintenance import MaintenanceFile
+from tests.simulation.cluster import until
+from tests.simulation.test_lessons import ask, call, cluster, hall, kept, rooms, schema_of, teach
+
+__all__ = ["cluster", "hall"]  # fixtures
+
+JUNE_S = 1_717_200_000
+
+
+def dated(lessons, **more):
+    return [{**lesson, "time": JUNE_S + 3600 * hour, **more} for hour, lesson in enumerate(lessons)]
+
+
+async def withdraw(hall, **request):
+    return (await call(hall, "learn", {"withdraw": True, **request})).get("withdrawn", 0)
+
+
+def now_of(hall):
+    return hall.agent.context.environment.wall_clock()
+
+
+@pytest.mark.parametrize("count", [8, 40])  # without and with a model
+async def test_it_is_withdrawn_and_corrected_by_its_time(autojump_clock, cluster, hall, rng, count):
+    lessons = dated(rooms(rng, count))
+    lessons[2]["id"] = "third"
+    lessons[3]["readings"]["time"] = lessons[3].pop("time")
+    async with cluster.open():
+        await teach(hall, lessons + rooms(rng, 1))
+        if count > 12:
+            await until(lambda: schema_of(hall), within_s=5)
+        assert await withdraw(hall, since=now_of(hall) - 600, until=now_of(hall) + 1) == 1
+        await teach(hall, [{"time": JUNE_S, "value": 19.5}])
+        assert (await call(hall, "learn", {"time": JUNE_S + 1, "value": 1}))["status"] == 422
+        await cluster.stop(hall)
+        cluster.start(hall)
+        assert await withdraw(hall, time=JUNE_S + 3600, value=99) == 0
+        assert await withdraw(hall, since=JUNE_S + 3600, until=JUNE_S + 3 * 3600) == 3
+        await teach(hall, rooms(rng, 12))
+        await until(lambda: schema_of(hall), within_s=5)
+        await teach(hall, [{"time": JUNE_S + 4 * 3600, "value": 19.25}])
+        targets = kept(hall)[:, -1].tolist()
+        assert len(targets) == count - 3 + 12
+        assert targets.count(19.5) == targets.count(19.25) == 1
+
+
+async def test_an_id_with_a_new_meaning_keeps_that(autojump_clock, cluster, hall, rng):
+    async with cluster.open():
+        await teach(hall, rooms(rng, 20) + dated(rooms(rng, 1), id="lot"))
+        await until(lambda: schema_of(hall), within_s=5)
+        await ask(hall, {"outdoor": 14.5, "pressure": 1000}, id="lot")
+        assert await withdraw(hall, time=JUNE_S) == 1
+        await teach(hall, [{"id": "lot", "value": 18.5}])
+        assert [14.5, 1000, 18.5] in kept(hall).tolist()
+
+
+async def test_maintenance_leaves_it_out_by_its_time(autojump_clock, cluster, hall, rng):
+    async with cluster.open():
+        await teach(hall, dated(rooms(rng, 30)))
+        await until(lambda: schema_of(hall), within_s=5)
+        now_s = now_of(hall)
+        await cluster.stop(hall)
+        windows = [(JUNE_S - 1, JUNE_S + 3601), (now_s - 600, now_s + 600)]
+        MaintenanceFile(hall.config.state, "").save(windows)
+        cluster.start(hall)
+        await until(lambda: schema_of(hall), within_s=5)
+        assert len(kept(hall)) == 28
