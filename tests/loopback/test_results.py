@@ -79,3 +79,24 @@ def check_lot(node):
     with pytest.raises(gossipfl.DataError, match="no such result"):
         node.withdraw(id="lot")
     assert node.learn(4, id="lot")["rows"] == 2
+
+
+def test_a_second_import_withdraws_what_is_cancelled(tmp_path):
+    data = tmp_path / "data"
+    state = tmp_path / "state"
+    data.mkdir()
+    write_log(data / "log.csv")
+    write_lab(data / "earlier.csv", *PLAIN, range(1, 200, 2))
+    path = tmp_path / "lab.csv"
+    header = "time,moisture,status"
+    with gossipfl.Node(state, data=data, target="moisture", **QUICK) as node:
+        node.wait(1, PATIENCE_S)
+        write_lab(path, header, "{at},{value},ok\n{at},{row}.7,ok")
+        assert "learns 16 of 16" in label(state, "--import", str(path))
+        node.learn(9, time="2026-06-07T10:00")  # a repeated test
+        write_lab(path, header, "{at},{value},cancelled\n{at},{row}.7,cancelled")
+        said = " ".join(label(state, "--import", str(path)).split())
+        assert "7 earlier results are withdrawn" in said
+        assert "still teach: 1." in said
+        write_lab(path, header, "{at},,cancelled")
+        assert "1 earlier result is withdrawn" in label(state, "--import", str(path))

@@ -80,6 +80,8 @@ def by_import(data, **settings):
     notes = []
 
     def call(state, name, requests):
+        if any("withdraw" in request for request in requests):  # this node has no results yet
+            return [{"error": "no such result is stored"} for _ in requests]
         results = (Result(x["time"], x["time"], (*x["value"].values(),)) for x in requests)
         return [{"rows": count} for count in learn(rows, *results)]
 
@@ -369,3 +371,28 @@ def test_an_import_counts_averaged_lines_as_its_summary_does(data, capsys):
     assert "took 19 of 22 lines" in notes
     count = "The model learns 19 of 22 results. 3 lines conflict, and teach nothing.\n"
     assert capsys.readouterr().out == count
+
+
+def test_a_later_line_cancels_an_earlier_one(data, way):
+    lines = "{later},7,ok\n{at},{value},void\n{at},{value},ok\n{later},7,cancelled"
+    write_lab(data / "lab.csv", "time,moisture,status", lines)
+    results, text = way(data)
+    assert results == RIGHT, text
+
+
+@pytest.mark.parametrize("way", [by_train, by_node])
+def test_another_file_cancels_a_line(data, way):
+    write_lab(data / "monday.csv", "time,moisture,status", "{at},{value},ok\n{later},7,ok")
+    write_lab(data / "tuesday.csv", "time,moisture,status", "{later},7,cancelled\n{at},1,void")
+    results, text = way(data)
+    assert results == RIGHT, text
+
+
+def test_a_line_in_the_folder_cancels_an_imported_result(data):
+    rows = start(data)
+    times = [at(row).timestamp() for row in (10, 34)]
+    learn(rows, Result(times[0], times[0], (10.5,), 1.0), Result(times[1], times[1], (9.0,), 1.0))
+    write_lab(data / "lab.csv", "time,moisture,status", "{at},{value},cancelled")
+    for _ in range(2):
+        look(rows, "lab.csv")
+    assert learnt(rows) == learnt(start(data)) == {34: 9}

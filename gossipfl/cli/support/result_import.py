@@ -1,5 +1,7 @@
 """Gives a running node the results of a file, or withdraws them, for `gossipfl label`."""
 
+from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from shlex import quote
 from typing import Any
@@ -32,13 +34,18 @@ def import_results(state: Path, path: Path, machine: str | None, models: list[An
     has_results = any(reading.results for _, reading in readings)
     if questions != conflicts or (conflicts and not has_results):
         raise DataError(f"{'. '.join(questions)}. Nothing was imported")
-    replies = _send(state, _requests(readings, machine))
+    requests = _requests(readings, machine)
+    withdrawn = _withdraw_cancelled(state, readings, machine)
+    replies = _send(state, requests)
     for conflict in conflicts:
         print_note(f"{conflict}, and import again. Until then, these lines teach nothing")
     errors = [reply["error"] for reply in replies if "error" in reply]
     for error in [*dict.fromkeys(errors)][:10]:
         print_note(error)
     click.echo(_count_lines([reading for _, reading in readings], replies))
+    if withdrawn:
+        earlier = "1 earlier result is" if withdrawn == 1 else f"{withdrawn:,} earlier results are"
+        click.echo(f"{earlier} withdrawn.")
     for reply in replies:
         if "dropped" in reply:
             print_note(reply["note"])
@@ -47,6 +54,37 @@ def import_results(state: Path, path: Path, machine: str | None, models: list[An
     if errors:
         raise DataError(f"{len(errors):,} results were refused: correct them, and import again")
     return True
+
+
+def _withdraw_cancelled(
+    state: Path, readings: list[tuple[Any, Reading]], machine: str | None
+) -> int:
+    """Withdraw what lines have taught that are invalid now. Returns the number of these results.
+
+    A result with another value stays, because it can be that of a repeated test.
+    """
+    requests = []
+    for model, reading in readings:
+        for line in reading.withdrawn:
+            request = _address(model, machine) | {"time": line.since_s, "withdraw": True}
+            with suppress(DataError):  # no import has taken a value in such a unit
+                value = {} if None in line.values else {"value": _in_log_units(line, model)}
+                requests.append(request | value)
+    replies = _send(state, requests)
+    pairs = [((x["task"], x["time"]), reply) for x, reply in zip(requests, replies, strict=True)]
+    ended = {key for key, reply in pairs if reply.get("withdrawn")}
+    if others := {key for key, reply in pairs if reply.get("field") == "value"} - ended:
+        target, time_s = min(others)
+        since = datetime.fromtimestamp(time_s, UTC).isoformat()
+        print_note(
+            f"results with another value than their invalid line still teach: {len(others):,}. "
+            f"If the first is wrong too, use --withdraw {quote(target)} --since {since}"
+        )
+    return sum(reply.get("withdrawn", 0) for reply in replies)
+
+
+def _address(model: Any, machine: str | None) -> Document:
+    return {"task": model["targets"][0], "machine": machine or ""}
 
 
 def _count_lines(readings: list[Reading], replies: list[Document]) -> str:
@@ -116,7 +154,7 @@ def _requests(readings: list[tuple[Any, Reading]], machine: str | None) -> list[
     requests = []
     for model, reading in readings:
         print_note(reading.summary)
-        address = {"task": model["targets"][0], "machine": machine or ""}
+        address = _address(model, machine)
         for line in reading.results:
             requests.append(address | {"time": line.since_s, "value": _in_log_units(line, model)})
     return requests

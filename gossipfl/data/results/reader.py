@@ -44,6 +44,8 @@ class Reading(NamedTuple):
     conflict: the one among them that is about lines which contradict each other, if any.
     disputed: the number of those lines.
     lines: the number of lines that each result is the mean of.
+    cancelled: the lines that are marked as invalid. They can lack values.
+    withdrawn: what these lines, and those that conflict, can have taught before.
     """
 
     results: list[Result]
@@ -52,6 +54,8 @@ class Reading(NamedTuple):
     conflict: str = ""
     disputed: int = 0
     lines: Sequence[int] = ()
+    cancelled: Sequence[Result] = ()
+    withdrawn: Sequence[Result] = ()
 
 
 def result_columns(header: Sequence[str], targets: Sequence[str]) -> list[str]:
@@ -134,6 +138,7 @@ class ResultFile:
         others = [written.column(each.name) for each in table.columns if self._describes(each)]
         is_own, choices = self._choose_lines(others, times.unix, machines)
         is_used, omissions = self._keep_valid(written, is_own)
+        is_cancelled = is_own & ~is_used & ~np.isnan(times.unix)
         questions = []
         for question, is_meant in times.ambiguous.items():
             if (rows := np.flatnonzero(is_meant & is_used)).size:
@@ -155,6 +160,10 @@ class ResultFile:
             columns.append(column)
         is_empty = np.isnan(times.unix) | np.all([column.missing for column in columns], axis=0)
         lines = _make_results(columns, written, times.unix, is_used & ~is_empty)
+        cancelled = _make_results(columns, written, times.unix, is_cancelled)
+        if repeated := _find_cancelled_later(lines, cancelled):
+            lines = {row: line for row, line in lines.items() if row not in repeated}
+            omissions += f"; {count_rows(len(repeated))} left out where a later line cancels it"
         is_discrete = _are_classes(columns, is_used) if has_classes is None else has_classes
         results, conflicts, averaged = merge_repeats(lines, has_classes=is_discrete)
         disputed = [row for group in conflicts for row in group]
@@ -179,7 +188,10 @@ class ResultFile:
             summary += f"; {count_rows(empty)} without a time or a value left out"
         by_time = Counter(line.since_s for line in lines.values())
         counts = [by_time[result.since_s] for result in results]
-        return Reading(results, summary, questions, conflict, len(disputed), counts)
+        void = cancelled | {row: lines[row] for row in disputed}
+        withdrawn = _find_withdrawn(void, results, has_classes=is_discrete)
+        reading = Reading(results, summary, questions, conflict, len(disputed), counts)
+        return reading._replace(cancelled=[*cancelled.values()], withdrawn=withdrawn)
 
     def _keep_valid(self, written: Table, is_own: Flags) -> tuple[Flags, str]:
         """These lines without the invalid ones, and the clauses of the summary about those."""
@@ -238,8 +250,31 @@ class ResultFile:
         return f", from {first:%d %b %Y %H:%M} to {last:%d %b %Y %H:%M %Z}"
 
 
-def combine(files: dict[str, list[Result]]) -> tuple[list[Result], list[str]]:
-    """The results of several files without those in which they conflict, and a question."""
+def _find_cancelled_later(lines: dict[int, Result], cancelled: dict[int, Result]) -> set[int]:
+    """An export that only grows repeats a line to cancel it."""
+    last = {(line.key, line.values): row for row, line in cancelled.items()}
+    return {row for row, line in lines.items() if last.get((line.key, line.values), -1) > row}
+
+
+def _find_withdrawn(
+    void: dict[int, Result], results: Sequence[Result], *, has_classes: bool
+) -> list[Result]:
+    """These lines and their means, apart from the times that have a valid result."""
+    valid = {result.key for result in results}
+    means = merge_repeats(void, has_classes=has_classes).results
+    return [line for line in dict.fromkeys([*void.values(), *means]) if line.key not in valid]
+
+
+def combine(readings: dict[str, Reading]) -> tuple[list[Result], list[str]]:
+    """The results of several files, and a question.
+
+    It leaves out those in which they conflict, and those that another file cancels.
+    """
+    files = {}
+    for name, reading in readings.items():
+        others = (other for other in readings.values() if other is not reading)
+        cancelled = {(line.key, line.values) for other in others for line in other.cancelled}
+        files[name] = [x for x in reading.results if (x.key, x.values) not in cancelled]
     names = [name for name, results in files.items() for _ in results]
     lines = dict(enumerate(result for results in files.values() for result in results))
     if len(files) < 2:

@@ -100,7 +100,7 @@ def _join_files(
     read: set[float] = set()
     matched: set[float] = set()
     for machines, own in by_machine.items():
-        lines = {}
+        readings = {}
         for file in files:
             try:
                 reading = file.read(clock, machines, None)
@@ -108,9 +108,9 @@ def _join_files(
                 notes.append(Doubt(error))
                 refusals.append(str(error))
             else:
-                lines[file.path.name] = reading.results
+                readings[file.path.name] = reading
                 notes += [reading.summary, *map(Doubt, reading.questions)]
-        results, questions = combine(lines)
+        results, questions = combine(readings)
         notes += map(Doubt, questions)
         read.update(result.since_s for result in results)
         for path, log in own.items():

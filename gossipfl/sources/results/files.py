@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from gossipfl.data.results.lines import names_in
 from gossipfl.data.results.matching import Result
-from gossipfl.data.results.reader import ResultFile, combine
+from gossipfl.data.results.reader import Reading, ResultFile, combine
 from gossipfl.errors import DataError
 from gossipfl.sources.result_values import check_value
 from gossipfl.sources.source import Source
@@ -23,8 +23,13 @@ class ResultFiles:
     def __init__(self, source: Source) -> None:
         self._source = source
         self._meaning: object = None
-        self._lines: dict[ResultFile, list[Result]] = {}
+        self._lines: dict[ResultFile, Reading] = {}
         self._late_lines: list[Result] = []
+
+    @property
+    def withdrawn(self) -> list[Result]:
+        """See `Reading`. As of the last call of `changed`."""
+        return [line for reading in self._lines.values() for line in reading.withdrawn]
 
     def changed(self) -> list[Result] | None:
         """All results of files and of late lines in logs, or None if they are as before."""
@@ -48,22 +53,22 @@ class ResultFiles:
         source.warnings += questions
         return [*self._checked("the log", late_lines), *results]
 
-    def _read(self, file: ResultFile, machines: Sequence[str]) -> list[Result]:
+    def _read(self, file: ResultFile, machines: Sequence[str]) -> Reading:
         source = self._source
         name = file.path.name
         try:
             reading = file.read(source.clock, machines, bool(source.schema.classes))
         except DataError as error:
             source.note_verdict(name, str(error), is_refused=True)
-            return []
+            return Reading([], "", [])
         if reading.questions and not reading.results:
             source.note_verdict(name, reading.questions[0], is_refused=True)
-            return []
+            return reading
         source.note_verdict(name, reading.summary, is_refused=False)
         source.warnings += [
             f"{text}. Until then, that teaches nothing" for text in reading.questions
         ]
-        return self._checked(name, reading.results)
+        return reading._replace(results=self._checked(name, reading.results))
 
     def _checked(self, name: str, lines: Sequence[Result]) -> list[Result]:
         checked = []

@@ -120,12 +120,13 @@ class Results:
         is_edited: whether earlier rows of a log have changed.
         """
         joined = Joined()
-        self._follow_files()
+        withdrawn = self._follow_files()
         present = self._of_files | {label.key: label for label in _in_order(self.labels)}
         former = self._followed
         self._followed = present
         new = [result for key, result in present.items() if former.get(key) != result]
         gone = [result for key, result in former.items() if key not in present]
+        gone += withdrawn
         with self._reporting():
             waiting = self._find_waiting(is_edited=is_edited)
             changed = [*{result.key: result for result in (*new, *gone, *waiting)}.values()]
@@ -175,19 +176,27 @@ class Results:
                 waiting.append(result)
         return waiting
 
-    def _follow_files(self) -> None:
+    def _follow_files(self) -> list[Result]:
+        """Returns the stored results that a changed or cancelled line has withdrawn."""
         lines = self._files.changed()
         if lines is None:
-            return
+            return []
         is_first = not self._has_read_files
         self._has_read_files = True
         former = self._of_files
         # A file has no time for each line. So its results give way to all others.
         self._of_files = {line.key: line for line in lines}
         changed = [key for key, line in self._of_files.items() if former.get(key) != line]
+        void = {(line.key, line.values) for line in self._files.withdrawn}
+        changed += [key for key, _ in void if key in former]
         with suppress(StateError):  # the journal reports such a disk
-            if not is_first and (corrected := self.timed.find(changed)):
-                self.timed.append([result.withdrawal for result in corrected.values()])
+            withdrawn = {} if is_first else self.timed.find(changed)
+            stored = self.timed.find(key for key, _ in void)
+            withdrawn |= {key: x for key, x in stored.items() if (key, x.values) in void}
+            if withdrawn:
+                self.timed.append([result.withdrawal for result in withdrawn.values()])
+            return [*withdrawn.values()]
+        return []
 
     def _note(self, results: Sequence[Result], joined: Joined) -> None:
         self._source.taught.note_waiting((result.key for result in results), joined.waiting)
