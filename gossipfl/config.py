@@ -103,7 +103,9 @@ class NodeConfig(Sensitivity, FormatFields):
         optional(gt(0)),
     )
     recording_mb: float = setting(
-        50.0, "Megabytes of recorded rows to keep. The oldest days are deleted first.", gt(0)
+        50.0,
+        "Megabytes of recorded rows to keep. The oldest go first, apart from those with results.",
+        gt(0),
     )
     anomalies: bool = setting(
         False, "Detect anomalies. It is the default task of a new cluster.", is_switch=True
@@ -394,8 +396,8 @@ class NodeConfig(Sensitivity, FormatFields):
     rows_max: int = setting(
         100_000,
         "Maximum number of rows to train on, shared by all tasks and machines. From more rows, the "
-        "node keeps a random sample. A single file that has more at the start keeps them, up to "
-        "128 MiB.",
+        "node keeps a random sample, with some rows of each class. A single file that has more at "
+        "the start keeps them, up to 128 MiB.",
         ge(1),
         le(10_000_000),
     )

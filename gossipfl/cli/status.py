@@ -246,8 +246,8 @@ def _condition(status: NodeStatus, watched: MachinesStatus, *, is_brief: bool = 
 def _dropped(status: NodeStatus) -> Lines:
     lines = []
     for dropped in status.dropped:
-        machine = f" of {dropped.machine}" if dropped.machine else ""
-        lines.append((dropped.kind, f"for {dropped.target}{machine}, {dropped.note}"))
+        subject = " of ".join(filter(None, (dropped.target, dropped.machine)))
+        lines.append((dropped.kind, f"for {subject}, {dropped.note}" if subject else dropped.note))
     return lines
 
 

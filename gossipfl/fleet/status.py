@@ -373,9 +373,10 @@ class NoRoomStatus:
 
 @frozen(kw_only=True)
 class DroppedStatus:
-    """What a full store has dropped, also in earlier runs.
+    """What a full store or recording has dropped, also in earlier runs.
 
-    machine: empty for the only one.  kind: "lessons", or "results" for times.
+    machine: empty for the only one.  kind: "lessons", "results" for times, or "recording".
+    target: empty for a recording.
     until_s: Unix time at which the newest dropped one was given.
     classes: the number of each, for the most frequent. Empty if only age has decided.
     note: all of this as a sentence.

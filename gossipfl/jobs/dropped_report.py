@@ -1,4 +1,4 @@
-"""Reports the lessons and results that full stores have dropped."""
+"""Reports the lessons and results that full stores have dropped, and the losses of recordings."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -20,6 +20,8 @@ CLASSES_MAX: Final = 20
 
 
 def report_dropped(job: RunningJob) -> Iterator[DroppedStatus]:
+    if not job.context.task:  # all tasks have the same recordings
+        yield from _report_recordings(job.context)
     manifest = job.context.job.manifest
     inputs = rows_of(job.training)
     if manifest is None or inputs is None:
@@ -29,6 +31,22 @@ def report_dropped(job: RunningJob) -> Iterator[DroppedStatus]:
         for store in rows.stores:
             if store.dropped.total:
                 yield _describe(store, manifest.schema.target, machine)
+
+
+def _report_recordings(context: JobContext) -> Iterator[DroppedStatus]:
+    for own in map(context.of_machine, context.machines):
+        recorder = own.job.recorder
+        if recorder is not None and (losses := recorder.losses).until_s:
+            yield DroppedStatus(
+                target="",
+                machine=own.machine,
+                kind="recording",
+                count=losses.results + losses.rows,
+                kept=recorder.rows,
+                until_s=losses.until_s,
+                classes={},
+                note=losses.describe(),
+            )
 
 
 def _report_without_model(context: JobContext) -> Iterator[DroppedStatus]:

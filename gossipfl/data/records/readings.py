@@ -29,6 +29,7 @@ class Sensor:
     stated_s: the Unix time that the message of such a value states, if any.
     measured_s: the Unix time that a message states, if that is not the present.
     is_sample: whether the message calls that the time of a sample.
+    is_invalid: whether that message says that its result is cancelled.
     topics: other names of it on a broker, as TOPIC or TOPIC.KEY.
     summary: what a row has of all its numbers since the previous row, in place of the last one:
         their mean, their maximum, or for decibels the level of their mean energy.
@@ -51,6 +52,7 @@ class Sensor:
     hardware: str = field(default="", eq=False)
     measured_s: float | None = field(default=None, eq=False)
     is_sample: bool = field(default=False, eq=False)
+    is_invalid: bool = field(default=False, eq=False)
 
 
 @frozen

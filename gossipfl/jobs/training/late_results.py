@@ -1,6 +1,7 @@
 """The one way by which late results reach the training rows of a running node."""
 
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -16,6 +17,7 @@ from gossipfl.standalone.local_zone import local_zone
 
 if TYPE_CHECKING:
     from gossipfl.data.results.matching import Result
+    from gossipfl.sources.live.needed_rows import Needs
     from gossipfl.sources.results.joining import Joined
     from gossipfl.sources.results.results import Results
     from gossipfl.sources.results.store import ResultStore
@@ -45,6 +47,7 @@ class LateResults:
         self._lock = QuickLock()
         self._following = trio.Lock()
         self.labels: Sequence[Result] = ()
+        self._needs: Needs | None = None  # as they are stored
         self._recorder = self._context.job.recorder
         if self._recorder is not None:
             self._recorder.late.follow(context.task, lambda: self.source.own_targets)
@@ -104,15 +107,39 @@ class LateResults:
     async def look(self, *, is_edited: bool = False) -> None:
         """Follow stamped messages, files of results and new rows."""
         if self._recorder is not None and (values := self._recorder.late.take(self._context.task)):
+            for name, time_s, value in values:
+                if value is None:  # before the first model, results went into their rows
+                    await self._recorder.erase(name, time_s)
             try:
                 await self._change(partial(self._offer_messages, values))
             except StateError as error:
                 self._context.observer.emit("state.write_failed", error=str(error))
         if self._rows.has_results:
             await self._change(lambda known: known.update(is_edited=is_edited))
+        await self._note_needs()
+
+    async def _note_needs(self) -> None:
+        """Tell the recording which rows to keep when it is full."""
+        if self._recorder is None:
+            return
+        from gossipfl.sources.live.needed_rows import Needs  # only recordings need it
+
+        schema = self.source.schema
+        step_s = max(schema.step_s or 0.0, schema.grid.step_s if schema.grid else 0.0)
+        steps = schema.windowing.rows - 1 + (schema.grid is not None)
+        needs = Needs(
+            targets=self.source.own_targets,
+            reach_s=steps * max(step_s, self._recorder.row_s),
+            has_classes=bool(schema.classes),
+            keeps_rare=bool(schema.classes) and self._rows.privacy is None,
+        )
+        if needs != self._needs:
+            with suppress(StateError):  # the recorder reports such a card
+                await self._recorder.keep(needs.note_name, needs.encode())
+                self._needs = needs
 
     def _offer_messages(
-        self, messages: Sequence[tuple[str, float, float | str]], known: "Results"
+        self, messages: Sequence[tuple[str, float, float | str | None]], known: "Results"
     ) -> "Joined":
         from gossipfl.data.results.matching import Key, Result
         from gossipfl.sources.result_values import check_value
@@ -126,12 +153,16 @@ class LateResults:
             values = list(results.get(empty.key, stored.get(empty.key, empty)).values)
             try:
                 place = targets.index(name)
-                values[place] = check_value(value, self.source, place)
+                values[place] = None if value is None else check_value(value, self.source, place)
             except DataError as error:
                 self.source.warnings.append(f"a late result for {name} is left out: {error}")
             else:
                 results[empty.key] = empty._replace(values=tuple(values))
-        return known.offer([*results.values()], may_wait=True)
+        cancelled = {key: x for key, x in results.items() if {*x.values} == {None}}
+        joined = known.withdraw([*cancelled.values()])
+        valid = [result for key, result in results.items() if key not in cancelled]
+        joined.extend(known.offer(valid, may_wait=True))
+        return joined
 
     async def _change(self, change: Callable[["Results"], "Joined"]) -> "Joined":
         async with self._lock:

@@ -152,6 +152,15 @@ class Day:
                 if cell and (is_open or not row[places[heading]]):
                     row[places[heading]] = cell
 
+    def erase(self, name: str, time_s: float) -> bool:
+        """Empty the cell of a column in one row. Returns whether it had a reading."""
+        row = self.rows.get(time_s, [])
+        for place, heading in enumerate(self.headings[: len(row)]):
+            if split_heading(heading)[0] == name and row[place]:
+                row[place] = ""
+                return True
+        return False
+
     def place(self, heading: str) -> int:
         """The index of a column, which is added if it is new."""
         bare = _UNIT.sub("", heading)

@@ -23,8 +23,8 @@ STEADY_MESSAGES: Final = 3
 # Seconds by which these delays can differ if rows are as long. Some stamps have only minutes.
 SPREAD_MAX_S: Final = 60.0
 WAITING_MAX: Final = 10_000
-# The column, the Unix time that it is for, and the value.
-LateValue = tuple[str, float, float | str]
+# The column, the Unix time that it is for, and the value. None cancels the result.
+LateValue = tuple[str, float, float | str | None]
 
 
 @define
@@ -66,7 +66,7 @@ class LateValues:
         return values
 
     def _examine(self, track: Track) -> None:
-        if track.value is None or track.at_s is None:
+        if (track.value is None and not track.is_invalid) or track.at_s is None:
             return
         if not track.delay_s:
             track.lag_s = 0.0
@@ -92,7 +92,8 @@ class LateValues:
         self._report_once(track)
         if not track.is_late:
             return
-        value = track.value if isinstance(track.value, str) else float(track.value)
+        value = None if track.is_invalid else track.value
+        value = value if value is None or isinstance(value, str) else float(value)
         for queue, name in claims:
             queue.append((name, round(track.at_s - delay_s, 3), value))
 

@@ -31,6 +31,7 @@ from gossipfl.sources.live.listener import (
     selecting,
     share_connections,
 )
+from gossipfl.sources.live.losses import Losses
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.overview import advise_machines
 from gossipfl.sources.live.ranks import RANKS, assign_ranks, warn_of_lookalikes
@@ -49,6 +50,7 @@ from gossipfl.tasks.registry import takes_labels, task_of
 
 if TYPE_CHECKING:
     from gossipfl.sources.live.framing import Framing
+    from gossipfl.sources.live.needed_rows import NeededRows
 
 # Seconds between two saves. After the start they double from the first value, so that a newcomer
 # soon sees a file that grows.
@@ -123,6 +125,7 @@ class Recorder:
         config = config.machines[machine]
         assert isinstance(config.data, Addresses)
         self._config = config
+        self._machine = machine
         self._clock = clock
         self._run_blocking = run_blocking
         self._device_observer = observer
@@ -153,7 +156,10 @@ class Recorder:
             from gossipfl.sources.live import framing  # only cameras need it
 
             self.framing = framing.Framing(config, place, self.listener.feeds, clock())
-        self._recording = Recording(config.state, config.recording_mb * 1e6, place)
+        self._recording = Recording(
+            config.state, config.recording_mb * 1e6, place, self._read_needed
+        )
+        self._reported_losses = self.losses
         self.folder, self.card = self._recording.folder, self._recording.card
         self.protect = self._recording.protect
         self._settings = repr([selection["machine"], name, *map(stored_text, config.data)])
@@ -187,6 +193,10 @@ class Recorder:
     def rows(self) -> int:
         """Without those in the owner's files."""
         return self._recording.rows
+
+    @property
+    def losses(self) -> Losses:
+        return self._recording.losses
 
     @property
     def first_s(self) -> float | None:
@@ -245,6 +255,8 @@ class Recorder:
 
     async def save_until(self, time_s: float) -> None:
         """Returns when the present rows up to this time are on the card. Raises StateError."""
+        if not self.folder.is_dir():  # after a logout
+            await self._link()
         is_pending = self._is_unsaved or self._writing.locked()
         if is_pending and time_s + self.row_s > self._saved_until_s:
             await self._store()
@@ -260,6 +272,14 @@ class Recorder:
         await self._add(lines, is_history=True)
         if lines:
             await self._store()
+
+    async def erase(self, name: str, time_s: float) -> None:
+        """Empty the cell of a result that was cancelled."""
+        async with self._writing:
+            try:
+                await self._run_blocking(self._recording.erase, name, self._row_of(time_s))
+            except StateError as error:
+                self._fail(str(error))
 
     async def run(self) -> None:
         """Record until cancelled, and then save everything. Call it once."""
@@ -343,20 +363,41 @@ class Recorder:
             now_s = trio.current_time()
             if self._is_unsaved and (now_s >= save_s or now_s <= self._urgent_s):
                 await self._store()
-            async with self._writing:
-                await self._run_blocking(self._recording.link)
+            await self._link()
+            self._report_losses()
             with trio.move_on_at(
                 min(now_s + LINK_S, self._save_s + SAVE_WAIT_S if self._is_unsaved else math.inf)
             ):
                 await self._has_rows.wait()
 
+    async def _link(self) -> None:
+        async with self._writing:
+            await self._run_blocking(self._recording.link)
+
+    def _report_losses(self) -> None:
+        if self.losses != self._reported_losses:
+            self._reported_losses = self.losses
+            self._observer.emit("data.warning", warning=self.losses.describe())
+
+    def _read_needed(self) -> "NeededRows":
+        from gossipfl.sources.live.needed_rows import NeededRows  # few recordings are full
+
+        targets = [self.find_sensor(name) or name for name in self.late.expected]
+        return NeededRows(self._config, self.card, self._machine, targets)
+
+    def _row_of(self, time_s: float) -> float:
+        return round(round(time_s / self.row_s) * self.row_s, 3)
+
     async def _add_unclaimed(self) -> None:
         """Late targets go into their rows, because the first model needs a column of them."""
-        rows = []
+        rows: list[Row] = []
         while self.late.unclaimed:
             name, time_s, value = self.late.unclaimed.popleft()
-            row_s = round(round(time_s / self.row_s) * self.row_s, 3)
-            if (self.first_s or math.inf) <= row_s <= (self.last_s or 0.0):
+            row_s = self._row_of(time_s)
+            if value is None:
+                rows = [row for row in rows if row.time_s != row_s or name not in row.values]
+                await self.erase(name, time_s)
+            elif (self.first_s or math.inf) <= row_s <= (self.last_s or 0.0):
                 rows.append(Row(row_s, {name: value}, {name: self.listener.units.get(name, "")}))
             else:
                 sentence = f"a result for {name} at {time_text(time_s)} matches no readings"
@@ -405,6 +446,7 @@ class Recorder:
                 if self.failure:
                     self._observer.emit("recording.saved", folder=str(self.card))
                 self.failure = ""
+        self._report_losses()
         while self._recording.set_aside:
             self._observer.emit("recording.edited", file=self._recording.set_aside.pop())
 

@@ -12,11 +12,11 @@ import os
 import shutil
 import tempfile
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgpack
 from attrs import frozen
@@ -33,7 +33,11 @@ from gossipfl.runtime.state import memory_folder
 from gossipfl.runtime.state.disk import REFUSALS
 from gossipfl.runtime.state.written import begin_inventory, is_written, shorten_inventory
 from gossipfl.sources.live.day import Day, Line, day_name, encode_lines, whole_lines
+from gossipfl.sources.live.losses import LOSSES, Losses
 from gossipfl.sources.live.rows import append_whole
+
+if TYPE_CHECKING:
+    from gossipfl.sources.live.needed_rows import NeededRows
 
 RECORDING: Final = "recording"
 LATEST: Final = "latest"
@@ -48,9 +52,14 @@ INDEX: Final = "index"
 # Name of the note with the machine whose rows these are.
 MACHINE: Final = "machine"
 # Name of the note on the stretches that have labels, and the share of the recording up to which
-# their days are kept.
+# their days are kept whole.
 LABELLED = "labelled"
 LABELLED_SHARE = 0.5
+# The share for these days and all other needed rows. The rest is for the newest rows, whose
+# results are still to come.
+NEEDED_SHARE: Final = 0.75
+# Name of the note with the sizes of the files that have only their needed rows left.
+THINNED: Final = "thinned"
 
 
 def find_place(state: Path, machine: str | None, *, is_only: bool) -> str:
@@ -86,13 +95,21 @@ class Recording:
 
     folder: has all rows.  is_in_memory: whether writing to it is free.
     set_aside: new names of files that another program has changed. The reader empties this list.
+    losses: of all runs.
     """
 
-    def __init__(self, state: Path, bytes_max: float, place: str = "") -> None:
-        """Continues after a killed process or a power cut.  place: see `find_place`.
+    def __init__(
+        self,
+        state: Path,
+        bytes_max: float,
+        place: str = "",
+        needed: "Callable[[], NeededRows] | None" = None,
+    ) -> None:
+        """Continues after a killed process or a power cut. Raises StateError.
 
-        Raises StateError.
+        place: see `find_place`.  needed: returns what finds the rows that a full recording keeps.
         """
+        self._needed = needed
         self._state = state
         self._bytes_max = bytes_max
         self.card = state.absolute() / RECORDING / place
@@ -106,7 +123,14 @@ class Recording:
             system.make_private_folder(self.card, parents=True, exist_ok=True)
         begin_inventory(self.card)
         self._edited: set[str] = set()  # days in the inventory that were found to be edited
+        self._thinned: set[str] = set()  # days that have lost rows before they were saved
+        # The content of the files that only `folder` has, because a logout can delete that.
+        self._copies: dict[str, bytearray] = {}
         self.folder, self.is_in_memory = self._find_folder()
+        self.losses = Losses.decode(read_note(LOSSES, self.folder, self.card))
+        with suppress(OSError):
+            for name in self._unsaved() if self.is_in_memory else ():
+                self._copies[name] = bytearray((self.folder / name).read_bytes())
         self.link()
         self._read_index()
         for name in _recorded(self.folder):
@@ -219,17 +243,22 @@ class Recording:
 
     def _revive(self) -> None:
         """Some systems delete a user's files in memory at the logout."""
-        if self.folder.is_dir():
-            return
-        self._open = None
+        is_gone = not self.folder.is_dir()
         with suppress(StateError):
-            if self.folder.is_symlink():
+            if is_gone and self.folder.is_symlink():
                 memory_folder.make_folder(self._state, UNSAVED_BYTES_MAX, self._latest)
         if not self.folder.is_dir():
             memory_folder.make_on_disk(self.folder)
-        self._link()
+        for name, content in self._copies.copy().items():
+            path = self.folder / name
+            # A row can have been appended to a file that had just been deleted.
+            if not path.exists() or (is_recorded(name) and _size(path) < len(content)):
+                self._write(name, bytes(content))
+        if is_gone:
+            self._link()
 
     def _forget(self, name: str) -> None:
+        self._copies.pop(name, None)
         links.remove_link(self.folder / name)
         self._counts = {key: each for key, each in self._counts.items() if key != name}
         self._spans = {key: each for key, each in self._spans.items() if key != name}
@@ -237,12 +266,30 @@ class Recording:
     def add(self, headings: Sequence[str], lines: Sequence[Line], *, is_history: bool) -> None:
         """Add rows in ascending order; see `Day.merge`. Raises StateError."""
         try:
-            self._revive()
-            if is_history or not self._append(headings, lines):
-                self._merge(headings, lines, is_history=is_history)
+            try:
+                self._add(headings, lines, is_history=is_history)
+            except FileNotFoundError:  # the folder has been deleted just now
+                self._add(headings, lines, is_history=is_history)
         except OSError as error:
             self._open = None
             raise _refused(self.folder, error) from None
+
+    def _add(self, headings: Sequence[str], lines: Sequence[Line], *, is_history: bool) -> None:
+        self._revive()
+        if is_history or not self._append(headings, lines):
+            self._merge(headings, lines, is_history=is_history)
+
+    def erase(self, column: str, time_s: float) -> None:
+        """Empty one cell, also on the card. Raises StateError."""
+        self.save()
+        names = [name for name, span in self._spans.items() if span[0] <= time_s <= span[1]]
+        try:
+            for name in filter(self._is_own, names):
+                day = self._read(name)
+                if day.erase(column, time_s):
+                    self._replace_saved(name, day.encode())
+        except OSError as error:
+            raise _refused(self.card, error) from None
 
     def _append(self, headings: Sequence[str], lines: Sequence[Line]) -> bool:
         """Returns False if the rows do not simply continue the open file."""
@@ -254,8 +301,11 @@ class Recording:
         is_same = day_name(last_s) == day_name(known.last_s) and {*headings} <= {*known.headings}
         if not is_same or links.is_link(path) or self._is_full(known.name) is not False:
             return False
+        content = encode_lines(known.headings, lines)
         with path.open("ab") as file:
-            file.write(encode_lines(known.headings, lines))
+            file.write(content)
+        if known.name in self._copies:
+            self._copies[known.name] += content
         self._open = _Open(known.name, known.headings, last_s)
         self._counts[known.name] += len(lines)
         self._spans[known.name] = self._spans[known.name][0], last_s
@@ -295,7 +345,7 @@ class Recording:
         try:
             day = _decoded((self.folder / name).read_bytes())
         except FileNotFoundError:
-            return Day()
+            return _decoded(bytes(self._copies.get(name, b""))) or Day()
         if day is None and links.is_link(self.folder / name):
             self._set_aside(name)
         return day or Day()
@@ -313,16 +363,46 @@ class Recording:
         fresh = self.folder / f".{name}.new"
         fresh.write_bytes(content)
         links.replace_link(fresh, self.folder / name)
+        if self.is_in_memory:
+            self._copies[name] = bytearray(content)
 
     def _unsaved(self) -> list[str]:
         return [name for name in _recorded(self.folder) if not links.is_link(self.folder / name)]
 
     def _drop_unsaved(self) -> None:
-        names = self._unsaved()
-        sizes = [(self.folder / name).stat().st_size for name in names]
-        while sum(sizes) > UNSAVED_BYTES_MAX and len(names) > 1:
-            del sizes[0]
-            self._forget(names.pop(0))
+        """Free the memory of rows that the card refuses. Needed ones go last."""
+        sizes = {name: _size(self.folder / name) for name in self._unsaved()}
+        for keeps_needed in True, False:
+            for name in [*sizes][:-1]:
+                is_done = not sizes[name] or (keeps_needed and name in self._thinned)
+                if not is_done and sum(sizes.values()) > UNSAVED_BYTES_MAX:
+                    sizes[name] = self._drop_rows(name, keeps_needed=keeps_needed)
+
+    def _drop_rows(self, name: str, *, keeps_needed: bool) -> int:
+        """Those of a file that are only in memory. Returns the bytes that stay there."""
+        day = self._read(name)
+        path = self.card / name
+        content = path.read_bytes() if path.exists() else b""
+        saved = (_decoded(content) or Day()).rows.keys()
+        unsaved = Day(day.headings, {x: row for x, row in day.rows.items() if x not in saved})
+        kept: set[float] = set()
+        results = 0
+        with suppress(StateError):  # the memory has to be freed in any case
+            kept, results = self._find_needed(name, unsaved)
+        if keeps_needed and kept:
+            dropped = unsaved.rows.keys() - kept
+            self._count_loss(0, len(dropped), max(dropped, default=0.0))
+            day.rows = {time_s: row for time_s, row in day.rows.items() if time_s not in dropped}
+            self._write(name, content := day.encode())
+            self._count(name, content)
+            self._thinned.add(name)
+            return len(content)
+        self._count_loss(results, len(unsaved.rows), max(unsaved.rows, default=0.0))
+        self._forget(name)
+        if content:
+            self._link_saved(name)
+            self._count(name, content)
+        return 0
 
     def save(self) -> None:
         """Bring the card up to date, and keep it within the limit. Raises StateError."""
@@ -330,13 +410,16 @@ class Recording:
             self._revive()
             system.make_private_folder(self.card, parents=True, exist_ok=True)
             begin_inventory(self.card)
-            self._delete_oldest()
+            with suppress(StateError):  # no row expires while a store of results is unreadable
+                self._keep_limit()
             for name in self._unsaved():
                 self._save(name)
                 if self._open is None or name != self._open.name:
                     if self._is_own(name):  # from now on, any edit shows
                         note_written(self.card / name, (self.folder / name).read_bytes())
-                    links.make_link(self.folder / name, self.card / name)
+                    self._link_saved(name)
+            if self.losses.until_s:
+                self.save_note(LOSSES, self.losses.encode())
             if len(self._spans) > 1:
                 self.save_note(INDEX, self._encode_index())
         except OSError as error:
@@ -364,37 +447,98 @@ class Recording:
             raise StateError(f"{error}; free some space, or check the card") from None
         note_written(path, content)
 
-    def _delete_oldest(self) -> None:
+    def _keep_limit(self) -> None:
+        """The oldest files lose all but their needed rows, and these only if they are too many."""
         listed = read_inventory(self.card)
         names = [name for name in _recorded(self.folder) if name not in self._edited]
         if listed is not None:
             names = [name for name in names if name in listed or not (self.card / name).exists()]
         sizes = {name: _size(self.folder / name) for name in names}
-        total = sum(sizes.values())
-        labelled = self._labelled(sizes) if total > self._bytes_max else set()
-        for name in (each for each in names[:-1] if each not in labelled):
-            if total > self._bytes_max and (self._open is None or name != self._open.name):
-                self._expire(name)
-                total -= sizes[name]
-
-    def _expire(self, name: str) -> None:
-        if not self._is_own(name):
-            self._edited.add(name)
+        if sum(sizes.values()) <= self._bytes_max:
             return
-        (self.card / name).unlink(missing_ok=True)
-        self._forget(name)
-        shorten_inventory(self.card)
+        labelled = self._labelled(sizes)
+        room = NEEDED_SHARE * self._bytes_max - sum(sizes.get(name, 0) for name in labelled)
+        spared = {*labelled, self._open and self._open.name}
+        old = [name for name in names[:-1] if name not in spared]
+        noted = read_thinned(self.card)
+        thinned = {name for name in old if noted.get(name) == sizes[name]}
+        whole = [name for name in old if name not in thinned]
+        while sum(sizes.values()) > self._bytes_max:
+            are_too_many = bool(thinned) and sum(sizes[name] for name in thinned) > room
+            if not (are_too_many or whole):
+                return
+            name = min(thinned) if are_too_many else whole.pop(0)
+            thinned.discard(name)
+            if not self._is_own(name):
+                self._edited.add(name)
+                del sizes[name]
+                continue
+            if self._expire(name, keeps_needed=not are_too_many):
+                thinned.add(name)
+            sizes[name] = _size(self.folder / name)
+
+    def _expire(self, name: str, *, keeps_needed: bool) -> bool:
+        """Delete a file, or its rows that are not needed. Returns whether only those stay."""
+        day = self._read(name)
+        kept, results = self._find_needed(name, day)
+        if not (keeps_needed and kept):
+            self._count_loss(results, 0, max(kept, default=0.0))
+            (self.card / name).unlink(missing_ok=True)
+            self._forget(name)
+            shorten_inventory(self.card)
+            return False
+        day.rows = {time_s: row for time_s, row in day.rows.items() if time_s in kept}
+        sizes = {key: size for key, size in read_thinned(self.card).items() if key in self._counts}
+        content = day.encode()
+        try:
+            self.save_note(THINNED, msgpack.packb(sizes | {name: len(content)}))
+            self._replace_saved(name, content)
+        except StateError:  # the disk is full. Deleting other files makes room for the next try.
+            return False
+        return True
+
+    def _find_needed(self, name: str, day: Day) -> tuple[set[float], int]:
+        """See `NeededRows.find`."""
+        if self._needed is None:
+            return set(), 0
+        is_thinned = name in self._thinned or name in read_thinned(self.card)
+        return self._needed().find(name, day, self._read_labels(), is_thinned=is_thinned)
+
+    def _count_loss(self, results: int, rows: int, until_s: float) -> None:
+        self.losses = self.losses.plus(results, rows, until_s)
+        if self.losses.until_s:
+            self.note(LOSSES, self.losses.encode())
+
+    def _replace_saved(self, name: str, content: bytes) -> None:
+        """Raises OSError or StateError."""
+        path = self.card / name
+        try:
+            write_private(path, content)
+        finally:  # until then, the inventory would take the owner's edit for the node's
+            with suppress(OSError):
+                note_written(path, path.read_bytes())
+        self._link_saved(name)
+        self._count(name, content)
+
+    def _link_saved(self, name: str) -> None:
+        links.make_link(self.folder / name, self.card / name)
+        self._copies.pop(name, None)
+
+    def _read_labels(self) -> list[tuple[float, float]]:
+        with suppress(ValueError, TypeError):  # there is no note, or it is damaged
+            stretches = msgpack.unpackb(read_note(LABELLED, self.card))
+            return [(float(since), float(until)) for since, until in stretches]
+        return []
 
     def _labelled(self, sizes: dict[str, int]) -> set[str]:
-        """The files with labelled rows. Of too many, the newest."""
+        """The files with labelled rows, which stay whole. Of too many, the newest."""
         found = set()
         room = LABELLED_SHARE * self._bytes_max
-        with suppress(ValueError, TypeError):
-            stretches = msgpack.unpackb(read_note(LABELLED, self.card))
-            for name, (first_s, last_s) in sorted(self._spans.items(), reverse=True):
-                has_label = any(since <= last_s and first_s <= until for since, until in stretches)
-                if has_label and (room := room - sizes.get(name, 0)) >= 0:
-                    found.add(name)
+        stretches = self._read_labels()
+        for name, (first_s, last_s) in sorted(self._spans.items(), reverse=True):
+            has_label = any(since <= last_s and first_s <= until for since, until in stretches)
+            if has_label and (room := room - sizes.get(name, 0)) >= 0:
+                found.add(name)
         return found
 
     def protect(self, stretches: Sequence[tuple[float, float]]) -> None:
@@ -449,6 +593,13 @@ def read_note(name: str, *folders: Path) -> bytes:
             if content := (folder / f".{name}").read_bytes():
                 return content
     return b""
+
+
+def read_thinned(card: Path) -> dict[str, int]:
+    """The size of each file that has only its needed rows left."""
+    with suppress(ValueError, TypeError):  # there is no note, or it is damaged
+        return dict(msgpack.unpackb(read_note(THINNED, card)))
+    return {}
 
 
 def _refused(folder: Path, error: OSError) -> StateError:

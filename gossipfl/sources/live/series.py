@@ -51,6 +51,10 @@ class DaySeries:
         self.oldest_s: float | None = None
         self.newest_s: float | None = None
 
+    def pass_over(self, sizes: Mapping[str, int]) -> None:
+        """These files have lost rows, and have no new ones."""
+        self._sizes |= {name: size for name, size in sizes.items() if name in self._sizes}
+
     def due(self, sizes: Mapping[str, int]) -> list[str]:
         """The files to read now, in this order.  sizes: of all present ones."""
         for name in self._sizes.keys() - sizes.keys():

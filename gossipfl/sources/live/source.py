@@ -38,7 +38,13 @@ from gossipfl.sources.live.day import (
     whole_lines,
 )
 from gossipfl.sources.live.names import find_sensor, lacking_front_end
-from gossipfl.sources.live.recording import RECORDING, find_place, read_note, readable_folder
+from gossipfl.sources.live.recording import (
+    RECORDING,
+    find_place,
+    read_note,
+    read_thinned,
+    readable_folder,
+)
 from gossipfl.sources.live.series import DaySeries
 from gossipfl.sources.source import Source
 from gossipfl.tasks.registry import task_of
@@ -178,7 +184,13 @@ class LiveSource(Source):
             self._read_with = self.own_names
             self._series = DaySeries(self.path, self._builder, self.runs)
         self._use(self._given | self._read_with)
-        return [*super().fresh(), *self._series.due(self._sizes)] if self.path.is_dir() else []
+        if not self.path.is_dir():
+            return []
+        before = self._sizes
+        names = super().fresh()
+        if shrunk := {x: size for x, size in self._sizes.items() if size < before.get(x, 0)}:
+            self._series.pass_over(dict(shrunk.items() & read_thinned(self.address).items()))
+        return [*names, *self._series.due(self._sizes)]
 
     def read(self, name: str) -> Arrival | None:
         if not is_recorded(name):

@@ -75,7 +75,7 @@ class Track:
     stale: a value of unknown age, to show only.
     retained: the latest value that counted although it was not new.
     delay_s: seconds by which the latest reading is older than its arrival, by its own stamp.
-    is_sample: see `Sensor`.
+    is_sample, is_invalid: see `Sensor`.
     lag_s: the delay that its sender has steadily, which is taken for an error of its clock.
     is_late: whether the latest reading is a target for earlier rows, and so in no present one.
     code: the error code that the sensor sends now.
@@ -122,6 +122,7 @@ class Track:
     hardware: str = ""
     delay_s: float = 0.0
     is_sample: bool = False
+    is_invalid: bool = False
     lag_s: float = 0.0
     is_late: bool = False
 
@@ -155,6 +156,7 @@ class Track:
         """Call it before `put`."""
         self.delay_s = 0.0 if sensor.measured_s is None else now_s - sensor.measured_s
         self.is_sample = sensor.is_sample
+        self.is_invalid = sensor.is_invalid
         lasting = self.retained if self.retained and self.retained.until_s is None else None
         if sensor.is_retained:
             from_s = lasting.from_s if lasting and self.value in (None, value) else now_s

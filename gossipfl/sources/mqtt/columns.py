@@ -329,6 +329,7 @@ class Columns:
             topics=column.sensor.topics,
             measured_s=column.sensor.measured_s,
             is_sample=column.sensor.is_sample,
+            is_invalid=column.sensor.is_invalid,
             memo=(
                 () if trait.sleeps else column.scopes,
                 tuple(each for each in told if each in self.retained),

@@ -14,6 +14,7 @@ from gossipfl.data.records.documents.leaves import TOO_MANY, Leaves, Rules, flat
 from gossipfl.data.records.documents.loading import TOO_DEEP
 from gossipfl.data.records.keys import why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of
+from gossipfl.data.results.validity import is_invalid_message
 from gossipfl.sources.live.tracks import DATED_MIN_S
 from gossipfl.sources.mqtt.availability import Availabilities
 from gossipfl.sources.mqtt.columns import BAD_QUALITY, Column
@@ -70,6 +71,7 @@ class Values:
             is_old = route.is_repeated(document, retained, now_s) or retained
         stated_s = stated_time(document) if is_old or not route.owner else None
         is_sample = stated_s is not None and is_of_sample(document)
+        is_invalid = stated_s is not None and is_invalid_message(document)
         if route.shape is not None and not isinstance(document, LeftOut):
             document = route.shape(document)
         if isinstance(document, str):
@@ -84,7 +86,9 @@ class Values:
             leaves = self._with_texts(topic, leaves, payload)
         if not leaves and not topic.columns:
             leaves = {"": LeftOut(NO_VALUES)}
-        self._take_leaves(topic, leaves, is_old, payload, stated_s, is_sample=is_sample)
+        self._take_leaves(
+            topic, leaves, is_old, payload, stated_s, is_sample=is_sample, is_invalid=is_invalid
+        )
         if not is_old and route.name and not topic.columns.keys() <= leaves.keys():
             for parent in _replaced(topic, leaves, document):
                 for key, column in topic.columns.items():
@@ -182,6 +186,7 @@ class Values:
         stated_s: float | None = None,
         *,
         is_sample: bool = False,
+        is_invalid: bool = False,
     ) -> None:
         route = topic.route
         columns = self._columns
@@ -206,9 +211,9 @@ class Values:
             if column.trait.reset is not None:
                 cycle = column.trait.reset.render(read_text(payload) or "") or column.sensor.cycle
                 column.sensor = attrs.evolve(column.sensor, cycle=cycle)
-            if column.sensor.measured_s != measured_s:
+            if (column.sensor.measured_s, column.sensor.is_invalid) != (measured_s, is_invalid):
                 column.sensor = attrs.evolve(
-                    column.sensor, measured_s=measured_s, is_sample=is_sample
+                    column.sensor, measured_s=measured_s, is_sample=is_sample, is_invalid=is_invalid
                 )
             is_doubtful = route.repeats_offline or topic.text in self._availability
             if is_old or (is_doubtful and columns.is_offline(column)):

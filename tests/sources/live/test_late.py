@@ -135,3 +135,28 @@ async def test_a_known_lag_may_vary_by_a_minute_also_with_short_rows(rig, autoju
         recorder.listener.row_s = 1.0
         publish(rig, "lab", time=round(rig.clock() - 350), moisture=22.2)
         assert not recorder.late.take("")
+
+
+@pytest.mark.parametrize("mark", [{"status": "Cancelled"}, {"valid": False}])
+@pytest.mark.parametrize("value", [33.3, None])
+async def test_a_cancelled_one_reaches_its_job_without_a_value(rig, autojump_clock, mark, value):
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        await record(rig, 5)
+        decoder = Decoder(rig.feed)
+        for document in {"moisture": 33.3}, {"moisture": value, **mark}:
+            decoder.take("lab", json.dumps({"sampled_at": SAMPLE_S, **document}).encode(), False)
+        await record(rig, 1)
+        assert [value for _, _, value in recorder.late.take("")] == [33.3, None]
+    assert not any(cells(rig.card, "lab.moisture"))
+
+
+async def test_before_the_first_model_a_cancelled_one_leaves_its_row(rig, autojump_clock):
+    async with rig.run():
+        await record(rig, 5)
+        for status in "ok", "cancelled":
+            publish(rig, "lab", sampled_at=SAMPLE_S, moisture=33.3, status=status)
+            await record(rig, 1)
+    assert not any(cells(rig.card, "lab.moisture"))
+    assert cells(rig.card, "flow")[:7] == ["3"] * 7
+    assert not rig.named("recording.edited", "recording.failed")
