@@ -31,7 +31,7 @@ class TimedLessons:
 
     def __init__(self, store: ResultStore, stretches: Collection[Stretch]) -> None:
         """It blocks unless there are no stretches, and raises StateError."""
-        lessons = []
+        lessons: list[Result] = []
         for part in store.read_parts() if stretches else ():
             times = np.array([lesson.lesson_s for lesson in part])
             is_meant = np.zeros(len(part), np.bool_)

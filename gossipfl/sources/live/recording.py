@@ -103,6 +103,7 @@ class Recording:
         state: Path,
         bytes_max: float,
         place: str = "",
+        *,
         needed: "Callable[[], NeededRows] | None" = None,
     ) -> None:
         """Continues after a killed process or a power cut. Raises StateError.
