@@ -157,7 +157,7 @@ class Recorder:
 
             self.framing = framing.Framing(config, place, self.listener.feeds, clock())
         self._recording = Recording(
-            config.state, config.recording_mb * 1e6, place, self._read_needed
+            config.state, config.recording_mb * 1e6, place, needed=self._read_needed
         )
         self._reported_losses = self.losses
         self.folder, self.card = self._recording.folder, self._recording.card
