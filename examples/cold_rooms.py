@@ -18,7 +18,6 @@ import time
 from pathlib import Path
 
 from gossipfl.data.datasets.cold_rooms import DOOR, ICED, ColdRoom
-from gossipfl.protocol.devices.mqtt import connect, publish
 
 PORT = os.environ.get("PORT", "1884")  # an installed broker has 1883
 DEVICES = {"room1": "pi1", "room2": "pi1", "room3": "pi1", "room4": "pi2", "room5": "pi2"}
@@ -27,6 +26,16 @@ MINUTES = 21 * 1440
 # The hours before the start between which an evaporator was iced.
 ICE = {"room2": (30, 20), "room4": (38, 0)}
 REPORT_S = 5
+# The first packet of MQTT 3.1.1, with a clean session, no keep-alive and no client id.
+CONNECT = b"\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00"
+
+
+def publish(topic: str, payload: bytes) -> bytes:
+    """An MQTT packet of up to 16 kB. Its length has seven bits in each byte."""
+    body = len(topic).to_bytes(2) + topic.encode() + payload
+    high, low = divmod(len(body), 128)
+    length = [low + 128, high] if high else [low]
+    return bytes([0x30, *length]) + body
 
 
 class Room:
@@ -113,7 +122,7 @@ try:
     if process.poll() is not None:
         sys.exit(f"No broker runs on port {PORT}. If the port is in use, set PORT to another one.")
     with socket.create_connection(("127.0.0.1", int(PORT))) as connection:
-        connection.sendall(connect("", 0, None, None))
+        connection.sendall(CONNECT)
         play(connection, all_rooms, start_s // 60)
 except KeyboardInterrupt:
     pass

@@ -2,8 +2,6 @@
 
 from typing import TYPE_CHECKING, Any
 
-from gossipfl.moved import install
-
 if TYPE_CHECKING:
     from gossipfl.api.apps import load_arrays, load_estimator
     from gossipfl.api.comparison import Comparison, compare
@@ -112,9 +110,6 @@ _PLACES = {
     "simulate": "gossipfl.api.simulate",
     "train": "gossipfl.api.model",
 }
-
-install()
-del install
 
 
 def __getattr__(name: str) -> Any:

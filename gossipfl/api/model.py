@@ -21,7 +21,7 @@ from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.common.listing import first_names
 from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.common.toml import build
-from gossipfl.common.warn import drop_ignored, warn_caller
+from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
@@ -407,10 +407,8 @@ def train(
     from gossipfl.standalone.spec import TrainSpec
     from gossipfl.tasks.manifests import extractor_hints
 
-    chosen = dict(options)
-    drop_ignored(chosen, "as_json", "file")
     layers = find_layers(model)
-    spec = read_options(TrainSpec, {**chosen, "model": layers.as_file() if layers else model})
+    spec = read_options(TrainSpec, {**options, "model": layers.as_file() if layers else model})
     if spec.task is not None:  # only the usual tasks need targets
         is_list = isinstance(data, list) and all(map(np.ndim, data))  # and not of addresses
         data = stacked(data) if is_list or is_panel(data) else data

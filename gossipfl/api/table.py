@@ -10,7 +10,6 @@ from numpy.typing import NDArray
 
 from gossipfl.api.data import Data, find_data
 from gossipfl.common.options import keywords_in_errors, read_options
-from gossipfl.common.warn import drop_ignored
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.dataset import Dataset
@@ -108,10 +107,8 @@ def read(
     options: the options of `gossipfl data show`, with underscores: separator=";", window=24.
     Raises ConfigError for wrong options, and DataError, which names the place in the file.
     """
-    chosen = dict(options)
-    drop_ignored(chosen, "as_json", "like")
     targets = (target,) if isinstance(target, str) else tuple(target or ())
-    spec = read_options(ModelSpec, {"target": targets, **chosen})
+    spec = read_options(ModelSpec, {"target": targets, **options})
     file = find_data(data)
     if isinstance(file, Arrays) or has_examples(file) or are_recordings(file, spec):
         if has_pictures(file):

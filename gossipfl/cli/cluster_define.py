@@ -9,7 +9,6 @@ import click
 
 from gossipfl.cli.options.fields import config_options, option
 from gossipfl.cli.options.headings import LEARNING_SECTIONS
-from gossipfl.cli.options.renamed import RenamedOption
 from gossipfl.cli.options.shared import CLUSTER, path_option, together
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cluster.draft import Step, is_growing
@@ -87,7 +86,7 @@ SECTIONS: Final = {
 )
 @click.option(
     "--categories",
-    cls=RenamedOption,
+    "states",
     multiple=True,
     metavar="COLUMN=A,B,...",
     help="States or classes of a column, if the cluster keeps them on the devices; repeatable. "

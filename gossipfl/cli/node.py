@@ -64,6 +64,8 @@ ABSENT: Final = {
     sections=SECTIONS,
     rest=REST,
     absent=ABSENT,
+    # Release 0.11 and earlier ones wrote --no-own-offsets into systemd units.
+    context_settings={"token_normalize_func": lambda x: x.replace("own-offsets", "own-models")},
     short_help="Run a node, which trains on this device's readings.",
 )
 @CONFIG

@@ -22,10 +22,9 @@ T = TypeVar("T")
 Field = Any  # attrs.Attribute of any type
 Pairs = tuple[tuple[str, str], ...]
 PARTS: Final = "parts"
-# Options whose flags were easy to confuse with others: --columns, --state, and --model for a
-# trained model. Own models were once only offsets. The names stay in files and in Python, and
-# commands still take the former flags.
-NEW_FLAGS: Final = {
+# The options whose flags differ from their names in files and in Python. As flags, the names would
+# be confused with --columns, --state, and --model for a trained model.
+FLAGS: Final = {
     "column": "--use-column",
     "states": "--categories",
     "model": "--architecture",
@@ -104,12 +103,12 @@ def parts(*kinds: type[T]) -> tuple[T, ...]:
 
 def flag_of(name: str) -> str:
     """The flag for the name of a field."""
-    return NEW_FLAGS.get(name) or f"--{name.replace('_', '-')}"
+    return FLAGS.get(name) or f"--{name.replace('_', '-')}"
 
 
 def keyword_of(flag: str) -> str:
     """The name of the field for a flag."""
-    names = {new: name for name, new in NEW_FLAGS.items()}
+    names = {text: name for name, text in FLAGS.items()}
     return names.get(flag) or flag.removeprefix("--").replace("-", "_")
 
 

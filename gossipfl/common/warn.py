@@ -3,7 +3,6 @@
 import sys
 import warnings
 from collections.abc import Iterable
-from typing import Any
 
 
 def warn_caller(texts: Iterable[str]) -> None:
@@ -17,9 +16,3 @@ def warn_caller(texts: Iterable[str]) -> None:
         frame = frame.f_back
     for text in texts:
         warnings.warn(text, stacklevel=level)
-
-
-def drop_ignored(options: dict[str, Any], *names: str) -> None:
-    """Remove keywords that release 0.3.0 accepted without an effect, and warn about them."""
-    given = [name for name in names if options.pop(name, None)]
-    warn_caller(f"{name} is only for the command line, and is ignored" for name in given)

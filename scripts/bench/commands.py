@@ -2,9 +2,9 @@
 
 A subject has one name for its command scripts/bench/NAME, which is a link to `run`, its folder
 scripts/bench/subjects/NAME and its page docs/measurements/NAME.md. The command runs the benchmark
-that its first argument names, or else the one with the subject's name. Former commands are links
-to their subjects. A new benchmark needs an entry in SUBJECTS. docs/measurements/README.md lists
-those whose names differ from their subjects'.
+that its first argument names, or else the one with the subject's name. A new benchmark needs an
+entry in SUBJECTS. docs/measurements/README.md lists those whose names differ from their
+subjects'.
 
 Modules are imported only when they run, so that a benchmark needs no packages of the others.
 """
@@ -186,7 +186,6 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "speed": {
         "aarch64": "speed.aarch64:main",
         "codec": "speed.codec:main",
-        "earlier": "speed.earlier:main",
         "kernels": "speed.kernels:main",
         "membership": "speed.membership.membership:main",
         "scale": "speed.many_nodes:main",
@@ -215,13 +214,6 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     },
 }
 SUBJECT_OF: Final = {name: subject for subject, names in SUBJECTS.items() for name in names}
-RENAMED: Final = {
-    "export": "exports",
-    "fleet": "watching",
-    "sure": "calibration",
-    "tomorrow": "forecasting",
-    "unusual": "anomaly-detection",
-}
 # These have a process for each core or node, so each process uses one thread.
 ONE_THREAD: Final = (
     "anomaly-detection",
@@ -280,12 +272,11 @@ def command_of(name: str) -> str:
 
 def choose(link: str, words: list[str]) -> tuple[str, list[str]]:
     """The benchmark that a command line means, and its options. Exits if it names none."""
-    names = SUBJECTS.get(link, ())
+    names = SUBJECTS[link]
     if words and words[0] in names:
         return words[0], words[1:]
-    name = RENAMED.get(link, link)
-    if name in SUBJECT_OF:
-        return name, words
+    if link in names:
+        return link, words
     print(f"usage: scripts/bench/{link} {{{','.join(names)}}} [OPTION...]", file=sys.stderr)
     print(f"docs/measurements/{link}.md has their results.", file=sys.stderr)
     sys.exit(0 if "--help" in words else 2)

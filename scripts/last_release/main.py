@@ -1,11 +1,10 @@
 """Finds what the last release did better than this checkout.
 
-tests    runs the release's examples and its tests of commands, with today's package
 fleets   measures the errors of both packages on each real fleet, in each case of that benchmark
 costs    measures time, bytes and memory of both packages; it runs only with --only
 figures  names the recorded figures that were not measured since the release, and never fails
 
-Mend each difference, or list it with its reason in tests/compatibility/differences.toml.
+Fix each difference, or list it with its reason in tests/compatibility/differences.toml.
 Otherwise the exit status is 1.
 """
 
@@ -18,12 +17,12 @@ from pathlib import Path
 from typing import Final
 
 from scripts.bench.common.figures import Unavailable
-from scripts.last_release import examples, fleets, history
+from scripts.last_release import fleets, history
 from scripts.last_release.costs import comparison
 from scripts.release import ROOT, ReleaseError
 
 LISTED: Final = ROOT / "tests/compatibility/differences.toml"
-USUAL_PARTS: Final = ("tests", "fleets", "figures")
+USUAL_PARTS: Final = ("fleets", "figures")
 # Costs need root and an idle computer.
 PARTS: Final = (*USUAL_PARTS, "costs")
 
@@ -41,7 +40,7 @@ def main() -> None:
         sys.exit(f"scripts/last-release: {error}")
     reasons = tomllib.loads(LISTED.read_text("utf-8")).get(version, {})
     if unexplained(differences, reasons):
-        sys.exit(f'Mend these, or give reasons under ["{version}"] in {LISTED.relative_to(ROOT)}')
+        sys.exit(f'Fix these, or give reasons under ["{version}"] in {LISTED.relative_to(ROOT)}')
     print("No difference lacks a reason.")
 
 
@@ -54,8 +53,6 @@ def make_parser() -> argparse.ArgumentParser:
     add = parser.add_argument
     add("--commit", help="the released commit; default: the newest release of CHANGELOG.md")
     add("--only", nargs="+", choices=PARTS, default=USUAL_PARTS, help="the parts to run")
-    add("--tests", nargs="+", default=examples.TESTS, help="folders, files or tests of the release")
-    add("--workers", type=int, default=examples.WORKERS, help="processes for tests; 0: only one")
     add("--fleets", nargs="+", help="names of fleets; default: all")
     add("--folder", type=Path, help="a folder of fleets, in place of the benchmark's downloads")
     add("--seeds", type=int, default=1, help="number of random seeds for each fleet")
@@ -73,12 +70,9 @@ def make_parser() -> argparse.ArgumentParser:
 def compare(commit: str, asked: argparse.Namespace) -> dict[str, str]:
     """Maps the name of each difference to its description."""
     differences = {}
-    # Before the tests, so that a failed download is seen at once.
     if "fleets" in asked.only:
         sources = fleets.find_sources(asked.folder, asked.fleets)
         differences |= fleets.compare(commit, sources, asked.seeds, quick=asked.quick)
-    if "tests" in asked.only:
-        differences |= examples.failures(ROOT, commit, asked.tests, asked.workers)
     # After the others, because it leaves the network.
     if "costs" in asked.only:
         for figure in comparison.compare(commit, asked.costs, quick=asked.quick):

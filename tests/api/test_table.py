@@ -53,15 +53,3 @@ def test_archives_have_their_target(tmp_path):
     found = gossipfl.read(tmp_path / "a.npz")
     assert found.targets.tolist() == ["0", "1", "0", "1"]
     assert found.columns["x1"].tolist() == [0, 1, 0, 0]
-
-
-@pytest.mark.parametrize(
-    ("function", "name"),
-    [("read", "as_json"), ("read", "like"), ("train", "as_json"), ("train", "file")],
-)
-def test_keywords_that_never_had_an_effect_only_give_a_warning(rooms, function, name):
-    options = {"rounds": 1} if function == "train" else {}
-    with pytest.warns(UserWarning) as found:  # noqa: PT030  # also about the few rows
-        getattr(gossipfl, function)(rooms, target="window", **options, **{name: "other.csv"})
-    assert str(found[0].message) == f"{name} is only for the command line, and is ignored"
-    assert found[0].filename == __file__

@@ -17,13 +17,11 @@ from tests.durations import soaked
 
 BENCH = Path(__file__).parents[2] / "scripts" / "bench"
 PAGES = BENCH.parents[1] / "docs" / "measurements"
-LINKS = {path.name: path.readlink().name for path in BENCH.iterdir() if path.is_symlink()}
 # CI runs these, which take seconds. All of them would take a quarter of an hour.
 SHORT = (
     "attacks",
     "calibration",
     "codec",
-    "earlier",
     "fleets",
     "gossip",
     "own-ablation",
@@ -74,7 +72,7 @@ def test_a_name_that_is_gone_is_found_in_functions_and_texts():
 
 
 def test_the_command_the_folder_and_the_page_of_a_subject_share_its_name():
-    commands = {name for name, target in LINKS.items() if target == "run"}
+    commands = {path.name for path in BENCH.iterdir() if path.is_symlink()}
     folders = {path.name.replace("_", "-") for path in (BENCH / "subjects").iterdir()}
     # The benchmark of gossip writes further pages.
     pages = {path.stem for path in PAGES.glob("*.md") if not path.match("gossip-*")}
@@ -99,11 +97,6 @@ def test_the_index_lists_each_benchmark_that_has_a_name_of_its_own():
     assert listed == [command_of(name) for name in SUBJECT_OF if name not in SUBJECTS]
 
 
-def test_a_former_command_links_to_the_subject_of_its_benchmark():
-    former = {name: target for name, target in LINKS.items() if target != "run"}
-    assert {name: SUBJECT_OF[choose(name, [])[0]] for name in former} == former
-
-
 def test_the_first_word_chooses_a_benchmark_of_the_subject(capsys):
     assert choose("tables", ["calibration", "--quick"]) == ("calibration", ["--quick"])
     assert choose("tables", ["mesh"]) == ("tables", ["mesh"])  # a folder
@@ -120,11 +113,6 @@ def test_a_figure_that_misses_its_target_sets_the_exit_status(value, verdict, st
         figures.finish()
     assert end.value.code == status
     assert capsys.readouterr().out == f"figure start {value} s target <= 2 {verdict}\n"
-
-
-def test_a_former_name_runs_the_present_command():
-    done = subprocess.run([BENCH / "sure", "--smoke", "--help"], capture_output=True, check=True)
-    assert done.stdout.startswith(b"usage: scripts/bench/tables calibration ")
 
 
 @pytest.mark.long

@@ -278,3 +278,8 @@ def test_secrets_are_in_a_private_file_and_not_in_the_unit(ok, called, admitted,
     ok(*install, *secrets)
     ok("service", "remove", "node")
     assert not private.exists()
+
+
+def test_a_unit_has_the_documented_flag_for_own_models(ok):
+    unit = ok("service", "install", "node", "--print", "--data", "rows.csv", "--no-own-models")
+    assert " --no-own-models" in unit

@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from gossipfl.node.cli.main import gossipfl
+from gossipfl.cli.main import gossipfl
 
 
 def command_line() -> dict[str, Any]:

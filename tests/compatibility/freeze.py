@@ -55,8 +55,6 @@ SUBJECTS = {
     "third": (third_release, 1),
 }
 OF_EACH_RELEASE = ("answers", "commands", "defaults", "documented", "events", "statuses")
-# These files keep the entries of earlier releases.
-CUMULATIVE = ("documented", "events", "statuses")
 FROZEN = Path(__file__).parent / "frozen"
 
 
@@ -69,23 +67,10 @@ def as_text(value: Any, depth: int, margin: str = "") -> str:
     return "{\n" + ",\n".join(entries) + f"\n{margin}}}"
 
 
-def united(earlier: Any, present: Any, depth: int) -> Any:
-    """`present`, and the entries that only `earlier` has in its maps down to this depth."""
-    if not depth:
-        return present
-    shared = earlier.keys() & present.keys()
-    return (
-        earlier | present | {key: united(earlier[key], present[key], depth - 1) for key in shared}
-    )
-
-
 def freeze(subject: str) -> None:
     walk, depth = SUBJECTS[subject]
     path = FROZEN / f"{subject}.json"
-    content = walk()
-    if subject in CUMULATIVE:
-        content = united(json.loads(path.read_text()), content, depth)
-    path.write_text(as_text(content, depth) + "\n")
+    path.write_text(as_text(walk(), depth) + "\n")
 
 
 if __name__ == "__main__":

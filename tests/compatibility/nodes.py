@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
-from gossipfl.node.cli.main import gossipfl
+from gossipfl.cli.main import gossipfl
 from tests.equipment.archives import extract
 
 HERE = Path(__file__).parent

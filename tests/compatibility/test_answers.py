@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from gossipfl.cli.output.plain import print_json
-from gossipfl.node.harness.demo import Proof, Report
+from gossipfl.lab.swarm.demo import Proof, Report
 from tests.compatibility.answers import COMMANDS, printed, unpack_for_commands
 from tests.compatibility.events import events
 

@@ -1,4 +1,4 @@
-"""Programs that import parts of the released package run today, also where modules have moved."""
+"""The Python names in the manual of the last release can be used as before."""
 
 import importlib
 import inspect
@@ -12,33 +12,13 @@ from typing import Any
 
 import pytest
 
-from gossipfl.moved import new_module
 from gossipfl.plugins import Address, Schema
 
 HERE = Path(__file__).parent
 CHECKOUT = HERE.parents[1]
-FROZEN = HERE / "frozen"
-# Modules of 0.1.0, and what documents named in each release.
-RELEASED: dict[str, dict[str, str | None]] = {
-    **json.loads((FROZEN / "python.json").read_text()),
-    **json.loads((FROZEN / "documented.json").read_text()),
-}
-MODULES: list[str] = json.loads((FROZEN / "modules.json").read_text())
-# Adapters need the framework that they adapt; scripts/test-adapters installs them.
-NEEDS = {"gossipfl.adapters.flower": "flwr"}
-# Not kept: steps of the CSV reader and of discovery, which are of no use by themselves, and the
-# bridge to the zeroconf library, which gossipfl does without.
-RETIRED = {
-    "gossipfl.data.csv_source": {"FeatureColumns", "open_csv", "read_rows"},
-    "gossipfl.data.csv_table": set(RELEASED["gossipfl.data.csv_table"]),
-    "gossipfl.data.rows": {"infer_schema_of"},
-    "gossipfl.data.schema": {"Labels"},
-    "gossipfl.transports.multicast": {"unavailable", "usable_interfaces"},
-}
-RETIRED_MODULES = {"gossipfl.transports.zeroconf_bridge"}
-# Equipment of tests, which left the package.
-EQUIPMENT = {"board_session", "boards", "mosquitto", "serial_lines"}
-KEPT = [module for module in RELEASED if module not in RETIRED_MODULES]
+RELEASED: dict[str, dict[str, str | None]] = json.loads(
+    (HERE / "frozen/documented.json").read_text()
+)
 
 
 def calls(arguments: str) -> Iterator[tuple[list[str], dict[str, str]]]:
@@ -79,8 +59,6 @@ def faults(module: str) -> Iterator[str]:
     present = importlib.import_module(module)
     for name, arguments in RELEASED[module].items():
         *owner, member = name.split(".")
-        if name.partition(".")[0] in RETIRED.get(module, ()):
-            continue
         try:
             found = attrgetter(name)(present)
         except AttributeError:
@@ -99,35 +77,14 @@ def is_static(module: Any, owner: str, member: str) -> bool:
     return isinstance(inspect.getattr_static(getattr(module, owner), member), staticmethod)
 
 
-@pytest.mark.parametrize("module", KEPT)
+@pytest.mark.parametrize("module", RELEASED)
 def test_a_released_module_is_used_as_before(module):
-    if module in NEEDS:
-        pytest.importorskip(NEEDS[module])
     assert list(faults(module)) == []
 
 
-def test_modules_that_no_document_names_are_importable():
-    gone = []
-    for name in MODULES:
-        if name.rpartition(".")[2] in EQUIPMENT:
-            continue
-        try:
-            importlib.import_module(name)
-        except ModuleNotFoundError as error:
-            if str(error.name).startswith("gossipfl"):  # not a package that is optional
-                gone.append(name)
-    assert gone == []
-
-
 def test_the_names_in_a_checkout_import_the_package():
-    """Each name is a link at the top of the checkout; modules that moved are elsewhere."""
-    names = [
-        name.removeprefix("gossipfl.")
-        for name in KEPT
-        if name.startswith(("gossipfl.transports", "gossipfl.topologies"))
-        and new_module(name) is None
-    ]
-    program = f"import importlib\nfor name in {['node', *names]}: importlib.import_module(name)"
+    """Each name is a link at the top of the checkout."""
+    program = "import node.agent, topologies.ring, transports.tcp"
     done = subprocess.run([sys.executable, "-c", program], cwd=CHECKOUT, check=False)
     assert done.returncode == 0
 

@@ -17,8 +17,8 @@ from gossipfl.learning.model_file import read_model
 from gossipfl.learning.models.declaration import describe
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.microcontrollers.gateway.settings import load_settings as load_gateway
-from gossipfl.node.publishing import read_changes
 from gossipfl.node.seeding import load_settings as load_seed
+from gossipfl.operator.releases.publishing import read_changes
 from gossipfl.transports.fault_scripts.script import read_script
 from tests.compatibility.defaults import as_json, defaults, plain
 

@@ -6,30 +6,19 @@ from pathlib import Path
 import pytest
 
 from scripts.bench.common.figures import SMOKE_FOLDER, Figures, Unavailable
-from scripts.last_release import examples, fleets, history, main
-from scripts.release import ROOT, ReleaseError, git
+from scripts.last_release import fleets, history, main
+from scripts.release import ROOT, git
 
-TEST = """
-import gossipfl
-
-def test_size(): assert gossipfl.SIZE == 6
-def test_name(): assert gossipfl.NAME == "pi"
-"""
 RELEASED = {
     "CHANGELOG.md": "## 1.1.0 (unreleased)\n\n## 1.0.0\n\n## 0.8.0\n\nCommit abc, released",
     "pyproject.toml": '[project]\nversion = "1.0.0"',
-    "gossipfl/__init__.py": "SIZE = 6\nNAME = 'pi'\nOLD = 1",
-    "tests/test_groups.py": TEST,
-    "tests/test_old.py": "from gossipfl import OLD",
     history.FIGURES: json.dumps({name: {"command": name, "runs": 1} for name in ("a", "b")}),
 }
 
 
 @pytest.fixture
-def clone(tmp_path, monkeypatch) -> Path:
+def clone(tmp_path) -> Path:
     """Has a tiny release."""
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    monkeypatch.setenv("PYTEST_ADDOPTS", "-p xdist.plugin")
     for name, text in RELEASED.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
@@ -40,23 +29,17 @@ def clone(tmp_path, monkeypatch) -> Path:
     return tmp_path
 
 
-@pytest.mark.long
-def test_a_change_needs_a_reason_although_its_test_was_adapted(clone, monkeypatch, capsys):
+def test_a_difference_needs_a_reason_for_this_release(clone, monkeypatch):
     listed = clone / "differences.toml"
-    listed.write_text('["0.8.0"]\n"tests/test_old.py" = "Of another release."')
     monkeypatch.setattr(main, "ROOT", clone)
     monkeypatch.setattr(main, "LISTED", listed)
-    monkeypatch.setattr("sys.argv", ["", "--only=tests", "--tests=tests", "--workers=0"])
-    main.main()
-
-    (clone / "gossipfl/__init__.py").write_text("SIZE = 3\nNAME = 'pi'")
-    (clone / "tests/test_groups.py").write_text(TEST.replace("6", "3"))
-    (clone / "tests/test_old.py").unlink()
-    with pytest.raises(SystemExit, match="Mend these"):
+    monkeypatch.setattr(main, "compare", lambda *_: {"cost rounds": "1.3 x"})
+    monkeypatch.setattr("sys.argv", [""])
+    listed.write_text('["0.8.0"]\n"cost rounds" = "Of another release."')
+    with pytest.raises(SystemExit, match="Fix these"):
         main.main()
-    size, old = (line for line in capsys.readouterr().out.splitlines() if "DIFFERS" in line)
-    assert size.endswith("tests/test_groups.py::test_size: assert 3 == 6")
-    assert "tests/test_old.py: ImportError" in old
+    listed.write_text('["1.0.0"]\n"cost rounds" = "Each round is now stored."')
+    main.main()
 
 
 def test_a_reason_excuses_only_its_own_difference():
@@ -65,8 +48,6 @@ def test_a_reason_excuses_only_its_own_difference():
 
 
 def test_a_comparison_of_nothing_fails(clone):
-    with pytest.raises(ReleaseError, match="have not run"):
-        examples.failures(clone, "v1.0.0", ["tests/test_old.py"], workers=0)
     with pytest.raises(Unavailable, match="a folder for each fleet"):
         fleets.find_sources(clone / "fleets", None)
 

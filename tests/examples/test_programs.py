@@ -17,7 +17,7 @@ packages = set()
 
 def note(frame, event, argument):
     module = frame.f_globals.get("__name__", "")
-    if asyncio._get_running_loop() and module != "gossipfl.moved":  # each import asks that one
+    if asyncio._get_running_loop():
         packages.add(module.partition(".")[0])
 
 sys.setprofile(note)
@@ -106,3 +106,16 @@ def test_rooms_learn_when_to_heat(run: Run, folder: Path) -> None:
     assert after(output, "17 °C inside").endswith("heater on")
     assert after(output, "23 °C inside").endswith("heater off")
     assert len((folder / "heater.py").read_text().splitlines()) <= 60
+
+
+def test_the_examples_import_only_documented_names():
+    root = Path(__file__).parents[2]
+    manual = " ".join(page.read_text() for page in (root / "docs").rglob("*.md"))
+    sources = [*root.glob("examples/**/*.py"), *root.glob("examples/*.sh")]
+    pattern = r"from (gossipfl\.[\w.]+) import (\([^)]*\)|.*)"
+    imports = [found for path in sources for found in re.findall(pattern, path.read_text())]
+    assert imports
+    for module, names in imports:
+        assert module in manual
+        for name in re.findall(r"\w+", names):
+            assert re.search(rf"\b{name}\b", manual), f"{module}.{name}"

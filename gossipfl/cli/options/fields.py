@@ -8,10 +8,8 @@ from typing import Any, Final, Literal, TypeVar, get_args, get_origin
 import attrs
 import click
 
-from gossipfl.cli.options.renamed import RenamedOption
 from gossipfl.cli.options.shared import file_or_addresses, machine_data, together
 from gossipfl.common.options import (
-    NEW_FLAGS,
     Details,
     Field,
     Within,
@@ -82,8 +80,6 @@ def option(field: Field, default: object = None) -> Callable[[F], F]:
     default = default or field.default
     is_told = default is False or default in (None, ()) or "default:" in details.help.lower()
     help_text = details.help + ("" if is_told else f"  [default: {_shown(default)}]")
-    if field.name in NEW_FLAGS and not details.flag:
-        more["cls"] = RenamedOption
     names = details.flag or flag, field.name
     return click.option(*names, default=None, metavar=details.metavar, help=help_text, **more)
 

@@ -70,18 +70,11 @@ class LyingScheme(Scheme):
     def note_anchor(self, replica: Replica, anchor: Vector) -> None:
         self._inner.note_anchor(replica, anchor)
 
-    # The names of these methods in 0.1.0.
-    meet = note_anchor
-    judge = note_distance
-
     def resync_payload(self, replica: Replica) -> bytes:
         return self._inner.resync_payload(replica)
 
     def reset_anchor(self, anchor: Vector, payload: bytes) -> None:
         self._inner.reset_anchor(anchor, payload)
-
-    seed = resync_payload
-    plant = reset_anchor
 
     def _claim(self, replica: Replica) -> Vector:
         insight = Insight(

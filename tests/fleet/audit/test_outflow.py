@@ -22,7 +22,7 @@ CONNECTS = re.compile(
 # No part of a running node, or they reach only the device's own system.
 LOCAL = (
     *("cli/", "lab/", "standalone/", "node/checks/", "node/firmware/", "kernels/toolchain/"),
-    *("moved.py", "common/systems/", "runtime/conditions/network_manager.py"),
+    *("common/systems/", "runtime/conditions/network_manager.py"),
     *("runtime/compiling.py", "runtime/starting.py", "node/opened_device.py", "node/settings.py"),
 )
 SUMMED = Protection(secure_aggregation=True)

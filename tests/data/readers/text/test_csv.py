@@ -9,7 +9,6 @@ from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.reader import read_text
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
-from gossipfl.standalone.in_memory import read_csv
 from gossipfl.tasks.reading import read
 from tests.data.small_files import GOOD, SCHEMA, write
 
@@ -61,7 +60,7 @@ CSV_FAULTS = [
 def test_csv_errors_name_position_and_remedy(tmp_path, text, message):
     path = write(tmp_path, text)
     with pytest.raises(DataError, match=re.escape(message)) as caught:
-        read_csv(path, schema=SCHEMA)
+        read(path, schema=SCHEMA)
     assert str(path) in str(caught.value)
     assert "\n" not in str(caught.value)
 
