@@ -16,6 +16,9 @@ ALWAYS: Final = "tests/examples/test_first_tutorial.py"
 AFTER_EACH_CHANGE: Final = "tests/deploy/test_aarch64.py"
 # What has to run before the tests of a file, and its seconds. It installs or tests more.
 SCRIPTS: Final = {
+    # With these seconds, a run without an option never has the guides' commands.
+    "tests/deploy/test_deployment.py": ("scripts/ci/devices", 800),
+    "tests/deploy/test_installation.py": ("scripts/ci/devices", 800),
     # The level that most processors have; scripts/soak tests all.
     "tests/deploy/test_release.py": ("scripts/test-wheel x86-64-v3", 300),
     "tests/firmware/test_esphome.py": ("scripts/esphome --install", 60),

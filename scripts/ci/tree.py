@@ -15,6 +15,7 @@ from scripts.ci.times import SLOW_TESTS
 PASSED: Final = ".ci/passed.json"
 _WHOLE_NODES: Final = "gossipfl/gossip/", "gossipfl/jobs/", "gossipfl/node/", "gossipfl/protocol/"
 _FORMATS: Final = "gossipfl/runtime/state/", "gossipfl/sources/results/", "gossipfl/protocol/wire/"
+_GUIDES: Final = "docs/guides/installation.md", "docs/guides/deployment.md", "scripts/wheel"
 # What is tested, if that is not the folder of the same name in the package. The first match counts.
 SUBJECTS: Final = {
     "tests/bench/": ("scripts/bench/", "scripts/last_release/costs/"),
@@ -23,6 +24,8 @@ SUBJECTS: Final = {
         *("gossipfl/kernels/", "scripts/machine_code.py", "scripts/wheel"),
         "constraints.txt",  # has the versions of Numba and LLVM
     ),
+    "tests/deploy/test_deployment.py": (*_GUIDES, "deploy/", "gossipfl/cli/service.py"),
+    "tests/deploy/test_installation.py": (*_GUIDES, "gossipfl/kernels/", "constraints.txt"),
     "tests/deploy/test_release.py": ("scripts/release", "scripts/wheel", "gossipfl/kernels/"),
     "tests/deploy/": ("deploy/", "scripts/last_release/", "pyproject.toml"),
     "tests/examples/": ("examples/", "README.md", "docs/tutorial"),
