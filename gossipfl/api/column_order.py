@@ -14,6 +14,7 @@ from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Array, input_offsets
 from gossipfl.data.preprocessing.features import find_columns
+from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
@@ -46,7 +47,7 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
     if schema.width > COLUMNS_MAX:
         return
     distances = _distances(examples.reshape(-1, schema.width), schema, scale)
-    names = schema.row_names
+    names = readable(schema, given.known.texts).row_names
     listed = ", ".join(names[:NAMED_MAX])
     if len(names) > NAMED_MAX:
         listed += ", ..."

@@ -37,6 +37,7 @@ from gossipfl.data.preprocessing.arrays import (
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.preprocessing.filling import text_places
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_blank, of_examples, without_readings
+from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.readers.device_formats import NodeFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import spread_over
@@ -59,7 +60,8 @@ def with_local_inputs(readings: Any, model: UsableModel) -> Any:
     if not (isinstance(model, TrainedModel) and model.is_local):
         return readings
     base = model.cluster_inputs
-    local = model.manifest.schema
+    base = base and readable(base, model.known.texts)
+    local = model.readable_schema
     if base is not None and base.names == local.names:
         return readings
     numbers = readings
@@ -99,8 +101,9 @@ def read_readings(
         return read_named(named, schema, given, scale)
     found: Any = recorded(readings) or readings
     names = getattr(found, "columns", ())
-    if schema.row_names != schema.row_columns and set(schema.row_names) <= set(names):
-        found = found[list(schema.row_names)]  # such as the features that `gossipfl.read` returns
+    features = readable(schema, given.known.texts).row_names
+    if features != schema.row_columns and set(features) <= set(names):
+        found = found[list(features)]  # such as the features that `gossipfl.read` returns
     elif is_panel(found, schema) or _has_only_channels(found, schema):
         found = stacked(found, schema)
     elif is_frame(found):

@@ -33,6 +33,7 @@ from gossipfl.cluster.protection import GUARDED, MEASURES
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
 from gossipfl.config import FORMAT_KEYS
+from gossipfl.data.preprocessing.opaque_texts import text_key_of
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.view import PROBLEMS, DeviceView, FleetView
 from gossipfl.operator.backups.reminder import BACKED_UP
@@ -40,6 +41,7 @@ from gossipfl.operator.directory import CLUSTERS, Operator
 from gossipfl.operator.ledger import Member
 from gossipfl.operator.places import cluster_flag, find_cluster, known_clusters, listed_states
 from gossipfl.protocol.security.identity import encode_public
+from gossipfl.protocol.security.marks import new_secret
 from gossipfl.runtime.state.home import is_locked
 from gossipfl.tasks.conflicts import check, explained, features_of
 from gossipfl.tasks.draft_options import (
@@ -127,8 +129,10 @@ def create(
     from gossipfl.cli.output.models import print_agreement
     from gossipfl.cli.output.plans import print_first_releases
     from gossipfl.cli.output.proposals import print_proposal
-    from gossipfl.operator.definitions import task_list
+    from gossipfl.cluster.hiding import Hiding
+    from gossipfl.operator.definitions import own_texts, task_list
     from gossipfl.operator.definitions.first_file import make_manifests
+    from gossipfl.operator.definitions.named_texts import named_by_operator
     from gossipfl.standalone.model_files import read_model_file
     from gossipfl.tasks.manifests import (
         continued_manifest,
@@ -182,7 +186,11 @@ def create(
         ]
     if former is not None and manifests[0].has_groups:
         check_group_size(former)
-    operator = Operator.create(path, manifests[0])
+    cluster_key = new_secret("cluster key")
+    named = [name for each in tasks for name in named_by_operator(each)]
+    hiding = Hiding(text_key_of(cluster_key), named=named)
+    manifests = [own_texts.hide_in_manifest(hiding, each) for each in manifests]
+    operator = Operator.create(path, manifests[0], cluster_key)
     if manifest is None and features is None:
         pairs = zip(tasks, manifests, strict=True)
         made = [task_list.Task(_lasting(own, each, show_predictions), each) for own, each in pairs]

@@ -134,7 +134,7 @@ def define(
     from gossipfl.cli.output.plans import print_first_releases
     from gossipfl.cli.status import describe_conspiracy
     from gossipfl.cli.support.devices import Devices
-    from gossipfl.operator.definitions import task_list
+    from gossipfl.operator.definitions import own_texts, task_list
     from gossipfl.operator.definitions.chips import note_chips
     from gossipfl.operator.definitions.stated_classes import with_present_classes
     from gossipfl.operator.releases import grouping, publishing
@@ -159,12 +159,16 @@ def define(
     forms_groups = stays_grouped and not grouping.current_groups(operator).groups
     if forms_groups:
         _form_groups(operator, yes=yes)
+    hiding = None
     if like is not None:
         tasks = revised(task_list.tasks_of(operator))
         offers = _read_example(like, [x for task in tasks for x in task.options.get("target", ())])
+        hiding, offers = own_texts.hide_in_example(operator, offers, tasks, given)
         absent = list[str]()
     else:
         offers, absent = ({}, []) if is_fixed else read_offers(operator, devices.offers())
+        if targets := own_texts.hidden_targets(offers, revised(task_list.tasks_of(operator))):
+            offers, absent = read_offers(operator, devices.offers(targets))
         if offers:  # they can hold sums of ranges
             grouping.note_sent(operator)
     step = devices.step
@@ -198,9 +202,8 @@ def define(
         if task_list.tasks_of(operator) == former:
             break
         click.echo("A newer definition has arrived meanwhile. This is the change to that one:")
-    newest = (
-        task_list.define(operator, plan.tasks, step, grows=grow) if is_new else operator.definition
-    )
+    tasks = plan.tasks if hiding is None else own_texts.hide_in_tasks(hiding, plan.tasks)
+    newest = task_list.define(operator, tasks, step, grows=grow) if is_new else operator.definition
     if newest is None:
         return
     signed = []

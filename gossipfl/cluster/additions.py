@@ -35,6 +35,7 @@ class Additions:
     texts: those of each input that it does not have yet, the most frequent first.
     ranges: of the targets that have outgrown their scale.
     is_confirmed: whether the device asks its owner about columns that may be the lacking ones.
+    own_texts: the plain forms of its opaque names, for the device's log. They are not sent.
     """
 
     classes: Mapping[str, tuple[str, ...]] = Factory(dict)
@@ -43,6 +44,7 @@ class Additions:
     texts: Mapping[str, tuple[str, ...]] = Factory(dict)
     ranges: Mapping[str, Range] = Factory(dict)
     is_confirmed: bool = False
+    own_texts: tuple[str, ...] = ()
 
     @property
     def names(self) -> frozenset[str]:

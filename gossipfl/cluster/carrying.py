@@ -12,6 +12,7 @@ from attrs import asdict
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Floats, Indices
+from gossipfl.data.preprocessing.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import EXAMPLE
 from gossipfl.learning.models.layers import Dense
@@ -83,7 +84,8 @@ def _is_wider(old: Manifest, new: Manifest) -> bool:
     after = hidden_widths(new)
     if before is None or after is None or len(before) != len(after) or new.basis != "identity":
         return False
-    knots = dict(zip(old.schema.names, old.schema.knots or [()] * old.schema.inputs, strict=True))
+    names = continued_names(old, new)[: old.schema.inputs]
+    knots = dict(zip(names, old.schema.knots or [()] * old.schema.inputs, strict=True))
     pairs = zip(new.schema.names, new.schema.knots or [()] * new.schema.inputs, strict=True)
     common = [(knots[name], own) for name, own in pairs if name in knots]
     keeps_pieces = all(was in ((), now) for was, now in common)
@@ -105,16 +107,29 @@ def input_names(manifest: Manifest) -> list[Hashable]:
 
 
 def continued_names(old: Manifest, new: Manifest) -> list[Hashable]:
-    """The new names of the old inputs. A switch that has got more states lives on as "on"."""
-    switches = (name for name, rule in old.schema.named_rules.items() if rule.kind == "flag")
-    rules = new.schema.named_rules
-    grown = [name for name in switches if name in rules and rules[name].values]
+    """The new names of the old inputs."""
+    of_row = _renamed_features(old.schema, new.schema)
     renamed: dict[Hashable, str] = {}
     for name in old.schema.names:
-        for switch in grown:
-            if switch in (name, name.rpartition("@")[0]):  # a window adds the place of the row
-                renamed[name] = f"{switch}=on{name.removeprefix(switch)}"
+        feature = name if name in of_row else name.rpartition("@")[0]  # a window adds the row
+        if feature in of_row:
+            renamed[name] = of_row[feature] + name.removeprefix(feature)
     return [renamed.get(name, name) for name in input_names(old)]
+
+
+def _renamed_features(old: Schema, new: Schema) -> dict[str, str]:
+    """A switch that has got more states lives on as "on". A text can become plain or opaque."""
+    renamed = {}
+    rules = new.named_rules
+    for column, rule in old.named_rules.items():
+        values = rules[column].values if column in rules else ()
+        if rule.kind == "flag" and values:
+            renamed[column] = f"{column}=on"
+        for text in rule.values:
+            form = known_form(text, values)
+            if form not in rule.values:
+                renamed[f"{column}={text}"] = f"{column}={form}"
+    return renamed
 
 
 def find_places(old: Sequence[Hashable], new: Sequence[Hashable]) -> Indices:

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, Final, get_args
 
@@ -11,6 +11,7 @@ import msgpack
 
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.kinds import KINDS
+from gossipfl.data.preprocessing.opaque_texts import is_opaque
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import (
     END_MAX,
@@ -22,6 +23,8 @@ from gossipfl.data.schema_inference.outline import (
     is_word,
 )
 from gossipfl.errors import RemoteProtocolError
+from gossipfl.protocol.security.authority import Authority
+from gossipfl.protocol.security.signed import open_signed
 
 BYTES_MAX: Final = 48_000
 SHARES_MAX: Final = 32_000
@@ -35,6 +38,7 @@ MACHINE_BYTES: Final = 200
 # The first fields of a `ColumnOutline` that an offer has, and that a bare one has.
 FIELDS = 10
 BARE_FIELDS = 4
+TARGETS_KIND: Final = "targets"
 
 
 def encode_offer(outline: Outline, most: int = BYTES_MAX, shares: bytes = b"") -> bytes:
@@ -99,6 +103,23 @@ def decode_offer(packed: bytes, *, is_machine: bool = False) -> Outline:
         )
     except (ValueError, TypeError, msgpack.UnpackException):
         raise RemoteProtocolError("sent a malformed list of columns") from None
+
+
+def hidden_columns(outline: Outline) -> set[str]:
+    """The columns with an opaque name among their texts, on any machine."""
+    columns = (column for own in (outline, *outline.machines.values()) for column in own.columns)
+    return {column.name for column in columns if any(map(is_opaque, column.words))}
+
+
+def sign_targets(authority: Authority, names: Iterable[str]) -> bytes:
+    """The operator's word that the texts of these columns are to become classes."""
+    return authority.sign(TARGETS_KIND, "\n".join(names).encode())
+
+
+def open_targets(signed: bytes, authority: bytes) -> tuple[str, ...]:
+    """The reverse of `sign_targets`. Raises Untrusted."""
+    body = open_signed(signed, kind=TARGETS_KIND, authority=authority)
+    return tuple(body.decode(errors="replace").split("\n"))
 
 
 def shares_in(packed: bytes) -> bytes:

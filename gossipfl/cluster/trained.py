@@ -27,6 +27,7 @@ from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat, decode_known
 from gossipfl.data.preprocessing.filling import agreed_scale
+from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import transform
@@ -160,6 +161,11 @@ class UsableModel(ABC):
         vectors = (self.scale.mean, self.scale.inverse_deviation)
         mean, inverse = (v[-width:] if len(v) >= width else np.resize(v, width) for v in vectors)
         return Scale(mean=mean, inverse_deviation=inverse)
+
+    @cached_property
+    def readable_schema(self) -> Schema:
+        """The schema with the plain texts that the model's device has, to show to its owner."""
+        return readable(self.manifest.schema, self.known.texts)
 
     def judge(self, readings: Dataset) -> Report:
         """The report on the model for readings with known targets. Raises DataError."""

@@ -14,6 +14,7 @@ from gossipfl.cluster import carrying
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel, needed_start
 from gossipfl.common.arrays import Floats, Indices
+from gossipfl.data.preprocessing.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale
@@ -140,6 +141,7 @@ def _weigh_new_texts(model: TrainedModel, new: Schema, before: Floats, rows: Flo
         if not rule.values or grown == rule:
             continue
         unknown = rule.fill * effects[:, :, places[: len(rule.values)]].sum(2)
-        for text in {*grown.values} - {*rule.values}:
+        continued = {*rule.values, *(known_form(text, grown.values) for text in rule.values)}
+        for text in {*grown.values} - continued:
             place = new.row_names.index(f"{column}={text}")
             rows[:, place : new.inputs : new.width] = unknown

@@ -21,9 +21,11 @@ from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat
+from gossipfl.data.preprocessing.opaque_texts import hidden_among
 from gossipfl.errors import ConfigError
 
 if TYPE_CHECKING:
+    from gossipfl.data.recipe import ColumnRule
     from gossipfl.data.schema import Schema
 
 SEPARATORS: Final = {",": ",", ";": ";", "|": "|", "tab": "\t", "\t": "\t", "blank": " ", " ": " "}
@@ -38,8 +40,8 @@ class FormatFields:
     columns: Pairs = setting(
         (),
         "Column with another name in your files, such as warmth=temp for the cluster's column "
-        "warmth and your column temp; repeatable. NAME=NAME lets texts that look like names reach "
-        "all members.",
+        "warmth and your column temp; repeatable. NAME=NAME lets all members read the texts of a "
+        "column.",
     )
     labels: Pairs = setting(
         (),
@@ -216,6 +218,12 @@ class FileFormat(FormatFields):
         """The same settings for files after those that have shown this."""
         return attrs.evolve(self, known=self.known.then(known))
 
+    def with_texts(self, texts: Iterable[str], rules: Iterable["ColumnRule"]) -> "FileFormat":
+        """The same settings, which also know those texts that the rules have as opaque names."""
+        hidden = hidden_among((*self.known.texts, *texts), rules)
+        is_known = {*hidden} <= {*self.known.texts}
+        return self if is_known else self.after(KnownFormat(texts=hidden))
+
     def known_for(self, schema: "Schema") -> KnownFormat:
         """What is known, as far as it matters to read the columns of this schema."""
         own = self.own_names(schema)
@@ -229,6 +237,7 @@ class FileFormat(FormatFields):
             known,
             whole=tuple(name for name in known.whole if find(name)),
             codes=tuple((name, code) for name, code in known.codes if find(name)),
+            texts=hidden_among(known.texts, schema.recipe),
             units=tuple(
                 (name, unit)
                 for name, unit in known.units

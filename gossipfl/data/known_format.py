@@ -78,6 +78,7 @@ class KnownFormat:
     codes: pairs of a column and a number that stands for its missing readings.
     steps: are subtracted from the inputs of the model. Only releases up to 0.7 add any.
     sources: words in the paths of all recordings of the training, such as Accelerometer.
+    texts: those of the device's own rows that the model has under opaque names.
     """
 
     decimal: Literal[".", ","] | None = None
@@ -89,6 +90,7 @@ class KnownFormat:
     headers: tuple[Header, ...] = attrs.field(default=(), validator=max_len(HEADERS_MAX))
     steps: tuple[Step, ...] = attrs.field(default=(), validator=max_len(STEPS_MAX))
     sources: tuple[str, ...] = attrs.field(default=(), validator=max_len(SOURCES_MAX))
+    texts: tuple[str, ...] = attrs.field(default=(), validator=max_len(NAMES_MAX))
 
     def then(self, later: "KnownFormat") -> "KnownFormat":
         """These facts, and those that only a later file has shown."""
@@ -104,6 +106,7 @@ class KnownFormat:
             headers=(*headers, *later.headers)[-HEADERS_MAX:],  # the latest one is the last
             steps=tuple(dict.fromkeys((*self.steps, *later.steps)))[:STEPS_MAX],
             sources=self.sources or later.sources,
+            texts=tuple(dict.fromkeys((*self.texts, *later.texts)))[:NAMES_MAX],
         )
 
     def encode(self) -> bytes:

@@ -51,7 +51,7 @@ class ColumnRule:
     offset: is subtracted from numbers before they are rounded to float32, which would lose the
         differences between readings of a large counter.
     marked: whether an additional input is 1 for a missing reading.
-    values: labels of a category, in the order of their inputs.
+    values: texts of a category, in the order of their inputs. Each is plain, or an opaque name.
     unit: numbers in other units are converted to this one. "" disables conversion.
     is_fill_given: whether the owner has chosen `fill`, so that no estimate replaces it.
     Raises ConfigError.

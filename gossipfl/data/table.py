@@ -45,7 +45,7 @@ class Column:
     odd: number of cells that are not numbers and count as missing.
     example: the first of them, or a date that shows `day_first`, or a duration such as 35:52, which
         is read as hours and minutes.
-    is_disclosed: whether its owner lets its texts leave the device, even if they are names.
+    is_disclosed: whether its owner lets all members read its texts, even if they are names.
     """
 
     name: str

@@ -3,7 +3,7 @@
 import re
 import shlex
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
@@ -102,7 +102,8 @@ class JobContext(Context):
     definitions: of the device.  further: its jobs after the first one that could be opened.
     joining: None unless the device waits for an admission.
     weights: the first ones of a large app.
-    offer: describes the columns of this device for the operator. It can be empty.
+    offer: describes the columns of this device for the operator, see `Offering.encoded` for its
+        argument. It can be empty.
     open_columns: gives their readings, for the sums of a group.
     own_data: for a local learner. None without readings.
     lateness: delays of the event loop.
@@ -116,7 +117,7 @@ class JobContext(Context):
     definitions: Definitions | None = None
     joining: JoinWait | None = None
     weights: "WeightsFile | None" = None
-    offer: Callable[[], Awaitable[bytes]] | None = None
+    offer: Callable[[Collection[str]], Awaitable[bytes]] | None = None
     open_columns: Callable[[], Columns | None] = lambda: None
     own_data: OwnData | None = None
     lateness: Durations = Factory(lambda: Durations(SAMPLES_MAX))

@@ -1,10 +1,13 @@
 """The services of a node that belong to one model."""
 
+from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import trio
 
+from gossipfl.cluster.offer import open_targets
+from gossipfl.errors import Untrusted
 from gossipfl.gossip.links.job_messages import JobMessages
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.sharing import Sharing
@@ -24,7 +27,7 @@ from gossipfl.jobs.training.local_training import open_training, rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.jobs.undefined import NoRounds
 from gossipfl.learning.learner import CountsRounds
-from gossipfl.protocol.wire.definitions import RangesWanted
+from gossipfl.protocol.wire.definitions import ClassesWanted, OfferRequest, RangesWanted
 from gossipfl.runtime.service import run_together
 from gossipfl.runtime.state.definition import MACHINES
 from gossipfl.runtime.state.saved import Kept
@@ -171,11 +174,16 @@ class RunningJob:
         if self.local is not None:
             await self.local.follow_results()
 
-    async def offer(self, call: RangesWanted | None) -> bytes:
+    async def offer(self, request: OfferRequest) -> bytes:
         """Describes the device's columns for the operator, in the form that the cluster allows."""
         if self._summed_offers is not None:
+            call = request if isinstance(request, RangesWanted) else None
             return await self._summed_offers.offer(call)
-        return b"" if self.context.offer is None else await self.context.offer()
+        targets: tuple[str, ...] = ()
+        if isinstance(request, ClassesWanted):
+            with suppress(Untrusted):  # any other viewer gets the usual offer
+                targets = open_targets(request.signed, self.context.credentials.authority)
+        return b"" if self.context.offer is None else await self.context.offer(targets)
 
     @cached_property
     def _summed_offers(self) -> "SummedOffers | None":

@@ -7,13 +7,14 @@ the sizes that the model needs.
 from typing import Any, Final
 
 import numpy as np
-from attrs import frozen
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.combined import first_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.config import NodeConfig
+from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.recipe import PERIODS
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import Pieces
@@ -111,7 +112,8 @@ def room_text(facts: DeviceFacts) -> str:
 def facts_of(model: UsableModel) -> DeviceFacts:
     """Raises ConfigError if microcontrollers cannot take part in the model's cluster."""
     manifest = first_of(model).manifest if isinstance(model, TrainedModel) else model.manifest
-    plan = plan_for(manifest, NodeConfig())
+    plan = plan_for(manifest, NodeConfig())  # the fingerprint needs the cluster's names
+    manifest = evolve(manifest, schema=readable(manifest.schema, model.known.texts))
     kept = max(1, round(manifest.keep_ratio * manifest.parameters))
     return DeviceFacts(
         manifest=manifest,

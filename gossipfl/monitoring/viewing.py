@@ -29,7 +29,14 @@ from gossipfl.protocol.membership.overlay import SERVED_MAX
 from gossipfl.protocol.membership.token_bucket import TokenBucket
 from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.wire import messages
-from gossipfl.protocol.wire.definitions import OFFER_MAX, Offer, OfferWanted, RangesWanted
+from gossipfl.protocol.wire.definitions import (
+    OFFER_MAX,
+    ClassesWanted,
+    Offer,
+    OfferRequest,
+    OfferWanted,
+    RangesWanted,
+)
 from gossipfl.protocol.wire.messages import Members, Ping, Pong, Refusal
 from gossipfl.protocol.wire.viewing import LabelAnswer, LabelRequest, Report, ReportWanted
 
@@ -58,7 +65,7 @@ class Viewing:
         peers: Peers,
         read: ReadVitals,
         open_viewed: Callable[[], "Viewed"],
-        offer: Callable[[RangesWanted | None], Awaitable[bytes]],
+        offer: Callable[[OfferRequest], Awaitable[bytes]],
     ) -> None:
         """read: the present vitals of this node, as a member may see them."""
         self._config = context.config
@@ -94,7 +101,7 @@ class Viewing:
                 await self._send_vitals(viewer, feed)
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(self._repeat_vitals, viewer, feed)
-                    requests, waiting = trio.open_memory_channel[RangesWanted | None](1)
+                    requests, waiting = trio.open_memory_channel[OfferRequest](1)
                     nursery.start_soon(self._send_offers, viewer, waiting)
                     wishes, wished = trio.open_memory_channel[bool](2)
                     nursery.start_soon(self._send_reports, viewer, wished)
@@ -121,7 +128,7 @@ class Viewing:
             await viewer.send(messages.Vitals(body))
 
     async def _send_offers(
-        self, viewer: Neighbour, requests: trio.MemoryReceiveChannel[RangesWanted | None]
+        self, viewer: Neighbour, requests: trio.MemoryReceiveChannel[OfferRequest]
     ) -> None:
         """In a task of its own, because reading the rows can take longer than a probe waits."""
         # Every member can watch, but only those that were admitted for it get the columns.
@@ -166,7 +173,7 @@ class Viewing:
         self,
         viewer: Neighbour,
         handle: Handle,
-        requests: trio.MemorySendChannel[RangesWanted | None],
+        requests: trio.MemorySendChannel[OfferRequest],
         wishes: trio.MemorySendChannel[bool],
         asks: trio.MemorySendChannel[LabelRequest],
     ) -> None:
@@ -180,11 +187,9 @@ class Viewing:
                 match message:
                     case Ping():
                         await viewer.send(Pong())
-                    case OfferWanted() | RangesWanted():
+                    case OfferWanted() | RangesWanted() | ClassesWanted():
                         with suppress(trio.WouldBlock):  # one answer serves both requests
-                            requests.send_nowait(
-                                message if isinstance(message, RangesWanted) else None
-                            )
+                            requests.send_nowait(message)
                     case ReportWanted():
                         with suppress(trio.WouldBlock):
                             wishes.send_nowait(False)

@@ -1,7 +1,7 @@
 """Runs a node on a real device: sockets, page, and the switch to another definition."""
 
 import time
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -402,11 +402,12 @@ class Device(OpenedDevice):
             return None
         return DeviceData(self.config, self.recorders, self.definitions, self.key.public)
 
-    async def _offer(self) -> bytes:
+    async def _offer(self, targets: Collection[str]) -> bytes:
         promised = self.definitions.promised
         if self.offering is None or promised is None:
             return b""
-        return await self.offering.encoded(self.run_blocking, promised)
+        text_key = self.credentials.text_key
+        return await self.offering.encoded(self.run_blocking, text_key, promised, targets)
 
     def _discovery(self) -> Discovery | None:
         if not self.config.mdns:
@@ -440,7 +441,7 @@ class Device(OpenedDevice):
                 await agent.run()
 
 
-async def _offer_of_chip() -> bytes:
+async def _offer_of_chip(_targets: Collection[str]) -> bytes:
     await trio.lowlevel.checkpoint()
     return CHIP_OFFER
 

@@ -19,6 +19,7 @@ from gossipfl.common.files import read_bytes
 from gossipfl.common.machine_names import ONLY, kept_prefix, own_name
 from gossipfl.common.paths import expand
 from gossipfl.common.warn import warn_caller
+from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.fleet.columns import ColumnProblem, warnings_of
@@ -146,8 +147,13 @@ def _read_agreed(device: Home, home: Home) -> tuple[Agreement, Definition | None
 
 
 def with_known_format(model: TrainedModel, home: Home, folder: Path, machine: str) -> TrainedModel:
-    """The model with what the node knows about a machine's files.  folder: of its job."""
+    """The model with what the node knows about a machine's files.  folder: of its job.
+
+    It also gets the texts of the device's other machines.
+    """
     known = FormatFile(folder / own_name(home.format.name, machine)).load()
+    for path in sorted(folder.glob(own_name(home.format.name, "*"))):
+        known = known.then(KnownFormat(texts=FormatFile(path).load().texts))
     return attrs.evolve(model, known=known)
 
 

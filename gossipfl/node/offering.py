@@ -15,6 +15,7 @@ import numpy as np
 import trio
 from attrs import evolve
 
+from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import NAME_MAX, SHARES_MAX, encode_offer
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.machine_names import ONLY, own_name
@@ -100,17 +101,27 @@ class Offering:
         }
         self._without = config.without
         self._targets = targets
+        self._schemas = schemas
         self._warn = warn
         self._told: set[str] = set()
 
     async def encoded(
-        self, run_blocking: RunBlocking, protection: Protection = UNPROTECTED
+        self,
+        run_blocking: RunBlocking,
+        text_key: str,
+        protection: Protection = UNPROTECTED,
+        targets: Collection[str] = (),
     ) -> bytes:
-        """What may leave a device with this protection."""
+        """What may leave a device with this protection.
+
+        targets: further columns that the operator wants to predict, whose texts are classes.
+        """
         found = await self.with_lessons(run_blocking)
         if protection.privacy:
             return encode_offer(await run_blocking(self._headers, protection.privacy.has_days))
-        return encode_offer(found if protection.is_plain("outlines") else bare(found))
+        if not protection.is_plain("outlines"):
+            return encode_offer(bare(found))
+        return encode_offer(Hiding(text_key, self._schemas(), targets).outline(found))
 
     def _headers(self, has_days: bool) -> Outline:
         """The offer of a private device. It blocks."""
@@ -178,7 +189,7 @@ class Offering:
     def read_table(self, machine: str) -> Table | None:
         """The rows that are outlined, or None if they cannot be read. It blocks.
 
-        They have all texts. Only the `words` of the outline may leave the device.
+        They have all texts. Only the `words` of the outline may leave the device, see `Hiding`.
         """
         return self._machines[machine].take_table()
 

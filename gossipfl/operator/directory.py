@@ -18,6 +18,7 @@ from gossipfl.cluster.archive import Archive
 from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.lineage import NO_EDITION, seal_choices, sign_lineage, unseal_choices
 from gossipfl.common.files import read_bytes, read_present, write_private
+from gossipfl.data.preprocessing.opaque_texts import text_key_of
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.operator.ledger import Ledger, Member, read_ledger, write_ledger
 from gossipfl.operator.places import ENDED, NODES, cluster_flag
@@ -90,15 +91,18 @@ class Operator:
         self._cluster_key = self._secret("cluster.key")
 
     @classmethod
-    def create(cls, path: Path, manifest: "Agreement") -> "Operator":
-        """Create a cluster. Raises ConfigError if the directory already contains one."""
+    def create(cls, path: Path, manifest: "Agreement", cluster_key: bytes = b"") -> "Operator":
+        """Create a cluster. Raises ConfigError if the directory already contains one.
+
+        cluster_key: the new secret, if the manifest's opaque names have needed it already.
+        """
         from gossipfl.cluster.manifest import KIND
 
         if (path / "authority.key").exists():
             raise ConfigError(f"{path} already contains a cluster; choose another name")
         Home(path)  # creates the directory, readable only for its owner
         authority = Authority.create()
-        write_private(path / "cluster.key", new_secret("cluster key"))
+        write_private(path / "cluster.key", cluster_key or new_secret("cluster key"))
         write_private(path / "manifest", authority.sign(KIND, manifest.body))
         if manifest.start is not None:
             from gossipfl.runtime.state.weights_file import write_weights
@@ -275,6 +279,11 @@ class Operator:
     def box_key(self) -> DeviceKey:
         """Opens what members have encrypted for the holders of the authority key."""
         return self._authority.box_key
+
+    @property
+    def text_key(self) -> str:
+        """The key of the opaque names that this cluster gives to texts."""
+        return text_key_of(self._cluster_key)
 
     @property
     def cluster_id(self) -> bytes:

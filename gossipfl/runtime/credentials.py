@@ -12,6 +12,7 @@ from gossipfl.cluster.archive import Archive, decode_items
 from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.releases.release import Release, open_release
 from gossipfl.cluster.releases.reports import Finding, Report, open_report, sign_report
+from gossipfl.data.preprocessing.opaque_texts import text_key_of
 from gossipfl.errors import StateError, Untrusted
 from gossipfl.protocol.membership.own_record import OwnRecord
 from gossipfl.protocol.membership.records import (
@@ -79,6 +80,7 @@ class DeviceCredentials:
         self._keep_admission = keep_admission
         self.authority = admission.authority
         self.cluster_id = cluster_id_of(admission.authority)
+        self.text_key = text_key_of(admission.cluster_key)
         self._known = KnownRevocations.open((admission.revocations,), admission.authority)
         if stored_revocations:
             with suppress(Untrusted):  # damaged, or of another cluster

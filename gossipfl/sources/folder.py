@@ -19,6 +19,7 @@ from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
 from gossipfl.data.cursors.files import Stamp, is_still, scan
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat
+from gossipfl.data.preprocessing.features import with_own_texts
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.endings import is_npz, is_text
 from gossipfl.data.readers.faults import file_errors
@@ -384,7 +385,8 @@ class Folder:
             examples = self._builder.read_examples(
                 path, given=self.format, needs_target=file.has_labels, to_learn=True
             )
-            self.format = self.format.after(examples.timeline.table.known)
+            table = examples.timeline.table
+            self.format = with_own_texts(self.format.after(table.known), table, self.schema)
             file.whole.newest_s = examples.timeline.newest_s(self.format.zone)
             file.whole.oldest_s = examples.timeline.oldest_s(self.format.zone)
             file.whole.clock = clock_of_log(examples.timeline.table)

@@ -11,9 +11,11 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.arrays import Exact
+from gossipfl.data.cells.words import clean_text
 from gossipfl.data.cursors.files import newest_files
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.matching import read_matched
+from gossipfl.data.preprocessing.opaque_texts import is_opaque
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.sampling.origin import Arrival
@@ -117,6 +119,16 @@ class Source(Folder):
     def follow_format(self, given: FileFormat) -> None:
         """Read the files with these settings, and with what earlier runs have found."""
         self.format = evolve(given, is_of_folder=self.single is None and not self.is_live)
+
+    def note_texts(self, lessons: Iterable["Result"]) -> None:
+        """Remember the texts of lessons that the model has under opaque names."""
+        rules = [rule for rule in self.schema.recipe if any(map(is_opaque, rule.values))]
+        if rules:
+            rows = (row for lesson in lessons for row in lesson.readings)
+            texts = {cell for row in rows for cell in row.values() if isinstance(cell, str)}
+            given = self.format.with_texts(sorted(map(clean_text, texts)), rules)
+            if given is not self.format:
+                self.follow_format(given)
 
     def note_lessons(self, changed: Sequence["Result"], read_newest: ReadNewest) -> None:
         """Lessons were read from the disk, or these have just been stored. It can block."""

@@ -2,7 +2,9 @@
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final, Literal, cast
+
+from attrs import evolve
 
 from gossipfl.cluster.trained import TRAINED_BYTES_MAX, TrainedModel, UsableModel
 from gossipfl.common.arrays import Exact, Floats
@@ -91,9 +93,16 @@ def export_model(
         if gives_shared(model, path):
             origin = []
         model, notes = with_positions(model, path)
+        model = _with_readable_texts(model)
     lines = _export(model, path, form, name)
     warn(notes)
     return *lines, *notes, *origin
+
+
+def _with_readable_texts(model: UsableModel) -> UsableModel:
+    """A model file needs none of this: it keeps the device's texts beside the cluster's names."""
+    manifest = evolve(model.manifest, schema=model.readable_schema)
+    return evolve(cast("TrainedModel", model), manifest=manifest)
 
 
 def note_untrained(own: TrainedModel) -> list[str]:
@@ -112,7 +121,7 @@ def _choose_form(path: Path, form: Form | None) -> Form:
 
 
 def _export(model: UsableModel, path: Path, form: Form, name: str | None) -> tuple[str, ...]:
-    schema = model.manifest.schema
+    schema = model.readable_schema
     wrapper = None if form == "model" else wrapper_of(model)
     if schema.pictures and schema.pictures.is_pretrained and form not in ("onnx", "model"):
         refuse("picture network", "other export")

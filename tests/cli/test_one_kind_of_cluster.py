@@ -13,6 +13,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.settings import decode_settings
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import build_config
+from gossipfl.data.preprocessing.opaque_texts import text_key_of
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import OptionError
 from gossipfl.node.offering import Offering
@@ -305,7 +306,8 @@ def test_offers_of_the_same_rows_change_nothing_that_is_not_named(ok, monkeypatc
     open_alone(config)
     operator = Operator(find_cluster(None))
     old = operator.manifest
-    offers = {operator.members[0].name: trio.run(Offering(config, {}).encoded, run_inline)}
+    offer = trio.run(Offering(config, {}).encoded, run_inline, operator.text_key)
+    offers = {operator.members[0].name: offer}
     monkeypatch.setattr("gossipfl.cli.support.devices.Devices.offers", lambda _: offers)
     assert "Nothing changes" in ok(*DEFINE)
     assert "keep what the model has learnt" in ok(*DEFINE, "--hidden", "200")
@@ -400,7 +402,7 @@ def test_a_restored_directory_forms_no_groups_without_a_question(ok, refused):
 def test_yes_puts_no_silent_device_into_a_group(ok, monkeypatch):
     operator = begin(ok, "node")
     admit(operator, "b", "never")
-    offer = trio.run(Offering(node_settings(), {}).encoded, run_inline)
+    offer = trio.run(Offering(node_settings(), {}).encoded, run_inline, text_key_of(bytes(32)))
     offers = {operator.members[0].name: offer, "b": offer}
     monkeypatch.setattr("gossipfl.cli.support.devices.Devices.offers", lambda _: offers)
     said = ok(*DEFINE, "--secure-aggregation")

@@ -12,6 +12,7 @@ from nacl.public import PublicKey, SealedBox
 
 from gossipfl.cluster.additions import SEALED_MAX, Additions, open_additions, seal_additions
 from gossipfl.cluster.carrying import carry_over
+from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.manifest import decode_manifest
 from gossipfl.cluster.offer import encode_offer
 from gossipfl.cluster.trained import TrainedModel
@@ -65,7 +66,8 @@ def test_the_first_model_is_the_one_that_like_makes(asked):
     made = Operator(known_clusters()[0]).manifest
     specs = read_specs(config(**asked).task_options)
     like = make_manifest(made.cluster, *specs, like=Path("rows.csv"))
-    assert made == evolve(like, show_predictions=True)
+    schema = Hiding(Operator(known_clusters()[0]).text_key).schema(like.schema)
+    assert made == evolve(like, schema=schema, show_predictions=True)
 
 
 @pytest.mark.parametrize(
@@ -118,10 +120,11 @@ def test_texts_are_added_until_the_column_is_full_and_change_no_answer(task):
     old = task.manifest
     texts = {"wood": ("OAK", *(f"wood {n}" for n in range(40))), "ampere": ("high",)}
     new = extended([task], Additions(texts=texts), {})[0].manifest
-    assert new.schema.named_rules["wood"].values == ("fir", "oak", *texts["wood"][1:31])
+    fir, _ = old.schema.named_rules["wood"].values
+    assert new.schema.named_rules["wood"].values == (fir, *texts["wood"][:31])
     assert new.schema.named_rules["ampere"] == old.schema.named_rules["ampere"]
     rows = np.random.default_rng(0).normal(size=(5, new.schema.width)).astype("f4")
-    known = [new.schema.names.index(name) for name in old.schema.names]
+    known = [0, 1, 2, -1]  # temperature, fir, oak and ampere
     before = TrainedModel(old, old.initial(), MomentSet(old.groups).scale())
     after = TrainedModel(new, carry_over(old, new, old.initial()), MomentSet(new.groups).scale())
     assert after.outputs(rows) == pytest.approx(before.outputs(rows[:, known].copy()), abs=1e-5)

@@ -14,6 +14,7 @@ from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.cluster.offer import BYTES_MAX, decode_offer, encode_offer
 from gossipfl.cluster.protection import Protection
 from gossipfl.config import build_config
+from gossipfl.data.preprocessing.opaque_texts import opaque_name, text_key_of
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, bare, with_range
 from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.node.offering import Offering
@@ -27,14 +28,15 @@ from gossipfl.tasks.reading import read
 from gossipfl.tasks.registry import task_name
 from tests.equipment.cold_room import cold_room, write_rows
 
+TEXT_KEY = text_key_of(bytes(32))
 HOUR_S, DAY_S = 3600.0, 86_400.0
 AIR = ColumnOutline(name="air", unit="°C", known_s=3 * HOUR_S)
 POWER = evolve(AIR, name="power", unit="W")
 
 
-def offer_of(path: Path, recorder: Any = None, **settings: Any) -> Outline:
+def offer_of(path: Path, recorder: Any = None, targets: Any = (), **settings: Any) -> Outline:
     offering = Offering(build_config({"data": str(path), **settings}, "test"), {"": recorder})
-    return decode_offer(trio.run(offering.encoded, run_inline))
+    return decode_offer(trio.run(offering.encoded, run_inline, TEXT_KEY, Protection(), targets))
 
 
 def outline(*columns: ColumnOutline, span_s: float = 3 * HOUR_S) -> Outline:
@@ -71,7 +73,7 @@ def test_an_offer_has_two_digits_of_robust_bounds(tmp_path: Path, values: Any, b
 def test_a_protected_offer_has_the_same_bytes_for_sensors_of_the_same_kinds(tmp_path: Path) -> None:
     def sent(name: str, rows: dict[str, Any], protection: Protection) -> bytes:
         config = build_config({"data": str(write_rows(tmp_path / name, rows))}, "test")
-        return trio.run(Offering(config, {}).encoded, run_inline, protection)
+        return trio.run(Offering(config, {}).encoded, run_inline, TEXT_KEY, protection)
 
     one = cold_room(100) | {"mode": ["eco", "boost"] * 50, "door": [0, 1] * 50}
     other = cold_room(300) | {"mode": ["holiday", "party", "night"] * 100, "door": [0, 0, 1] * 100}
@@ -208,7 +210,8 @@ def test_a_recording_offers_new_and_announced_sensors_but_no_former_ones(tmp_pat
     by_name = {each.name: each for each in found.columns}
     assert (by_name.keys(), found.rows, found.span_s) == ({*names}, 80, DAY_S)
     assert (by_name["air"].known_s, by_name["coil"].known_s) == (79 * 60, 39 * 60)
-    assert (by_name["mode"].words, by_name["defrost"].form) == (("cool",), "empty")
+    assert by_name["mode"].words == (opaque_name("cool", TEXT_KEY),)
+    assert by_name["defrost"].form == "empty"
 
 
 def test_a_missing_file_is_an_empty_offer(tmp_path: Path) -> None:
@@ -320,7 +323,7 @@ def test_each_task_learns_from_the_rows_that_were_offered(
     rows = cold_room(11 * 1440 if "ahead" in options else 400)
     rows["mode"] = np.where(rows["power [W]"] > 500, "cooling", "idle")
     path = write_rows(tmp_path / "room.csv", rows)
-    found = proposal(offer_of(path), **options)
+    found = proposal(offer_of(path, targets=options.get("target", ())), **options)
     assert found.is_ready
     assert found.manifest is not None
     assert decode_manifest(found.manifest.body) == found.manifest

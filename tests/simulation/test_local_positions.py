@@ -7,6 +7,8 @@ from attrs import evolve
 
 import gossipfl
 from gossipfl.api.model import Model
+from gossipfl.data.preprocessing.opaque_texts import readable
+from gossipfl.node.model_loading import with_known_format
 from gossipfl.standalone.export import export_model
 from tests.simulation.drafted import Drafted
 from tests.simulation.local_logs import call, without_mode
@@ -32,7 +34,7 @@ def cluster(tmp_path, monkeypatch):
 
 
 async def learn(cluster, log, theirs, own, protection=PROTECTIONS[1], lessons=()):
-    """Returns the device's model from a file, and the cluster's schema."""
+    """Returns the device's model from a file, and the cluster's schema as it shows it."""
     data = log.write(cluster.folder / "first.csv", rows=600, salt=1, change=theirs)
     first = cluster.found_by("first", data=data, target="power", interval_s=5.0, **protection)
     data = log.write(cluster.folder / "own.csv", change=own)
@@ -44,8 +46,10 @@ async def learn(cluster, log, theirs, own, protection=PROTECTIONS[1], lessons=()
         if lessons:
             await call(device, "learn", lessons)
         await trio.sleep(30 if protection else 100)
-        export_model(model_of(device), cluster.folder / "own.model", own=True)
-        return gossipfl.load(cluster.folder / "own.model"), device.agent.context.agreement.schema
+        answering = with_known_format(model_of(device), device.home, device.home.path, "")
+        export_model(answering, cluster.folder / "own.model", own=True)
+        model = gossipfl.load(cluster.folder / "own.model")
+        return model, readable(device.agent.context.agreement.schema, model.trained.known.texts)
 
 
 def run_export(model, folder, features, lacking):

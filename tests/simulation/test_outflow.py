@@ -8,9 +8,10 @@ import pytest
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.additions import Additions
+from gossipfl.cluster.additions import Additions, open_additions
 from gossipfl.cluster.protection import Protection
 from gossipfl.config import build_config
+from gossipfl.data.preprocessing.opaque_texts import opaque_name
 from gossipfl.fleet.audit.outflow import FLOWS, list_outflow
 from gossipfl.node.additions import requests
 from gossipfl.protocol.wire.messages import decode
@@ -58,8 +59,9 @@ def traffic(cluster, sent, monkeypatch) -> Traffic:
     seal = requests.seal_additions
 
     def noting(additions, *others):
-        found.requests.append(additions)
-        return seal(additions, *others)
+        sealed = seal(additions, *others)
+        found.requests.append(open_additions(sealed, cluster.operator.box_key))
+        return sealed
 
     monkeypatch.setattr(requests, "seal_additions", noting)
     return found
@@ -82,6 +84,10 @@ def write(path: Path, states: str = "idle|cutting", **columns: str) -> str:
         lines.append(",".join(cells))
     path.write_text("\n".join([*lines, ""]))
     return str(path)
+
+
+def hidden(cluster: Drafted, text: str) -> str:
+    return opaque_name(text, cluster.operator.text_key)
 
 
 def has_in_model(cluster: Drafted, *texts: str) -> bool:
@@ -131,9 +137,12 @@ async def test_only_what_the_list_names_leaves_while_a_cluster_grows(
     left_out = "blend", "sweetish", "glaze", "mattish", "dosage", "additive"
     for text in (*left_out, "northmill", "Quill", "ingolf"):
         assert not traffic.carriers(text), text
+        assert not traffic.carriers(hidden(cluster, text)), text
+    for text in ("steel", "glycol"):
+        assert not traffic.carriers(text), text
     for name in ("customer", "remark", "operator"):
         assert traffic.carriers(name) == {"Offer"}, name
-    for text in ("jammed", "glycol", "eastmill"):
+    for text in ("jammed", hidden(cluster, "glycol"), "eastmill"):
         assert traffic.carriers(text) == {"Offer", "JobFrame", "DefinitionUpdate"}, text
         assert traffic.carriers(text) <= listed(TEXTS, LACKING)
     assert traffic.carriers("dust") <= listed(NAMES, LACKING)
@@ -147,7 +156,7 @@ async def test_only_what_the_list_names_leaves_while_a_cluster_grows(
     assert kinds <= {name for x in FLOWS if x.what in leaving for name in x.carriers.split()}
 
 
-async def test_new_texts_of_an_input_leave_unless_they_are_rare_or_look_like_names(
+async def test_new_texts_of_an_input_leave_hidden_unless_they_are_rare_or_look_like_names(
     cluster, traffic, autojump_clock, tmp_path
 ):
     usual = {"stock": "steel|brass", "lot": "early|late"}
@@ -156,14 +165,16 @@ async def test_new_texts_of_an_input_leave_unless_they_are_rare_or_look_like_nam
     write(second, stock="steel|larch", lot="early|anna@quill.example")
     second.write_text(second.read_text() + "0.1,ebony,early,idle\n" * 4)
     cluster.admit("b", data=str(second))
+    larch = hidden(cluster, "larch")
     async with cluster.open():
-        await until(lambda: has_in_model(cluster, "larch"), within_s=120)
+        await until(lambda: has_in_model(cluster, larch), within_s=120)
         viewer = cluster.watch()
         await trio.sleep(80)
         assert len(await viewer.offers()) == 2
-    assert {"JobFrame", "DefinitionUpdate"} <= traffic.carriers("larch") <= listed(TEXTS, LACKING)
-    assert traffic.carriers("ebony") <= {"Offer"}
-    assert not traffic.carriers("quill")
+    assert {"JobFrame", "DefinitionUpdate"} <= traffic.carriers(larch) <= listed(TEXTS, LACKING)
+    assert traffic.carriers(hidden(cluster, "ebony")) <= {"Offer"}
+    for text in ("larch", "ebony", "quill", hidden(cluster, "anna@quill.example")):
+        assert not traffic.carriers(text), text
 
 
 async def test_a_larger_machine_sends_only_the_coarse_range_of_its_target(
@@ -213,6 +224,7 @@ async def test_a_protection_keeps_all_texts_that_are_not_named(
     assert not traffic.requests
     for text in ("steel", "larch", "reverse", "jammed"):
         assert not traffic.carriers(text), text
+    assert not traffic.carriers(cluster.operator.text_key)  # each opaque name has it
 
 
 async def test_a_live_first_node_defines_a_model_without_its_left_out_sensor(

@@ -9,6 +9,7 @@ import pytest
 import trio
 
 from gossipfl.common.machine_names import ONLY
+from gossipfl.data.preprocessing.opaque_texts import find_text
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.runtime.environment import run_inline
@@ -184,13 +185,14 @@ async def test_texts_of_a_later_device_and_of_later_rows_are_learnt_without_a_lo
         assert b.found("definition.requested")[0]["names"].startswith("material (")
         first.materials = ("stone",)
         first.write(cluster.folder, 100)
-        await until(lambda: b.runs(cluster.operator.manifest) and "stone" in names(b), within_s=60)
+        await until(lambda: b.runs(cluster.operator.manifest) and knows(b, "stone"), within_s=60)
         await until(lambda: error(b, first) < 1.2, within_s=200, every_s=2)
         assert problems(a) + problems(b) == []
 
 
-def names(machine) -> str:
-    return " ".join(machine.agent.context.job.manifest.schema.names)
+def knows(machine, material: str) -> bool:
+    rule = machine.agent.context.job.manifest.schema.named_rules["material"]
+    return find_text(material, rule.values) >= 0
 
 
 async def test_an_endless_stream_of_texts_gets_a_note(cluster, autojump_clock):
@@ -568,7 +570,7 @@ async def test_answers_to_an_unknown_text_count_only_until_it_is_added(cluster, 
     async with cluster.open():
         await until(lambda: a.agent.model.rounds > 100, within_s=200)
         Device("a", materials=("steel", "stone")).write(cluster.folder, 200)
-        await until(lambda: "stone" in names(a), within_s=60)
+        await until(lambda: knows(a, "stone"), within_s=60)
         await trio.sleep(60)
         answers = a.agent.context.progress.answers
         assert np.sqrt(np.mean((answers.together - answers.targets) ** 2)) < 1

@@ -12,6 +12,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.offer import BYTES_MAX, by_machine, decode_offer, encode_offer
 from gossipfl.config import build_config
 from gossipfl.data.dataset import mixed_rows
+from gossipfl.data.preprocessing.opaque_texts import text_key_of
 from gossipfl.data.readers.text import reader
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
@@ -140,7 +141,7 @@ def test_times_show_files_that_were_wrongly_joined_or_kept_apart():
 def test_a_definition_covers_all_machines_and_waits_for_no_dead_one():
     named = write("room2.csv", 2, header="time,room,room2_air,room2_power")
     offering = Offering(config(data=[write("room1.csv", 1), named, "room3.csv"]), {})
-    offer = decode_offer(trio.run(offering.encoded, run_inline))
+    offer = decode_offer(trio.run(offering.encoded, run_inline, text_key_of(bytes(32))))
     found = propose("cold", by_machine({"pi1": offer}), {"target": ("power",)})
     assert found.is_ready
     low, high = next(each.column.bounds for each in found.columns if each.column.name == "air")

@@ -1,7 +1,8 @@
 """Reaches the devices of a cluster from one command: through `gossipfl watch`, or as a viewer."""
 
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
+from functools import partial
 from typing import Any, TypeVar
 
 import click
@@ -19,6 +20,7 @@ from gossipfl.cli.support.delivering import (
 from gossipfl.cli.support.visiting import visit
 from gossipfl.cli.support.watching import ask_viewer, watch_state
 from gossipfl.cluster.draft import Definition, Step
+from gossipfl.cluster.offer import sign_targets
 from gossipfl.node.settings import given_config
 from gossipfl.operator.definitions.released_settings import present_release
 from gossipfl.operator.definitions.summed_ranges import states_of
@@ -68,14 +70,18 @@ class Devices:
         has_answer = answered & witnesses if witnesses else answered
         return Step.MINORITY if has_answer else Step.UNINFORMED
 
-    def offers(self) -> dict[str, bytes]:
+    def offers(self, targets: Collection[str] = ()) -> dict[str, bytes]:
         """The offers of the devices that answer, by name.
 
         The directory then has what other holders of the key have signed.
+        targets: columns whose texts the devices have to send plainly, because they become classes.
         """
+        signed = sign_targets(self._operator.authority, targets) if targets else b""
+        arguments = {"targets": signed.hex()} if targets else {}
         for left in reversed(range(ATTEMPTS)):
-            if (answer := ask_viewer(self._config.state, "offers")) is None:
-                self._offers = self._visit(Viewer.offers, settles=True) if self._has_devices else {}
+            if (answer := ask_viewer(self._config.state, "offers", **arguments)) is None:
+                ask = partial(Viewer.offers, targets=signed)
+                self._offers = self._visit(ask, settles=True) if self._has_devices else {}
                 break
             self._offers = {name: bytes.fromhex(text) for name, text in answer["offers"].items()}
             if not left or not self._lacks_sums():

@@ -60,14 +60,14 @@ def ask_node(state: Path, what: str, starts: str = "node", **more: Any) -> dict[
     return trio.run(partial(ask, Home(expand(state)).status_socket, what, starts, **more))
 
 
-def ask_viewer(state: Path, what: str) -> dict[str, Any] | None:
+def ask_viewer(state: Path, what: str, **arguments: str) -> dict[str, Any] | None:
     """The answer of a viewer with this state directory, or None if none runs."""
     import trio
 
     from gossipfl.runtime.status_socket import ask
 
     try:
-        return trio.run(ask, expand(state) / "status.sock", what)
+        return trio.run(partial(ask, expand(state) / "status.sock", what, **arguments))
     except StateError:
         return None
 

@@ -12,7 +12,7 @@ from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.wallclock import has_no_dates
-from gossipfl.data.cells.words import FLAGS, Names, find_name, name_key, unquoted
+from gossipfl.data.cells.words import FLAGS, Names, find_name, name_key
 from gossipfl.data.cells.zones import utc_offsets
 from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import SAME, change_to, other_column
@@ -25,7 +25,8 @@ from gossipfl.data.preprocessing.filling import (
     reach_of,
     replacement,
 )
-from gossipfl.data.preprocessing.labels import label_text, labels_of
+from gossipfl.data.preprocessing.labels import label_text, labels_of, one_spelling
+from gossipfl.data.preprocessing.opaque_texts import find_text, is_opaque
 from gossipfl.data.preprocessing.switches import has_levels, state_of
 from gossipfl.data.recipe import PERIODS, ColumnRule
 from gossipfl.data.schema import Schema
@@ -83,6 +84,18 @@ def find_columns(names: Sequence[str], schema: Schema, given: FileFormat) -> dic
         if found[column] is None and column in schema.optional:
             found[column] = ""
     return found
+
+
+def with_own_texts(given: FileFormat, table: Table, schema: Schema) -> FileFormat:
+    """The format that also knows the texts of this table which the schema has as opaque names."""
+    named = schema.named_rules.items()
+    rules = {name: rule for name, rule in named if any(map(is_opaque, rule.values))}
+    names = find_columns(table.names, schema, given) if rules else {}
+    for name, rule in rules.items():
+        column = table.find(own) if (own := names[name]) else None
+        if column is not None:
+            given = given.with_texts(sorted(one_spelling(*labels_of(column))), [rule])
+    return given
 
 
 def make_features(
@@ -328,14 +341,12 @@ def _word_values(column: Column, where: str) -> Exact:
 def _categories(column: Column, rule: ColumnRule) -> Floats:
     """One input per value. All are zero for a value that the recipe does not contain."""
     labels, places = labels_of(column)
-    # Models up to release 0.4.0 have the quotes of a log, as in "4ms".
-    known = {name_key(unquoted(value)): i for i, value in enumerate(rule.values)}
-    found = [known.get(name_key(unquoted(label)), -1) for label in labels]
+    found = [find_text(label, rule.values) for label in labels]
     if -1 in found:  # a number can have another spelling, such as 2.0 for 2
         numbers = NumberParser(find_decimal(labels) or ".").parse(labels)
         for place in np.flatnonzero(np.isfinite(numbers)):
             if found[place] < 0:
-                found[place] = known.get(label_text(numbers[place]), -1)
+                found[place] = find_text(label_text(numbers[place]), rule.values)
         pairs = zip(labels, found, strict=True)
         found = [state_of(label, rule) if code < 0 else code for label, code in pairs]
     codes = np.array([*found, -2])[places]

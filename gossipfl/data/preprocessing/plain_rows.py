@@ -18,6 +18,7 @@ from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import clock_angle
 from gossipfl.data.preprocessing.named_rows import MOMENT, SOURCE, Row, rows_needed
+from gossipfl.data.preprocessing.opaque_texts import find_text
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
@@ -66,9 +67,12 @@ class PlainRows:
         inputs: list[float] = []
         for key, rule, factor, shift in self._lanes:
             cell = row[key]
-            if cell in rule.values:
-                inputs += [cell == value for value in rule.values]
-            elif rule.values or not isinstance(cell, float):
+            if rule.values:
+                found = find_text(cell, rule.values) if isinstance(cell, str) else -1
+                if found < 0:
+                    return None
+                inputs += [place == found for place in range(len(rule.values))]
+            elif not isinstance(cell, float):
                 return None
             elif rule.kind == "clock":
                 inputs += self._read_clock(cell, rule.unit)

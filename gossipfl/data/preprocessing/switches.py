@@ -8,6 +8,7 @@ import numpy as np
 
 from gossipfl.data.cells.words import FLAGS
 from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.preprocessing.opaque_texts import find_text
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.table import Column
 
@@ -43,7 +44,7 @@ def with_texts(rule: ColumnRule, texts: Iterable[str]) -> ColumnRule:
     values = [*known]
     for text in texts:
         is_new = label_key(text) not in keys and state_of(text, rule) < 0
-        if is_new and len(values) < CATEGORIES_MAX:
+        if is_new and find_text(text, tuple(values)) < 0 and len(values) < CATEGORIES_MAX:
             keys.add(label_key(text))
             values.append(text)
     return rule.of_texts(values, marked=rule.marked) if len(values) > len(known) else rule

@@ -14,6 +14,7 @@ from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import name_words
 from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.preprocessing.opaque_texts import find_text
 
 # Likeness of two names, 0 to 1, from which on they look alike.
 NEAR: Final = 0.8
@@ -105,7 +106,8 @@ def _distance(lacking: Thing, further: Thing) -> float:
     """Between their readings, from 0 to FAR."""
     if lacking.words and further.words:
         shared = {*map(label_key, lacking.words)} & {*map(label_key, further.words)}
-        return 0.0 if shared else UNKNOWN
+        is_hidden = any(find_text(word, lacking.words) >= 0 for word in further.words)
+        return 0.0 if shared or is_hidden else UNKNOWN
     if not (lacking.deviation > 0 and further.deviation > 0):
         return UNKNOWN
     factor, shift = conversion(further.unit, lacking.unit) or (1.0, 0.0)

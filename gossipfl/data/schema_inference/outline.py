@@ -1,7 +1,8 @@
 """Describes the columns of a table, so that an operator can define a model without its rows.
 
 An outline holds only what may leave an unprotected device. See `cleaning/personal.py` for texts,
-and `cleaning/left_out.py` for columns. Offers and requests are made from outlines.
+and `cleaning/left_out.py` for columns. Offers and requests are made from outlines, after
+`cluster/hiding.py` has given their texts opaque names.
 """
 
 from collections.abc import Iterable, Mapping
@@ -48,6 +49,7 @@ class ColumnOutline:
     silent_s: seconds from the last reading to the newest row.
     bounds: the coarse range of its numbers.  rises: that of their increases from row to row.
     has_range: false if these two are not known.
+    is_disclosed: see `Column`. It is not sent.
     """
 
     name: str
@@ -61,6 +63,7 @@ class ColumnOutline:
     bounds: Range = (0.0, 0.0)
     rises: Range = (0.0, 0.0)
     has_range: bool = True
+    is_disclosed: bool = field(default=False, eq=False)
 
     @property
     def used_range(self) -> Range:
@@ -166,6 +169,7 @@ def _outline(
         bounds=coarse_range(values),
         # Any column of numbers has them, because the operator can correct its kind.
         rises=coarse_range(np.maximum(np.diff(values, prepend=values[0]), 0)),
+        is_disclosed=column.is_disclosed,
     )
 
 

@@ -1,5 +1,6 @@
 """Derives the cluster's schema from the outline of its devices' rows, where no file exists."""
 
+import shlex
 from collections.abc import Iterable, Sequence
 from typing import ClassVar, Final
 
@@ -7,6 +8,7 @@ from gossipfl.common.listing import first_names
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.kinds import ColumnKind
+from gossipfl.data.preprocessing.opaque_texts import is_opaque
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema, infer_classes
 from gossipfl.data.schema_inference.choices import NO_CHOICES, Choices
@@ -94,6 +96,12 @@ class OutlineProposer:
         labels = {*first.words, self.choices.empty_class or ""} - {""}
         if not first.words:
             raise DataError(f"{first.name} has measurements, not classes; leave out --predict")
+        if any(map(is_opaque, labels)):
+            flag = shlex.quote(f"{first.name}=ONE,OTHER")
+            raise DataError(
+                f"a device has not sent the classes of {first.name}: run this again, or name them "
+                f"with --categories {flag}"
+            )
         if len(labels) < 2:
             raise TooFewRows(f"{first.name} has had only one class; wait for the others")
         return infer_classes(labels, first.name)

@@ -21,6 +21,7 @@ from gossipfl.data.cursors.files import Checksum, Mark, size_of
 from gossipfl.data.cursors.rotated import rotated
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.preprocessing.examples import Examples
+from gossipfl.data.preprocessing.features import with_own_texts
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.text.appended import PART_BYTES
@@ -328,6 +329,7 @@ class GrowingFile:
             self._context = Context(table, from_s)
             raise
         self._keep_context(table, roles, timeline)
+        self.format = with_own_texts(self.format, timeline.table, self._schema)
         if timeline.speed != 1:  # a few new rows may not show their rate
             self._rate_hz = timeline.speed * self._schema.rate_hz
         self.report.newest_s = timeline.newest_s(self.format.zone)

@@ -12,6 +12,7 @@ from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import is_misspelt, suggest
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, find_name, without_unit
+from gossipfl.data.preprocessing.opaque_texts import find_text, is_opaque
 from gossipfl.data.streaming.signals import Measure
 from gossipfl.tasks.live.registry import live_task
 from gossipfl.tasks.live.targets import Targets
@@ -88,9 +89,10 @@ class Subjects:
     def doubt_state(self, column: str, state: str) -> str:
         """A warning if a column has had only other states. It is no error: faults can be rare."""
         known = self.texts[column]
-        if not known or find_name(state, known):
+        plain = sorted(text for text in known if not is_opaque(text))
+        if not plain or find_name(state, plain) or find_text(state, known) >= 0:
             return ""
-        hint = shortened(suggest(state, sorted(known)), _SHOWN_MAX)
+        hint = shortened(suggest(state, plain), _SHOWN_MAX)
         return f"{column!r} has never been {state!r}: {hint}"
 
 

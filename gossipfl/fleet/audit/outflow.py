@@ -75,7 +75,7 @@ FLOWS: Final = (
     Flow("Coarse ranges and gaps of these columns", _DEFINERS,
          "RangesWanted Offer DefinitionUpdate", "outlines"),
     Flow("Their classes, and their texts unless these look like names", _DEFINERS,
-         "Offer DefinitionUpdate", "texts"),
+         "ClassesWanted Offer DefinitionUpdate", "texts"),
     Flow("What the model lacks: columns, classes and texts in at least 5 rows, the coarse ranges "
          "of new columns and of a target beyond its scale, and which inputs have no sensor",
          "nodes with the signing key, and then all members", "JobFrame DefinitionUpdate",

@@ -93,7 +93,8 @@ SENTENCES: Final[dict[str, Sentence]] = {
         "This device made definition {number}, with the columns {columns}.", about=("number",)
     ),
     "definition.requested": Sentence(
-        "This device asks the cluster to add {names}. All members see what is added.",
+        "This device asks the cluster to add {names}. All members see what is added, but the "
+        "texts of an input only if --columns names it.",
         "A node with the cluster's key adds them, unless the operator has left them out. "
         "--without NAME keeps a column here.",
     ),

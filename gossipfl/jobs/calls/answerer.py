@@ -20,6 +20,7 @@ from gossipfl.cluster.assessing.columns import Columns
 from gossipfl.cluster.assessing.one_row import RowAssessor, Units
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Floats
+from gossipfl.data.preprocessing.opaque_texts import spelled_out
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.jobs.calls.limits import Document, Refusal
@@ -205,8 +206,9 @@ class Answerer:
         own = self.reader.written_names[name]
         factor, shift = self.reader.change_of(own, name)
         example: float | str = _brief((float(usual[0]) + rule.offset - shift) / factor)
-        if rule.values:
-            example = rule.values[int(usual[: len(rule.values)].argmax())]
+        texts = spelled_out(rule.values, (*self.reader.given.known.texts, *self.model.known.texts))
+        if texts:
+            example = texts[int(usual[: len(texts)].argmax())]
         elif rule.kind == "flag":
             example = bool(usual[0] > 0.5)
         elif not rule.offset:
@@ -215,7 +217,7 @@ class Answerer:
             "name": own,
             "kind": rule.kind,
             "unit": self.reader.unit_of(name),
-            "values": [*rule.values],
+            "values": [*texts],
             "example": example,
         }
 

@@ -8,6 +8,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.additions import NAMES_MAX, Additions
+from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import NAME_MAX
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.machines import match_columns
@@ -15,6 +16,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import TOTAL, survey
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
+from gossipfl.data.preprocessing.opaque_texts import find_text
 from gossipfl.data.preprocessing.switches import has_levels, state_of
 from gossipfl.data.recipe import CATEGORIES_MAX, CLASS_ROWS_MIN, ColumnRule
 from gossipfl.data.resampling.inference import is_numbered
@@ -42,8 +44,10 @@ UnknownTexts = dict[str, tuple[int, TextReason]]
 class Finder:
     """Collects the additions of all machines of a device."""
 
-    def __init__(self, schemas: Sequence[Schema], targets: Sequence[str]) -> None:
+    def __init__(self, schemas: Sequence[Schema], targets: Sequence[str], text_key: str) -> None:
         """targets: the columns that can have classes, while there are no schemas."""
+        self._hiding = Hiding(text_key, schemas)
+        self._own_texts: list[str] = []
         self._schemas = schemas
         self._targets = () if schemas else targets
         self._labels = [name for each in schemas if each.classes for name in each.target]
@@ -59,6 +63,7 @@ class Finder:
             lacking=tuple(name for name in sorted(self._lacking) if is_word(name, NAME_MAX)),
             texts={name: tuple(own.values()) for name, own in self._texts.items()},
             is_confirmed=True,
+            own_texts=tuple(self._own_texts),
         )
 
     def add_labels(self, target: str, counts: Counter[str], given: FileFormat) -> None:
@@ -100,8 +105,12 @@ class Finder:
                 for column in _sensors(table, outline, schema, used) if teaches else ():
                     is_from_start = 0 < outline.span_s <= column.known_s and not column.silent_s
                     if not is_stream or is_from_start or find_name(column.name, named):
-                        self._columns.setdefault(column.name, column)
+                        self._columns.setdefault(column.name, self._hidden(column))
         return unknown
+
+    def _hidden(self, column: ColumnOutline) -> ColumnOutline:
+        self._own_texts += column.words
+        return self._hiding.column(column)
 
     def _add_texts(
         self, table: Table, outline: Outline, schema: Schema, own: dict[str, str], *, teaches: bool
@@ -126,7 +135,8 @@ class Finder:
                 x: text for x, (text, rows) in ranked if x in allowed and rows >= CLASS_ROWS_MIN
             }
             if asked:
-                self._texts.setdefault(name, {}).update(asked)
+                wanted = self._hidden(evolve(offered, name=name, words=tuple(asked.values())))
+                self._texts.setdefault(name, {}).update((label_key(x), x) for x in wanted.words)
             rows = sum(rows for _, rows in counts.values())
             if asked or (rows >= CLASS_ROWS_MIN and not counts.keys() <= allowed):
                 reason: TextReason = "asked" if asked else "refused" if teaches else "unlabelled"
@@ -169,8 +179,9 @@ def _count_unknown(column: Column, rule: ColumnRule) -> dict[str, tuple[str, int
     has_states = rule.kind == "flag" and (has_words or has_levels(column))
     if not (rule.values or has_states):
         return {}
-    known = {*map(label_key, rule.values)}
     counts = _count_texts(column).items()
+    known = {*map(label_key, rule.values)}
+    known |= {key for key, (text, _) in counts if find_text(text, rule.values) >= 0}
     return {key: own for key, own in counts if key not in known and state_of(key, rule) < 0}
 
 

@@ -10,6 +10,7 @@ from attrs import field
 from gossipfl.cluster.additions import SEALED_MAX, Additions, seal_additions
 from gossipfl.common.listing import first_names
 from gossipfl.common.records import frozen
+from gossipfl.data.preprocessing.opaque_texts import spelled_out
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.spreading import Topic
@@ -132,9 +133,10 @@ class Requests(Topic):
                 self._follow_reader()
 
     def _report(self, additions: Additions) -> None:
-        """The owner is told which names and texts are going to reach all members."""
+        """The owner is told which classes, columns and texts the shared model is going to get."""
         listed = {**additions.classes, **additions.texts}
         listed |= {each.name: each.words for each in additions.columns}
+        listed = {name: spelled_out(own, additions.own_texts) for name, own in listed.items()}
         names = [f"{x} ({first_names(own, NAMED_MAX)})" if own else x for x, own in listed.items()]
         if names:
             self._context.observer.emit("definition.requested", names=first_names(names, NAMED_MAX))

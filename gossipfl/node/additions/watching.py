@@ -167,7 +167,7 @@ class RowWatch:
             return Additions()
         schemas = [each.schema for each in manifests]
         targets = () if "ahead" in options else options.get("target", ())
-        finder = Finder(schemas, targets)
+        finder = Finder(schemas, targets, context.credentials.text_key)
         running = {job.context.agreement.id: evidence_of(job) for job in self._jobs}
         evidence = [running.get(each.id) or Evidence(each) for each in manifests]
         outlines: Mapping[str, Outline] = {}

@@ -1,5 +1,6 @@
 """Says what a new definition changes, as clauses that follow "The new definition"."""
 
+from collections.abc import Sequence
 from typing import Final
 
 from attrs import asdict
@@ -9,6 +10,7 @@ from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.preprocessing.opaque_texts import is_opaque
 from gossipfl.data.preprocessing.switches import STATES
 from gossipfl.data.quality.sizes import OUTGROWN
 from gossipfl.data.recipe import ColumnRule
@@ -65,6 +67,13 @@ def _lasting(record: Manifest | Schema) -> dict[str, object]:
     return asdict(record, recurse=False, filter=lambda field, _: field.name not in others)
 
 
+def _name_texts(texts: Sequence[str]) -> str:
+    names = [text for text in texts if not is_opaque(text)]
+    if hidden := len(texts) - len(names):
+        names.append("1 hidden text" if hidden == 1 else f"{hidden} hidden texts")
+    return join_names(names)
+
+
 def schema_changes(before: Schema, after: Schema) -> list[str]:
     """The same for columns, classes and task."""
     names, others = (
@@ -92,7 +101,7 @@ def schema_changes(before: Schema, after: Schema) -> list[str]:
                 found.append(f"takes {name} for a number")
             known = STATES if was.kind == "flag" else was.values
             if words := [word for word in now.values if word not in known]:
-                found.append(f"adds {join_names(words)} to {name}")
+                found.append(f"adds {_name_texts(words)} to {name}")
     if optional := [name for name in after.optional if former.get(name) in before.required_columns]:
         found.append(f"lets machines do without {join_names(optional)}")
     if classes := [each for each in after.classes if each not in before.classes]:

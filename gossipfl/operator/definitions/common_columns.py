@@ -12,6 +12,7 @@ from gossipfl.common.listing import first_names, join_names
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.units import conversion, find_unit
 from gossipfl.data.cells.words import Names, find_name, name_key, name_words
+from gossipfl.data.preprocessing.opaque_texts import is_opaque, known_form
 from gossipfl.data.quality.spellings import abbreviates
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema import Schema
@@ -133,6 +134,8 @@ def _merged(name: str, own: list[ColumnOutline], choices: Choices) -> ColumnOutl
     # A switch is a word in a file, and a number in a recording.
     form = next(f for f in ("text", "counter", "words", "number", "switch", "empty") if f in forms)
     words = {name_key(word): word for each in reversed(read) for word in each.words}
+    plain = tuple(word for word in words.values() if not is_opaque(word))
+    texts = {known_form(word, plain) for word in words.values()}  # one device can hide a text
     has_words = form != "number" or (kind == "state" and all(each.words for each in read))
     unit = find_unit(unit) or (units[0][0] if units else "")
     ranged = [each for each in read if each.has_range]
@@ -142,7 +145,7 @@ def _merged(name: str, own: list[ColumnOutline], choices: Choices) -> ColumnOutl
         unit=unit,
         kind=kind,
         form=form,
-        words=tuple(sorted(words.values())) if has_words else (),
+        words=tuple(sorted(texts)) if has_words else (),
         share=min(each.share for each in own),
         known_s=min(each.known_s for each in ranged or read),
         bounds=_union(converted(each.bounds, each.unit, unit) for each in ranged),

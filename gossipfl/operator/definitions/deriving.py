@@ -12,6 +12,7 @@ from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.opaque_texts import is_opaque, known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
 from gossipfl.learning.settings import TrainingSettings
@@ -22,6 +23,7 @@ from gossipfl.operator.definitions.merge import (
     is_row_model,
     next_schema,
 )
+from gossipfl.operator.definitions.named_texts import is_protected, named_by_operator, unnamed_texts
 from gossipfl.tasks.conflicts import explained
 from gossipfl.tasks.draft_options import NAMED_COLUMNS, Options, read_specs, unnamed, without_files
 from gossipfl.tasks.manifests import PERSONAL, TRAINING, default_pieces, manifest_for, schema_like
@@ -78,12 +80,30 @@ def derive_from_file(
     """
     spec, cluster = read_specs(options if former is None else without_files(options, former.named))
     spec = evolve(spec, format=given or spec.format)
+    if is_protected(options):
+        named = [*spec.target] if given else named_by_operator(options)
+        named += former.manifest.schema.row_columns if former else ()
+        texts = unnamed_texts(like, spec.format, next(iter(spec.target), ""), named)
+        spec = evolve(spec, without=(*spec.without, *texts))
     schema = schema_like(like, spec, cluster, show, more_classes=classes)
     is_listed = isinstance(options.get(NAMED_COLUMNS), tuple) and is_outlined(schema)
     if is_listed and (others := unnamed(options, schema.row_columns)):
         spec = evolve(spec, without=(*spec.without, *others))
         schema = schema_like(like, spec, cluster, more_classes=classes)
+    if former is not None:
+        schema = _with_known_forms(schema, former.manifest.schema)
     return derive(name, Needs(schema), options, former, like)
+
+
+def _with_known_forms(schema: Schema, present: Schema) -> Schema:
+    """The plain texts of a file must not replace their opaque names."""
+    rules = present.named_rules
+    recipe = []
+    for column, rule in zip(schema.row_columns, schema.recipe, strict=False):
+        name = find_name(column, rules)
+        hidden = tuple(filter(is_opaque, rules[name].values)) if name else ()
+        recipe.append(evolve(rule, values=[known_form(text, hidden) for text in rule.values]))
+    return evolve(schema, recipe=recipe)
 
 
 def derive(

@@ -8,17 +8,14 @@ from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.survey import is_flag, used_words
 from gossipfl.data.cursors.files import data_files
 from gossipfl.data.preprocessing.labels import label_key, meant_labels
-from gossipfl.data.schema_inference.columns import spelling, with_cluster_names
+from gossipfl.data.schema_inference.columns import spelling
 from gossipfl.data.schema_inference.hints import restarting_totals
-from gossipfl.data.schema_inference.opening import open_file
 from gossipfl.data.schema_inference.proposal import Proposal
-from gossipfl.data.table import Table
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.operator.definitions.deriving import derive_from_file
+from gossipfl.operator.definitions.named_texts import read_example
 from gossipfl.operator.definitions.task_list import Task
 from gossipfl.tasks.draft_options import Options
 from gossipfl.tasks.manifests import Show
@@ -88,11 +85,6 @@ def _make_manifest(
         if not others:
             reason = ONE_VALUE if options.get("predict") == "value" else ONE_CLASS
             raise TooFewRows(reason.format(target=target, label=label[:60]))
-    if options.get("privacy") or options.get("secure_aggregation"):
-        texts = [
-            each for each in _text_columns(path, machine, target) if not find_name(each, [target])
-        ]
-        options = {**options, "without": (*options.get("without", ()), *texts)}
     show = partial(_say_totals, say)
     return derive_from_file(name, options, path, show=show, given=machine.format, classes=others)
 
@@ -104,28 +96,12 @@ def _say_totals(say: Callable[[str], None], found: object) -> None:
             say(f"{hint}. These are options of `gossipfl cluster define`")
 
 
-def _read(path: Path, machine: NodeConfig, target: str) -> Table:
-    """The columns that the proposal finds, with the cluster's names. Raises DataError."""
-    own = dict(machine.columns).get(target) or target
-    written = open_file(path, machine.format, targets=(own,) if own else ())
-    return with_cluster_names(written, machine.format)[0]
-
-
-def _text_columns(path: Path, machine: NodeConfig, target: str) -> list[str]:
-    """Those whose texts a model would contain, although their owner has not disclosed them."""
-    with suppress(DataError):  # it is no table, or the proposal names the problem
-        table = _read(path, machine, target)
-        texts = (each for each in table.columns if each.kind == "words" and each.name)
-        return [x.name for x in texts if not (x.is_disclosed or is_flag(used_words(x)))]
-    return []
-
-
 def _only_label(path: Path, machine: NodeConfig, target: str) -> str | None:
     """The label of a table whose rows all have the same one."""
     if path.is_dir() and _begins_with_several_labels(path, machine, target):
         return None
     with suppress(DataError):  # it is no table, or the proposal names the problem
-        table = _read(path, machine, target)
+        table = read_example(path, machine.format, target)
         column = table.column(spelling(target, table, ""))
         labels = meant_labels(column, dict(machine.labels))
         if len(labels) == 1 and not column.missing.any():
@@ -137,7 +113,7 @@ def _begins_with_several_labels(folder: Path, machine: NodeConfig, target: str) 
     """Whether its oldest file has several, which spares reading all others."""
     with suppress(DataError):
         oldest, _ = data_files(folder)[0]
-        table = _read(oldest, machine, target)
+        table = read_example(oldest, machine.format, target)
         column = table.column(spelling(target, table, ""))
         return len(meant_labels(column, dict(machine.labels))) > 1
     return False

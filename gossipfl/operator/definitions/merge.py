@@ -9,6 +9,7 @@ from gossipfl.cluster.additions import Additions
 from gossipfl.common.options import options_of
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
+from gossipfl.data.preprocessing.opaque_texts import with_plain_texts
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.quality.sizes import OUTGROWN, widened
 from gossipfl.data.recipe import ColumnRule
@@ -132,10 +133,15 @@ def _with_states(schema: Schema, additions: Additions, fixed: Collection[str]) -
         elif rule.kind == "flag" and name in measured:
             recipe.append(evolve(rule, kind="number"))
         else:
-            recipe.append(with_texts(rule, additions.texts.get(name, ())))
+            recipe.append(_with_offered(rule, additions.texts.get(name, ())))
     if not schema.recipe or tuple(recipe) == schema.recipe:
         return schema
     return evolve(schema, recipe=recipe, knots=())  # `derive` keeps the former ones
+
+
+def _with_offered(rule: ColumnRule, texts: Sequence[str]) -> ColumnRule:
+    """A text that arrives plainly replaces its opaque name, which release 0.11 cannot find."""
+    return with_texts(with_plain_texts(rule, texts), texts)
 
 
 def _with_ranges(schema: Schema, ranges: Mapping[str, Range]) -> Schema:
@@ -267,7 +273,7 @@ def _rule(old: Schema, name: str, proposed: ColumnRule, named: Set[str]) -> Colu
     has_chosen_state = rule.kind == "flag" and (is_given or rule.is_fill_given)
     if "fill" in named and (rule.kind == "number" or has_chosen_state):
         rule = refilled
-    return with_texts(rule, proposed.values) if rule.kind in ("flag", "category") else rule
+    return _with_offered(rule, proposed.values) if rule.kind in ("flag", "category") else rule
 
 
 def _input_scale(

@@ -2,7 +2,7 @@
 
 import json
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -17,7 +17,7 @@ from gossipfl.common.listing import first_names
 from gossipfl.common.machine_names import ONLY
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.words import Names, find_name, without_unit
+from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.errors import ConfigError, DataError, StateError, TooFewRows
@@ -26,6 +26,8 @@ from gossipfl.node.offering import Offering
 from gossipfl.operator.definitions.changes import WIDENS
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.growth import NAMED_MAX, Growth, define_by_itself, name_columns
+from gossipfl.operator.definitions.named_texts import named_by_owner, without_texts
+from gossipfl.operator.definitions.own_texts import hide_in_tasks, hiding_of, targets_in
 from gossipfl.operator.definitions.proposing import Proposal, about
 from gossipfl.operator.definitions.task_list import (
     Task,
@@ -222,7 +224,7 @@ class Definer:
         if proposed == task or tasks_of(self._operator) != tasks:
             await growth.extend()
         else:
-            await self._sign(device, [proposed])
+            await self._sign(device, self._hidden([proposed], self._config.machines.values()))
         return True
 
     async def _define_from_outline(
@@ -243,7 +245,9 @@ class Definer:
         if not old.protection.is_plain("texts"):
             named = [name for name, own in self._config.columns if own]
             named += [name for each in tasks for name in each.options.get("target", ())]
-            offers = {name: _without_texts(own, named) for name, own in offers.items()}
+            offers = {name: without_texts(own, named) for name, own in offers.items()}
+        hiding = hiding_of(operator, targets_in(offers, tasks))
+        offers = {name: hiding.outline(own) for name, own in offers.items()}
         if newest is None:
             offers = {name: _with_classes(own, tasks, classes) for name, own in offers.items()}
         has_hidden_scales = isinstance(old, Manifest) and can_hide(old)
@@ -302,7 +306,12 @@ class Definer:
         except TooFewRows as error:
             device.definitions.waiting = f"It waits: {error}."
             raise
-        await self._sign(device, tasks)
+        first = next(iter(self._config.machines.values()))
+        await self._sign(device, self._hidden(tasks, [first]))
+
+    def _hidden(self, tasks: Sequence[Task], machines: Iterable[NodeConfig]) -> list[Task]:
+        """machines: those whose rows can have given the models."""
+        return hide_in_tasks(hiding_of(self._operator, named_by_owner(machines)), tasks)
 
     def _hide_scales(
         self, device: Device, tasks: Sequence[Task], outline: Outline | None
@@ -367,16 +376,6 @@ def _with_classes(outline: Outline, tasks: Sequence[Task], classes: Sequence[str
         if column.words and targets.find(column.name):
             words = tuple(dict.fromkeys((*column.words, *classes)))
             column = evolve(column, words=words[:CATEGORIES_MAX])
-        columns.append(column)
-    return evolve(outline, columns=tuple(columns))
-
-
-def _without_texts(outline: Outline, disclosed: Sequence[str]) -> Outline:
-    """A protection hides the texts of a column, and all members read a definition."""
-    columns = []
-    for column in outline.columns:
-        if column.form == "words" and not find_name(column.name, disclosed):
-            column = evolve(column, form="text", words=())
         columns.append(column)
     return evolve(outline, columns=tuple(columns))
 

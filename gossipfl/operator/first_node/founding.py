@@ -1,6 +1,6 @@
 """A device that is in no cluster creates one."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -33,6 +33,8 @@ from gossipfl.operator.backups.succession import (
     succeed,
 )
 from gossipfl.operator.definitions.first_file import with_models
+from gossipfl.operator.definitions.named_texts import named_by_owner
+from gossipfl.operator.definitions.own_texts import hide_in_tasks, hiding_of
 from gossipfl.operator.definitions.released_settings import as_flags
 from gossipfl.operator.definitions.task_list import Task, define, remember, tasks_of, usual_options
 from gossipfl.operator.directory import CLUSTERS, IN_STATE, PEER, Operator
@@ -170,7 +172,8 @@ def _create(home: Home, config: NodeConfig, say: Callable[[str], None]) -> None:
         tasks = _try_out(home, config, joined(name), [*map(Task, split(options))], say)
         for sentence in describe_others(home):
             say(sentence)
-        _found(home, name, joined, tasks, say)
+        first = next(iter(config.machines.values()))  # its file has given the models
+        _found(home, name, joined, tasks, say, named=named_by_owner([first]))
         if is_protected:
             for sentence in (TEXTS_LEFT_OUT, *describe_published(tasks)):
                 say(sentence)
@@ -217,8 +220,13 @@ def _found(
     tasks: Sequence[Task],
     say: Callable[[str], None],
     grows: bool | None = None,
+    *,
+    named: Collection[str] | None = None,
 ) -> Path:
-    """name: of the device.  joined: makes the agreement of the join files for a cluster's name."""
+    """name: of the device.  joined: makes the agreement of the join files for a cluster's name.
+
+    named: see `Hiding`. None if the models are from an earlier definition, and not from rows.
+    """
     path = noted_path(home)
     if path is None or not (path / "authority.key").exists():
         path = _claim_directory(name) if suits_usual_place(home.path) else home.path / IN_STATE
@@ -228,6 +236,8 @@ def _found(
     operator = Operator(path)
     if tasks and tasks[0].manifest is not None:
         tasks = [_of_cluster(each, operator.manifest.cluster) for each in tasks]
+        if named is not None:
+            tasks = hide_in_tasks(hiding_of(operator, named), tasks)
         define(operator, tasks, Step.AUTOMATIC, grows=grows)
     elif tasks:
         remember(operator, tasks)

@@ -13,6 +13,7 @@ from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, name_key
 from gossipfl.data.cleaning.pace import TOLERANCE
 from gossipfl.data.preprocessing.examples import STEP_RATIO, WHOLE_ROWS
+from gossipfl.data.preprocessing.opaque_texts import find_text
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.recordings.media import medium_of
 from gossipfl.data.schema import Schema
@@ -136,7 +137,7 @@ def _columns(model: Schema, cluster: Schema) -> Iterator[str]:
 def _rules(name: str, model: ColumnRule, known_as: str, cluster: ColumnRule) -> Iterator[str]:
     if model.kind != cluster.kind:
         yield f"it reads {name!r} as {KINDS[model.kind]}, not as {KINDS[cluster.kind]}"
-    more = [each for each in model.values if each not in cluster.values]
+    more = [each for each in model.values if find_text(each, cluster.values) < 0]
     if more:
         yield f"it knows the value {_listed(more)} of {name!r}, which the cluster does not"
     own = model.unit or unit_of_name(name)

@@ -15,6 +15,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.cells.words import Names
+from gossipfl.data.preprocessing.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import SCALED_MAX, ExampleScale
 from gossipfl.data.transforms.pieces import Pieces
@@ -149,7 +150,12 @@ def _sources(model: TrainedModel, cluster: Manifest) -> list[Source]:
     wanted = _lanes(cluster.schema)
     names = Names(lane.column for lane in wanted)
     numbers = {(lane.column, lane.part): number for number, lane in enumerate(wanted)}
-    known = [numbers.get((names.find(lane.column) or "", lane.part)) for lane in own]
+    rules = cluster.schema.named_rules
+    known = []
+    for lane in own:
+        column = names.find(lane.column) or ""
+        texts = rules[column].values if column in rules else ()
+        known.append(numbers.get((column, known_form(lane.part, texts))))
     mean, inverse = _scale(model.manifest, model.scale)
     their_mean, their_inverse = _scale(cluster, cluster.given_scale)
     pairs = [

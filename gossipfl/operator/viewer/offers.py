@@ -7,10 +7,12 @@ import trio
 from attrs import frozen
 
 from gossipfl.cluster.groups import Group
+from gossipfl.cluster.offer import decode_offer, hidden_columns
+from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.operator.definitions.summed_ranges import states_of
 from gossipfl.protocol.groups.ranges import next_call
-from gossipfl.protocol.wire.definitions import Offer, OfferWanted
+from gossipfl.protocol.wire.definitions import ClassesWanted, Offer, OfferWanted
 from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import Message
 
@@ -39,10 +41,11 @@ class Offers:
         self._found: dict[str, bytes] = {}
         self._lock = trio.Lock()
 
-    async def collect(self, groups: Sequence[Group] = ()) -> dict[str, bytes]:
+    async def collect(self, groups: Sequence[Group] = (), targets: bytes = b"") -> dict[str, bytes]:
         """The offers by the name of their device, without those that are empty or late.
 
         groups: those of secure aggregation. Each that has new readings adds up its ranges.
+        targets: from `sign_targets`, or empty.
         """
         async with self._lock:
             self._found = {}
@@ -51,6 +54,9 @@ class Offers:
             for group in groups:
                 if (states := states_of(group, self._found)) and (call := next_call(states)):
                     calls |= {name: call for _, _, name in group}
+            if targets:
+                hiding = (name for name, offer in self._found.items() if _hides_texts(offer))
+                calls |= dict.fromkeys(hiding, ClassesWanted(targets))
             await self._ask_all(calls)
             return dict(sorted(self._found.items()))
 
@@ -80,3 +86,10 @@ class Offers:
                 await answered.wait()
         finally:
             del self._waiting[neighbour]
+
+
+def _hides_texts(offer: bytes) -> bool:
+    try:
+        return bool(hidden_columns(decode_offer(offer)))
+    except RemoteProtocolError:  # `read_offers` counts the device as absent
+        return False

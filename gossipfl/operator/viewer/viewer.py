@@ -28,6 +28,7 @@ from gossipfl.operator.viewer.links import DIALS_MAX, Links
 from gossipfl.operator.viewer.offers import Standing
 from gossipfl.protocol.membership.records import Id, id_of
 from gossipfl.protocol.security.revocations import split_lists
+from gossipfl.protocol.wire.definitions import TARGETS_MAX
 from gossipfl.runtime.service import running
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.runtime.status_socket import TIMEOUT_S, Answer, Query
@@ -160,9 +161,9 @@ class Viewer:
         assert self.context.definitions is not None
         await self.context.definitions.take(signed)
 
-    async def offers(self) -> dict[str, bytes]:
-        """Ask the linked members for their columns; by their names."""
-        self._offers = await self.links.offers.collect(self.delivery.groups())
+    async def offers(self, targets: bytes = b"") -> dict[str, bytes]:
+        """Ask the linked members for their columns; by their names. See `Offers.collect`."""
+        self._offers = await self.links.offers.collect(self.delivery.groups(), targets)
         return self._offers
 
     async def _answer_order(self, payload: str = "", machine: str = "", zone: str = "") -> Answer:
@@ -172,10 +173,14 @@ class Viewer:
         except ConfigError as error:
             return {"error": str(error)}
 
-    async def _answer_offers(self) -> Answer:
+    async def _answer_offers(self, targets: str = "") -> Answer:
         """If a device is too slow for the socket, the offers are those of the last request."""
+        try:
+            signed = bytes.fromhex(str(targets))
+        except ValueError:
+            return {"error": "targets are hexadecimal"}
         with trio.move_on_after(TIMEOUT_S - 1):
-            await self.offers()
+            await self.offers(signed[:TARGETS_MAX])
         return {"offers": {name: each.hex() for name, each in self._offers.items()}}
 
     def standings(self) -> list[Standing]:

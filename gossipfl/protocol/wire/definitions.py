@@ -13,6 +13,7 @@ from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MAX
 DEFINITION_MAX = 64 * 1024
 OFFER_MAX = 64 * 1024
 RANGES_MAX = 256
+TARGETS_MAX = 8192
 JOB_BYTES = 4
 # Frames of this job are requests for classes and columns. Releases 0.4 and 0.5 ignore them.
 ADDITIONS_JOB = bytes(JOB_BYTES)
@@ -53,6 +54,20 @@ class RangesWanted:
     columns: tuple[tuple[str, str], ...] = field(
         validator=tuple_of(pair_of(text(".{1,200}"), text(".{0,40}")), RANGES_MAX)
     )
+
+
+@frozen
+class ClassesWanted:
+    """The operator requests an `Offer` in which the texts of new targets are plain.
+
+    Only a node that has offered opaque names gets it, so no earlier release does.
+    signed: from `gossipfl.cluster.offer.sign_targets`.
+    """
+
+    signed: bytes = field(validator=octets(1, TARGETS_MAX))
+
+
+OfferRequest = OfferWanted | RangesWanted | ClassesWanted
 
 
 @frozen

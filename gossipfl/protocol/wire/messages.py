@@ -22,6 +22,7 @@ from gossipfl.common.records import define, frozen
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX, BYTES_PER_PARAMETER
 from gossipfl.protocol.wire.definitions import (
+    ClassesWanted,
     DefinitionUpdate,
     JobFrame,
     KnownDefinition,
@@ -335,6 +336,7 @@ Message = (
     | GroupShare
     | GroupSum
     | RangesWanted
+    | ClassesWanted
 )
 
 TYPES: Final[tuple[type[Message], ...]] = get_args(Message)

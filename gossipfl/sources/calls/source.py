@@ -11,6 +11,7 @@ from attrs import evolve
 from gossipfl.common.files import write_private
 from gossipfl.config import NodeConfig
 from gossipfl.data.format import FileFormat
+from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.preprocessing.named_rows import own_inputs
 from gossipfl.data.readers.recorded import TIME
 from gossipfl.data.results.matching import Result
@@ -49,6 +50,7 @@ class CallSource(Source):
 
     def follow_format(self, given: FileFormat) -> None:
         self.format = FileFormat(time_zone=given.time_zone, known=given.known)
+        self.__dict__.pop("own_format", None)
 
     @cached_property
     def own_targets(self) -> tuple[str, ...]:
@@ -57,7 +59,8 @@ class CallSource(Source):
 
     @cached_property
     def own_format(self) -> FileFormat:
-        return evolve(self._given, columns=tuple(self._given.own_names(self.schema).items()))
+        given = self._given.after(KnownFormat(texts=self.format.known.texts))
+        return evolve(given, columns=tuple(self._given.own_names(self.schema).items()))
 
     def fresh(self) -> list[str]:
         return []

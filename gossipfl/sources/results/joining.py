@@ -118,6 +118,7 @@ class Joiner:
         if not lessons:
             return joined
         self._source.taught.note_times(lessons)
+        self._source.note_texts(lessons)
         given = self._source.own_format
         if self._lessons is None or self._lessons.today != given:
             self._lessons = LessonExamples(self._source, given)

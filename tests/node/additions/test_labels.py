@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.opaque_texts import text_key_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 from gossipfl.node.additions.finding import Finder, passing_columns
@@ -61,7 +62,7 @@ def test_labels_that_have_replaced_all_classes_of_a_device_raise_a_question():
 
 
 def test_a_label_is_requested_from_its_fifth_row_on_under_the_name_that_it_means():
-    finder = Finder([SCHEMA], ())
+    finder = Finder([SCHEMA], (), text_key_of(bytes(32)))
     counts = Counter({"x": 5, "typo": 4, "Fire": 9, "fire": 6})
     finder.add_labels("state", counts, FileFormat(labels=(("x", "leak"),)))
     assert {*finder.additions().classes["state"]} == {"Fire", "leak"}

@@ -10,6 +10,7 @@ from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.models.sizes import PARAMETERS_MAX
 from gossipfl.protocol.wire import messages
 from gossipfl.protocol.wire.definitions import (
+    ClassesWanted,
     DefinitionUpdate,
     JobFrame,
     KnownDefinition,
@@ -84,6 +85,7 @@ EXAMPLES: tuple[Message, ...] = (
     DefinitionUpdate(b"d"),
     OfferWanted(),
     RangesWanted((bytes(16),), (("air", "°C"),)),
+    ClassesWanted(b"signed"),
     JobFrame(b"abcd", b"frame"),
     Offer(b"o"),
     KnownWords(((bytes(8), 2**62),)),
