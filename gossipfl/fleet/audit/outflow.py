@@ -74,16 +74,18 @@ FLOWS: Final = (
          _DEFINERS, "OfferWanted Offer DefinitionUpdate", "sensors"),
     Flow("Coarse ranges and gaps of these columns", _DEFINERS,
          "RangesWanted Offer DefinitionUpdate", "outlines"),
-    Flow("Their classes, and their texts unless these look like names", _DEFINERS,
+    Flow("Their classes, and their texts under opaque names, unless these look like names or "
+         "--columns names them", _DEFINERS,
          "ClassesWanted Offer DefinitionUpdate", "texts"),
-    Flow("What the model lacks: columns, classes and texts in at least 5 rows, the coarse ranges "
-         "of new columns and of a target beyond its scale, and which inputs have no sensor",
+    Flow("What the model lacks: columns, classes and opaque names of texts in at least 5 rows, the "
+         "coarse ranges of new columns and of a target beyond its scale, and which inputs have no "
+         "sensor",
          "nodes with the signing key, and then all members", "JobFrame DefinitionUpdate",
          "texts", Need.GROWTH),
-    Flow("Names, units, classes, medians, quantiles and scales of its first rows, and texts that "
-         "do not look like names; with a protection, only the texts that --columns names, and "
-         "since release 0.9 no numbers of a table for classes or values but noised means and "
-         "deviations; with privacy, such a table's classes, texts and kinds need a noised count",
+    Flow("Names, units, classes, medians, quantiles and scales of its first rows, and opaque names "
+         "of texts that do not look like names; with a protection, only the texts that --columns "
+         "names, and no numbers of a table for classes or values but noised means and deviations; "
+         "with privacy, such a table's classes, texts and kinds need a noised count",
          "all members", "DefinitionUpdate", need=Need.FOUNDER),
     Flow("That it has an open question, or that its labels or answers are in doubt", _WATCHERS,
          "Vitals Report", "scores"),
