@@ -12,9 +12,9 @@ import numpy as np
 from gossipfl.common.arrays import Exact
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
+from gossipfl.data.opaque_texts import readable
 from gossipfl.data.preprocessing.arrays import Array, input_offsets
 from gossipfl.data.preprocessing.features import find_columns
-from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError

@@ -20,6 +20,7 @@ from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
+from gossipfl.data.opaque_texts import readable
 from gossipfl.data.preprocessing.arrays import (
     CUT,
     Array,
@@ -37,7 +38,6 @@ from gossipfl.data.preprocessing.arrays import (
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.preprocessing.filling import text_places
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_blank, of_examples, without_readings
-from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.readers.device_formats import NodeFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import spread_over

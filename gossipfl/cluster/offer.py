@@ -11,7 +11,7 @@ import msgpack
 
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.kinds import KINDS
-from gossipfl.data.preprocessing.opaque_texts import is_opaque
+from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import (
     END_MAX,

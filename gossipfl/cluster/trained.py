@@ -26,8 +26,8 @@ from gossipfl.common.plugins import PluginError
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat, decode_known
+from gossipfl.data.opaque_texts import readable
 from gossipfl.data.preprocessing.filling import agreed_scale
-from gossipfl.data.preprocessing.opaque_texts import readable
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import transform

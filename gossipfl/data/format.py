@@ -21,7 +21,7 @@ from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat
-from gossipfl.data.preprocessing.opaque_texts import hidden_among
+from gossipfl.data.opaque_texts import hidden_among
 from gossipfl.errors import ConfigError
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from gossipfl.cluster.combined import first_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.config import NodeConfig
-from gossipfl.data.preprocessing.opaque_texts import readable
+from gossipfl.data.opaque_texts import readable
 from gossipfl.data.recipe import PERIODS
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import Pieces

@@ -10,7 +10,7 @@ import trio
 from gossipfl.cli.support.devices import Devices
 from gossipfl.config import build_config
 from gossipfl.data.format import PLAIN
-from gossipfl.data.preprocessing.opaque_texts import is_opaque
+from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.node.offering import Offering
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import find_cluster

@@ -13,9 +13,9 @@ from gossipfl.cluster.trained import TrainedModel
 from gossipfl.cluster.translating import translate
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
+from gossipfl.data.opaque_texts import is_opaque, opaque_name, readable, text_key_of
 from gossipfl.data.preprocessing.features import make_features
 from gossipfl.data.preprocessing.named_rows import table_of
-from gossipfl.data.preprocessing.opaque_texts import is_opaque, opaque_name, readable, text_key_of
 from gossipfl.data.preprocessing.plain_rows import Lane, PlainRows
 from gossipfl.data.quality.spellings import Thing, pair_columns
 from gossipfl.data.recipe import ColumnRule

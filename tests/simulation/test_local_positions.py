@@ -7,7 +7,7 @@ from attrs import evolve
 
 import gossipfl
 from gossipfl.api.model import Model
-from gossipfl.data.preprocessing.opaque_texts import readable
+from gossipfl.data.opaque_texts import readable
 from gossipfl.node.model_loading import with_known_format
 from gossipfl.standalone.export import export_model
 from tests.simulation.drafted import Drafted

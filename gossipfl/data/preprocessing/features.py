@@ -18,6 +18,7 @@ from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import SAME, change_to, other_column
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
+from gossipfl.data.opaque_texts import find_text, is_opaque
 from gossipfl.data.preprocessing.filling import (
     agreed_scale,
     fill_lane,
@@ -26,7 +27,6 @@ from gossipfl.data.preprocessing.filling import (
     replacement,
 )
 from gossipfl.data.preprocessing.labels import label_text, labels_of, one_spelling
-from gossipfl.data.preprocessing.opaque_texts import find_text, is_opaque
 from gossipfl.data.preprocessing.switches import has_levels, state_of
 from gossipfl.data.recipe import PERIODS, ColumnRule
 from gossipfl.data.schema import Schema

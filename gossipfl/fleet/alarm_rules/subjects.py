@@ -12,7 +12,7 @@ from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import is_misspelt, suggest
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, find_name, without_unit
-from gossipfl.data.preprocessing.opaque_texts import find_text, is_opaque
+from gossipfl.data.opaque_texts import find_text, is_opaque
 from gossipfl.data.streaming.signals import Measure
 from gossipfl.tasks.live.registry import live_task
 from gossipfl.tasks.live.targets import Targets

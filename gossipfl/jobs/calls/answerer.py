@@ -20,7 +20,7 @@ from gossipfl.cluster.assessing.columns import Columns
 from gossipfl.cluster.assessing.one_row import RowAssessor, Units
 from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.arrays import Floats
-from gossipfl.data.preprocessing.opaque_texts import spelled_out
+from gossipfl.data.opaque_texts import spelled_out
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.jobs.calls.limits import Document, Refusal

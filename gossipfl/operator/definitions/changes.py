@@ -10,7 +10,7 @@ from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.preprocessing.opaque_texts import is_opaque
+from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.data.preprocessing.switches import STATES
 from gossipfl.data.quality.sizes import OUTGROWN
 from gossipfl.data.recipe import ColumnRule

@@ -12,7 +12,7 @@ from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.opaque_texts import is_opaque, known_form
+from gossipfl.data.opaque_texts import is_opaque, known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
 from gossipfl.learning.settings import TrainingSettings

@@ -8,8 +8,8 @@ from attrs import Factory, evolve, frozen
 from gossipfl.cluster.additions import Additions
 from gossipfl.common.options import options_of
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.opaque_texts import with_plain_texts
 from gossipfl.data.preprocessing.labels import label_key
-from gossipfl.data.preprocessing.opaque_texts import with_plain_texts
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.quality.sizes import OUTGROWN, widened
 from gossipfl.data.recipe import ColumnRule

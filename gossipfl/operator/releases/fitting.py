@@ -15,7 +15,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Exact, Floats
 from gossipfl.data.cells.words import Names
-from gossipfl.data.preprocessing.opaque_texts import known_form
+from gossipfl.data.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import SCALED_MAX, ExampleScale
 from gossipfl.data.transforms.pieces import Pieces

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.opaque_texts import text_key_of
+from gossipfl.data.opaque_texts import text_key_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 from gossipfl.node.additions.finding import Finder, passing_columns

@@ -6,7 +6,6 @@ guess. A rule can have plain texts and opaque names side by side. To earlier rel
 name is one more text.
 """
 
-import hashlib
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -30,14 +29,19 @@ _CACHED_TEXTS: Final = 4096
 
 def text_key_of(cluster_key: bytes) -> str:
     """The key for the texts of a cluster. It reveals nothing about the secret of the links."""
-    return hashlib.blake2b(key=cluster_key, person=b"texts", digest_size=PART_BYTES).hexdigest()
+    return _hash(b"", cluster_key, person=b"texts")
 
 
 def opaque_name(text: str, key: str) -> str:
     """It is equal for texts that differ only in case, blanks or surrounding quotes."""
     content = _spelling(text).encode(errors="replace")
-    digest = hashlib.blake2b(content, key=key.encode(), digest_size=PART_BYTES)
-    return f"{_PREFIX}{key}-{digest.hexdigest()}"
+    return f"{_PREFIX}{key}-{_hash(content, key.encode())}"
+
+
+def _hash(content: bytes, key: bytes, person: bytes = b"") -> str:
+    import hashlib  # not before a node has called `postpone_openssl`
+
+    return hashlib.blake2b(content, key=key, person=person, digest_size=PART_BYTES).hexdigest()
 
 
 def is_opaque(text: str) -> bool:
