@@ -4,7 +4,7 @@
 #
 #     sh microcontroller.sh
 set -eu
-firmware=$(python3 -c 'import gossipfl.node; print(*gossipfl.node.__path__)')/firmware
+firmware=$(python3 -c 'import gossipfl.microcontrollers; print(*gossipfl.microcontrollers.__path__)')/firmware
 cd "$(mktemp -d)"
 export HOME="$PWD"  # keeps this cluster apart from your own
 

@@ -26,9 +26,9 @@ VERSIONED: Final = {
     "deploy/home-assistant/gossipfl/config.yaml": "^version: ",
     "docs/guides/audit.md": "terms, gossipfl ",
     "gossipfl/__init__.py": '^__version__ = "',
-    "gossipfl/node/firmware/idf_component.yml": '^version: "',
-    "gossipfl/node/firmware/library.json": '^  "version": "',
-    "gossipfl/node/firmware/library.properties": "^version=",
+    "gossipfl/microcontrollers/firmware/idf_component.yml": '^version: "',
+    "gossipfl/microcontrollers/firmware/library.json": '^  "version": "',
+    "gossipfl/microcontrollers/firmware/library.properties": "^version=",
     "pyproject.toml": '^version = "',
 }
 UNRELEASED: Final = rf"^## {VERSION} \(unreleased\)$"

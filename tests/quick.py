@@ -13,6 +13,7 @@ import pytest
 TESTS: Final = Path(__file__).parent
 SMOKE: Final = re.compile(rb"mark\.smoke|with_smoke")
 ENGINE: Final = (
+    "answers",
     "cluster",
     "common",
     "gossip",

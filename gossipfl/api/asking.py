@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 from attrs import evolve
 
+from gossipfl.answers.trained import UsableModel
 from gossipfl.api.batches import split_requests
-from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import Inputs, of_examples

@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
 from gossipfl.data.opaque_texts import readable
@@ -75,7 +75,7 @@ def _likeness(names: Sequence[str], column: int, place: int) -> str:
     )
 
 
-def _distances(rows: Array, schema: Schema, scale: Scale | None) -> Exact:
+def _distances(rows: Array, schema: Schema, scale: Scale | None) -> Float64Array:
     """f64[width, width]: of each column's median from each input's mean. NaN if unknown."""
     distances = np.full((schema.width, schema.width), np.nan)
     if scale is None:
@@ -93,7 +93,7 @@ def _distances(rows: Array, schema: Schema, scale: Scale | None) -> Exact:
     return distances
 
 
-def _misplaced(distances: Exact, near: float, far: float) -> tuple[int, int] | None:
+def _misplaced(distances: Float64Array, near: float, far: float) -> tuple[int, int] | None:
     """A column that is far from its input, and the input that it fits, or None.
 
     Faults also make columns far. So the column in that other place must have moved too, and so on.

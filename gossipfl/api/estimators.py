@@ -12,7 +12,7 @@ from numpy.typing import ArrayLike, NDArray
 from gossipfl.api.series import in_order, is_panel, stacked
 from gossipfl.api.simulate import simulate
 from gossipfl.api.simulation import Simulation
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.preprocessing.arrays import takes_windows, wrong_shape
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ArrayError, StateError
@@ -66,7 +66,7 @@ class GossipEstimator:
         self.n_features_in_ = rows[0].size
         return self
 
-    def _rows(self, examples: ArrayLike) -> Floats:
+    def _rows(self, examples: ArrayLike) -> Float32Array:
         """The rows to predict for. Before `fit`, raises scikit-learn's error if that is loaded."""
         if not hasattr(self, "simulation_"):
             unfitted = getattr(sys.modules.get("sklearn.exceptions"), "NotFittedError", StateError)
@@ -165,7 +165,7 @@ class GossipRegressor(GossipEstimator):
         return float(np.mean(1 - left / np.square(truth - truth.mean(0)).sum(0)))
 
 
-def _matrix(given: Any, schema: Schema | None = None, targets: Any = None) -> Floats:
+def _matrix(given: Any, schema: Schema | None = None, targets: Any = None) -> Float32Array:
     """f32[n, features], or windows f32[n, rows, channels].
 
     The messages contain the words that scikit-learn's checks require.
@@ -186,7 +186,7 @@ def _matrix(given: Any, schema: Schema | None = None, targets: Any = None) -> Fl
     return _finite(found, "X")
 
 
-def _finite(found: NDArray[Any], name: str) -> Floats:
+def _finite(found: NDArray[Any], name: str) -> Float32Array:
     if found.dtype.kind == "c":
         raise ArrayError(f"Complex data not supported: {name} has complex numbers")
     with np.errstate(over="ignore"):
@@ -208,7 +208,7 @@ def _column(y: ArrayLike) -> NDArray[Any]:
     return found
 
 
-def _values(y: ArrayLike) -> Floats:
+def _values(y: ArrayLike) -> Float32Array:
     return _finite(_given(y), "y")
 
 

@@ -61,7 +61,7 @@ class Sequential:
 def find_layers(given: Any) -> Sequential | None:
     """The layers in the argument `model`, or None if it is a file or absent. Raises ConfigError."""
     if hasattr(given, "state_dict"):
-        from gossipfl.standalone.imports.torch_modules import read_module
+        from gossipfl.exports.imports.torch_modules import read_module
 
         found = read_module(given)  # of PyTorch; its weights are not used
         return Sequential([*found.layers, Dense(found.outputs)])

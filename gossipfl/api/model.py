@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
+from gossipfl.answers.assessing.out_of_range import RangeCheck
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.api.column_order import check_order
 from gossipfl.api.data import Data, find_data, rising_channels
 from gossipfl.api.layers import Sequential, find_layers
 from gossipfl.api.readings import Readings, read_readings, warn_of_doubt, with_local_inputs
 from gossipfl.api.series import is_panel, stacked
-from gossipfl.cluster.assessing.out_of_range import RangeCheck
-from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.common.listing import first_names
 from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.common.toml import build
@@ -28,14 +28,14 @@ from gossipfl.data.matching import read_matched
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_absent
 from gossipfl.data.readers.device_formats import beside_node
 from gossipfl.errors import ConfigError
+from gossipfl.exports.export import Form, export_model, note_untrained
+from gossipfl.exports.model_files import FOREIGN, write_model_file
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.report import probabilities
 from gossipfl.node.model_loading import find_model
 from gossipfl.node.saved_settings.device_files import saved_machines
+from gossipfl.offline_training.reading_progress import reading_progress
 from gossipfl.runtime.kernels import prepare_model
-from gossipfl.standalone.export import Form, export_model, note_untrained
-from gossipfl.standalone.model_files import FOREIGN, write_model_file
-from gossipfl.standalone.reading_progress import reading_progress
 from gossipfl.tasks.anomaly_detection.answers import Judgement
 from gossipfl.tasks.answers import Answers
 from gossipfl.tasks.forecasting.forecasts import Forecast
@@ -128,10 +128,10 @@ class Model:
             and of the column to predict. Default: numbers, and y, or target beside a feature y.
         Raises ConfigError, which names a module that has no counterpart.
         """
-        from gossipfl.standalone.imports.comparison import Runtime, compare
-        from gossipfl.standalone.imports.importing import build, named
-        from gossipfl.standalone.imports.torch_export import run_module
-        from gossipfl.standalone.imports.torch_modules import read_module
+        from gossipfl.exports.imports.comparison import Runtime, compare
+        from gossipfl.exports.imports.importing import build, named
+        from gossipfl.exports.imports.torch_export import run_module
+        from gossipfl.exports.imports.torch_modules import read_module
 
         given = None if shape is None else tuple(shape)
         found = read_module(module, given)
@@ -360,7 +360,7 @@ def load(
     """
     given = build(FileFormat, dict(options), "load")
     if path is not None and Path(path).suffix.lower() in FOREIGN:
-        from gossipfl.standalone.imports.importing import import_model
+        from gossipfl.exports.imports.importing import import_model
 
         imported = import_model(Path(path)).model
         return Model(imported.integers() if int8 else imported, given)
@@ -403,8 +403,8 @@ def train(
     Raises ConfigError for wrong options and DataError for unsuitable data, with the remedy.
     """
     # Imported here because loading and predicting do not need them.
-    from gossipfl.standalone.baseline import train_baseline
-    from gossipfl.standalone.spec import TrainSpec
+    from gossipfl.offline_training.run import train_baseline
+    from gossipfl.offline_training.spec import TrainSpec
     from gossipfl.tasks.manifests import extractor_hints
 
     layers = find_layers(model)

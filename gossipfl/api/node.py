@@ -54,7 +54,7 @@ from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
 from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.status_socket import answer_with
-from gossipfl.sources.calls.places import with_calls
+from gossipfl.sources.lessons.calls.places import with_calls
 from gossipfl.sources.program.merging import MergeWatch
 from gossipfl.tasks.teaching.labels import Label
 

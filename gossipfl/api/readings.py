@@ -10,11 +10,11 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import ArrayLike
 
+from gossipfl.answers.trained import NO_POSITIONS, TrainedModel, UsableModel
 from gossipfl.api.column_order import check_order
 from gossipfl.api.data import is_frame, write_frame
 from gossipfl.api.recording import recorded
 from gossipfl.api.series import is_panel, stacked
-from gossipfl.cluster.trained import NO_POSITIONS, TrainedModel, UsableModel
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
@@ -70,7 +70,7 @@ def with_local_inputs(readings: Any, model: UsableModel) -> Any:
         if base is None or not _has_only_features(columns, base, local):
             return readings
         numbers = readings[[*base.names]]
-    from gossipfl.cluster.local.columns import widen  # few models are local
+    from gossipfl.answers.local.columns import widen  # few models are local
 
     try:
         rows = np.asarray(numbers, np.float64)  # float32 would round counters before their offset

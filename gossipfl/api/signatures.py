@@ -11,7 +11,7 @@ from typing import Any, Final
 from gossipfl.common.options import Field, options_of, with_keywords
 
 _MODEL: Final = "gossipfl.tasks.spec:ModelSpec"
-_TRAIN: Final = "gossipfl.standalone.spec:TrainSpec"
+_TRAIN: Final = "gossipfl.offline_training.spec:TrainSpec"
 _SIMULATION: Final = "gossipfl.lab.spec:SimulationSpec"
 # They are named, so that a program loads only those of the functions that it uses.
 SPECS: Final = {

@@ -16,8 +16,8 @@ from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.lab.gains.protected import with_protection
 from gossipfl.lab.gains.table import write_table
 from gossipfl.lab.replay.request import Replayed, replay_logs
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.outfile import write_whole
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.spec import ClusterSpec
 
 if TYPE_CHECKING:

@@ -15,11 +15,11 @@ from gossipfl.cli.output.plain import print_json
 from gossipfl.common.local_time import timestamp
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, StateError
+from gossipfl.exports.local_zone import local_zone
 from gossipfl.fleet.view import Delivery, OpenAlarm
 from gossipfl.fleet.words import day_and_hour, moment, stretch
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.status_socket import Answer, ask, read_answer
-from gossipfl.standalone.local_zone import local_zone
 
 RULE: Final = click.argument("words", metavar="[RULE]", nargs=-1)
 MACHINE: Final = click.option("--machine", metavar="NAME", help="The machine. Default: all.")

@@ -130,10 +130,10 @@ def create(
     from gossipfl.cli.output.plans import print_first_releases
     from gossipfl.cli.output.proposals import print_proposal
     from gossipfl.cluster.hiding import Hiding
+    from gossipfl.exports.model_files import read_model_file
     from gossipfl.operator.definitions import own_texts, task_list
     from gossipfl.operator.definitions.first_file import make_manifests
     from gossipfl.operator.definitions.named_texts import named_by_operator
-    from gossipfl.standalone.model_files import read_model_file
     from gossipfl.tasks.manifests import (
         continued_manifest,
         extractor_hints,

@@ -15,8 +15,8 @@ from gossipfl.common.options import read_options
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.errors import ConfigError
 from gossipfl.lab.defaults import ROUNDS
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.outfile import check_place, write_whole
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 
 SECTIONS: Final = {

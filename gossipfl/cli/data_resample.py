@@ -53,7 +53,7 @@ def command(
     gossipfl data resample meter.csv --every day
     gossipfl data resample rooms.csv --where room=hall --every 900 -o hall.csv
     """
-    from gossipfl.standalone.resampled import resample_file, write_intervals
+    from gossipfl.cli.support.resampled import resample_file, write_intervals
 
     check_place(output)
     check_text_ending(output)

@@ -19,7 +19,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.errors import ConfigError, StateError
 
 if TYPE_CHECKING:
-    from gossipfl.cluster.trained import UsableModel
+    from gossipfl.answers.trained import UsableModel
     from gossipfl.microcontrollers.header import DeviceFacts
 
 FORECASTING = click.option(
@@ -115,8 +115,8 @@ def _find_model(chosen: ModelChoice, cluster: str | None) -> "UsableModel":
     """The chosen model, or else the first model of a cluster that has no scales to learn."""
     if cluster is None:
         return chosen.find(shared=chosen.model is None and not chosen.best)
+    from gossipfl.answers.trained import TrainedModel
     from gossipfl.cluster.manifest import Manifest
-    from gossipfl.cluster.trained import TrainedModel
     from gossipfl.operator.directory import Operator
     from gossipfl.operator.places import find_cluster
 

@@ -56,9 +56,9 @@ def command(
     gossipfl evaluate held-back.csv
     gossipfl evaluate held-back.csv --model baseline.model --json
     """
+    from gossipfl.answers.trained import TrainedModel
     from gossipfl.cli.output.reports import print_lines
-    from gossipfl.cluster.trained import TrainedModel
-    from gossipfl.standalone.textinput import file_of
+    from gossipfl.sources.standard_input import file_of
 
     trained = chosen.prepared()
     task = task_of(trained.manifest.schema)

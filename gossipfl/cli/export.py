@@ -9,7 +9,7 @@ from gossipfl.cli.options.fields import takes
 from gossipfl.cli.options.model_choice import ModelForm
 
 if TYPE_CHECKING:
-    from gossipfl.standalone.export import Form
+    from gossipfl.exports.export import Form
 
 
 @click.command()
@@ -61,8 +61,8 @@ def command(
     gossipfl export steps.onnx --model all.model
     """
     from gossipfl.errors import ConfigError
+    from gossipfl.exports.export import export_model
     from gossipfl.node.app_results import export_arrays, runs_app
-    from gossipfl.standalone.export import export_model
 
     if chosen.model is None and runs_app(chosen.directory):
         if name or chosen.int8 or chosen.task or chosen.machine:

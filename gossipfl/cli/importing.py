@@ -16,7 +16,7 @@ from gossipfl.learning.report import ValueReport
 from gossipfl.tasks.spec import ModelSpec, ReadingSpec
 
 if TYPE_CHECKING:
-    from gossipfl.standalone.imports.found import Found
+    from gossipfl.exports.imports.found import Found
 
 
 @click.command(cls=Addressed, tables=("like",))
@@ -47,8 +47,8 @@ def command(
     gossipfl cluster create home --start activity.model
     """
     from gossipfl.cli.output.models import print_model
-    from gossipfl.standalone.imports.importing import import_model, numbered
-    from gossipfl.standalone.model_files import write_model_file
+    from gossipfl.exports.imports.importing import import_model, numbered
+    from gossipfl.exports.model_files import write_model_file
     from gossipfl.tasks.manifests import schema_like
     from gossipfl.tasks.reading import read
 

@@ -11,11 +11,11 @@ from gossipfl.cli.output.plain import print_json, print_note, write_text
 from gossipfl.common.listing import join_names
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.exports.local_zone import local_zone
 from gossipfl.fleet.words import in_zone, stretch
 from gossipfl.monitoring.teaching.asking import ask_labels, zone_of_result
 from gossipfl.monitoring.teaching.log_file import has_fault_columns, read_log, write_log
 from gossipfl.monitoring.teaching.times import parse_correction, parse_stretch
-from gossipfl.standalone.local_zone import local_zone
 from gossipfl.tasks.teaching.labels import Label
 from gossipfl.tasks.teaching.words import assigned_name, clean_word, key_of
 

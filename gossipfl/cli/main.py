@@ -99,7 +99,7 @@ def gossipfl(context: click.Context) -> None:
 
     system.prepare_output()
     if context.invoked_subcommand in READING:
-        from gossipfl.standalone.reading_progress import reading_progress
+        from gossipfl.offline_training.reading_progress import reading_progress
 
         context.with_resource(reading_progress())
 

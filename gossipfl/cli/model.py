@@ -44,8 +44,8 @@ def show(
     gossipfl model show --hidden 64 --features 12 --classes 5
     """
     from gossipfl.cli.output.models import describe_subject, print_model
+    from gossipfl.exports.model_files import read_model_file
     from gossipfl.learning.model_file import is_trained
-    from gossipfl.standalone.model_files import read_model_file
     from gossipfl.tasks.manifests import make_manifest
 
     if model is not None and is_trained(model):
@@ -70,7 +70,7 @@ def quantise(output: Path, chosen: ModelChoice) -> None:
     gossipfl model quantise small.model                     (model of the node on this device)
     gossipfl model quantise small.model --model all.model
     """
-    from gossipfl.standalone.model_files import write_model_file
+    from gossipfl.exports.model_files import write_model_file
 
     found = chosen.find()
     integers = found.integers()

@@ -27,7 +27,7 @@ from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.registry import has_plain_outputs, task_of
 
 if TYPE_CHECKING:
-    from gossipfl.cluster.trained import UsableModel
+    from gossipfl.answers.trained import UsableModel
     from gossipfl.tasks.output import Output
 
 
@@ -196,8 +196,7 @@ def _predict(
         noting_ids,
     )
     from gossipfl.data.matching import read_matched
-    from gossipfl.sources.windows.choice import is_fast, stream_of
-    from gossipfl.standalone.textinput import (
+    from gossipfl.sources.standard_input import (
         NAME,
         STANDARD_INPUT,
         file_of,
@@ -205,6 +204,7 @@ def _predict(
         spooled,
         typed_lines,
     )
+    from gossipfl.sources.windows.choice import is_fast, stream_of
     from gossipfl.tasks.predictions import Stream
 
     task = task_of(model.manifest.schema)

@@ -133,12 +133,12 @@ def publish(
     The command sends it to the devices. If none answers, copy the written file to one of them, as
     ~/.gossipfl/node/release, or into the directory of its --state.
     """
+    from gossipfl.exports.model_files import read_model_file
     from gossipfl.operator.releases.publishing import (
         read_changes,
         release_model,
         release_settings,
     )
-    from gossipfl.standalone.model_files import read_model_file
 
     if (model is None) == (settings is None):
         raise ConfigError("name either a model file or --settings FILE")

@@ -17,8 +17,8 @@ from gossipfl.common.options import options_of
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import ConfigError
 from gossipfl.lab.defaults import HISTORY_DAYS
+from gossipfl.offline_training.reading_progress import CLEAR
 from gossipfl.runtime.outfile import check_place
-from gossipfl.standalone.reading_progress import CLEAR
 from gossipfl.tasks.sensitivity import Sensitivity
 from gossipfl.tasks.spec import ModelSpec
 

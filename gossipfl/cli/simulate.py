@@ -144,6 +144,7 @@ def command(  # noqa: PLR0913
     gossipfl simulate 16 --data readings.csv --start trained.model --train head
     gossipfl simulate 16 --data watch --secure-aggregation --sweep group-size=3,4,8
     """
+    from gossipfl.exports.model_files import write_model_file
     from gossipfl.lab.studies.cases import make_run, variants
     from gossipfl.lab.studies.live import run_here, run_shown
     from gossipfl.lab.studies.outputs import Outputs, as_json
@@ -151,7 +152,6 @@ def command(  # noqa: PLR0913
     from gossipfl.lab.studies.ray_cluster import RayCluster
     from gossipfl.lab.studies.study import Case, Study
     from gossipfl.lab.studies.tables import compare, summary
-    from gossipfl.standalone.model_files import write_model_file
     from gossipfl.tasks.registry import task_of
 
     printed = json == Path("-")

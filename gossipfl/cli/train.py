@@ -12,7 +12,7 @@ from gossipfl.cli.options.shared import all_files, data_file, data_option
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.errors import ConfigError
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import SELECTORS
 
@@ -59,10 +59,10 @@ def command(
     from gossipfl.cli.output.models import describe_layers
     from gossipfl.cli.output.reports import print_lines, print_rounding
     from gossipfl.data.recordings.folder import has_recordings, testing_part
+    from gossipfl.exports.model_files import write_model_file
+    from gossipfl.exports.rounding import compare
+    from gossipfl.offline_training.run import train_baseline
     from gossipfl.runtime.kernels import prepare_model
-    from gossipfl.standalone.baseline import train_baseline
-    from gossipfl.standalone.model_files import write_model_file
-    from gossipfl.standalone.rounding import compare
     from gossipfl.tasks.manifests import extractor_hints
     from gossipfl.tasks.reading import read
 

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.start import Start
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.conversion import Writer
 from gossipfl.common.plugins import is_full_name
 from gossipfl.common.records import frozen
@@ -141,7 +141,7 @@ class Agreement(ABC):
         return 0
 
     @property
-    def group_offsets(self) -> Exact:
+    def group_offsets(self) -> Float64Array:
         """f64[groups]: what is subtracted from the readings behind each input statistic."""
         return np.zeros(self.groups)
 

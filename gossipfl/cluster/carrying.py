@@ -11,7 +11,7 @@ import numpy as np
 from attrs import asdict
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import EXAMPLE
@@ -45,7 +45,7 @@ def continues(old: Manifest, new: Manifest) -> bool:
     return _has_same_form(old, new) or _is_wider(old, new)
 
 
-def carry_over(old: Manifest, new: Manifest, parameters: Floats) -> Floats | None:
+def carry_over(old: Manifest, new: Manifest, parameters: Float32Array) -> Float32Array | None:
     """The parameters f32[d] of the old model for the new one, or None unless that continues it."""
     if not continues(old, new):
         return None
@@ -132,33 +132,33 @@ def _renamed_features(old: Schema, new: Schema) -> dict[str, str]:
     return renamed
 
 
-def find_places(old: Sequence[Hashable], new: Sequence[Hashable]) -> Indices:
+def find_places(old: Sequence[Hashable], new: Sequence[Hashable]) -> IndexArray:
     """For each new name, its place among the old ones, or -1."""
     places = {name: place for place, name in enumerate(old)}
     return np.array([places.get(name, -1) for name in new], np.int64)
 
 
-def split_layers(manifest: Manifest, parameters: Floats) -> list[Floats]:
+def split_layers(manifest: Manifest, parameters: Float32Array) -> list[Float32Array]:
     """The parameters of each layer that has some."""
     sizes = [each.parameters for each in manifest.model().bound if each.parameters]
     return np.split(parameters, np.cumsum(sizes)[:-1])
 
 
-def as_rows(layer: Floats, units: int) -> Floats:
+def as_rows(layer: Float32Array, units: int) -> Float32Array:
     """f32[units, inputs + 1]: the weights and the bias of each unit of a dense layer."""
     return np.column_stack([layer[:-units].reshape(units, -1), layer[-units:]])
 
 
-def flatten(rows: Floats) -> Floats:
+def flatten(rows: Float32Array) -> Float32Array:
     return np.concatenate([rows[:, :-1].ravel(), rows[:, -1]])
 
 
-def with_inputs(rows: Floats, places: Indices) -> Floats:
+def with_inputs(rows: Float32Array, places: IndexArray) -> Float32Array:
     weights = np.where(places >= 0, rows[:, places], np.float32(0))
     return np.column_stack([weights, rows[:, -1]])
 
 
-def last_layer(old: Manifest, new: Manifest, rows: Floats) -> Floats:
+def last_layer(old: Manifest, new: Manifest, rows: Float32Array) -> Float32Array:
     if old.schema.classes != new.schema.classes:
         by_class = dict(zip(old.schema.classes, rows, strict=True))
         rows = np.stack([by_class.get(name, rows.mean(0)) for name in new.schema.classes])

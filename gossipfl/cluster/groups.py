@@ -6,7 +6,7 @@ from typing import Any, Final
 import attrs
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.summed import summed_summaries
+from gossipfl.cluster.summaries.summed import summed_summaries
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.groups.session import Terms
 from gossipfl.protocol.security.certificates import NAME

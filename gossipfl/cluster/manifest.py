@@ -18,7 +18,7 @@ from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.signed_rules import read_continual, read_rule, write_continual, write_rule
 from gossipfl.cluster.start import Start
-from gossipfl.common.arrays import Exact, unpack_floats
+from gossipfl.common.arrays import Float64Array, unpack_floats
 from gossipfl.common.conversion import Reader
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import without_unit
@@ -191,7 +191,7 @@ class Manifest(Agreement):
         return groups_of(self.standardise, self.schema.inputs)
 
     @property
-    def group_offsets(self) -> Exact:
+    def group_offsets(self) -> Float64Array:
         return self.schema.input_offsets[: self.groups]
 
     @property

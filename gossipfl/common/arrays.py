@@ -7,13 +7,12 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-Floats = NDArray[np.float32]
+Float32Array = NDArray[np.float32]
 # The parameters of a model, or a part of them.
-Vector = Floats
-Exact = NDArray[np.float64]
-Flags = NDArray[np.bool_]
-Indices = NDArray[np.int64]
-Places = Indices
+Vector = Float32Array
+Float64Array = NDArray[np.float64]
+Mask = NDArray[np.bool_]
+IndexArray = NDArray[np.int64]
 
 
 def pack_floats(values: NDArray[Any]) -> bytes:
@@ -21,7 +20,7 @@ def pack_floats(values: NDArray[Any]) -> bytes:
     return values.astype("<f4").tobytes()
 
 
-def unpack_floats(raw: bytes, count: int | None = None) -> Floats:
+def unpack_floats(raw: bytes, count: int | None = None) -> Float32Array:
     """The reverse of `pack_floats`, as a new flat array. Raises ValueError or TypeError.
 
     count: the number of values that there have to be. They then also have to be finite.
@@ -37,20 +36,20 @@ def distinct(labels: NDArray[Any]) -> NDArray[Any]:
     return np.unique(labels, return_counts=True)[0]
 
 
-def quantiles(values: ArrayLike, shares: Sequence[float]) -> Exact:
+def quantiles(values: ArrayLike, shares: Sequence[float]) -> Float64Array:
     """`numpy.quantile` of finite values, likewise without masked arrays."""
     ordered = np.sort(values)
     return np.asarray(np.interp(shares, _shares_of_places(len(ordered)), ordered))
 
 
-def _shares_of_places(count: int) -> Exact:
+def _shares_of_places(count: int) -> Float64Array:
     """`numpy.linspace` from 0 to 1, which would take longer than to sort a few hundred values."""
-    shares: Exact = np.arange(count, dtype=np.float64) * (1 / max(count - 1, 1))
+    shares: Float64Array = np.arange(count, dtype=np.float64) * (1 / max(count - 1, 1))
     shares[1:][-1:] = 1
     return shares
 
 
-def stretches(flags: Flags) -> list[tuple[int, int]]:
+def stretches(flags: Mask) -> list[tuple[int, int]]:
     """(start, end) of each stretch of successive flags that are set."""
     changes = np.flatnonzero(np.diff(np.concatenate([[False], flags, [False]]))).tolist()
     return list(zip(changes[::2], changes[1::2], strict=True))
@@ -65,9 +64,9 @@ def decode_vector(text: str) -> Vector:
     return unpack_floats(base64.b64decode(text, validate=True))
 
 
-def squared_distances(first: Exact, second: Exact) -> Exact:
+def squared_distances(first: Float64Array, second: Float64Array) -> Float64Array:
     """f64[n, m] between the rows of f64[n, k] and f64[m, k]."""
-    distances: Exact = first @ (-2 * second.T)
+    distances: Float64Array = first @ (-2 * second.T)
     distances += np.square(first).sum(1)[:, None]
     distances += np.square(second).sum(1)
     return distances

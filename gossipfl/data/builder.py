@@ -10,7 +10,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Indices
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import Timeline, order_all
 from gossipfl.data.dataset import Dataset
@@ -56,7 +56,7 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.windows import Targets
 from gossipfl.errors import TooFewRows
 
-Rows = Indices
+Rows = IndexArray
 # Number of old rows that remain in memory. New ones are compared with them, for example to
 # recognise -9999 as a code.
 CONTEXT_ROWS: Final = 200
@@ -84,20 +84,20 @@ class ExampleBuilder:
 
     def kept_rows(
         self, timeline: Timeline, given: FileFormat, *, to_learn: bool = False
-    ) -> tuple[Timeline, Flags]:
+    ) -> tuple[Timeline, Mask]:
         """The rows that become examples, and which rows these are.
 
         to_learn: whether a sample of a long log is enough.
         """
         return timeline, np.ones(len(timeline.table), np.bool_)
 
-    def targets(self, table: Table, given: FileFormat) -> tuple[Targets, Flags, list[str]]:
+    def targets(self, table: Table, given: FileFormat) -> tuple[Targets, Mask, list[str]]:
         """The target of each row, whether it is known, and notes for the user."""
         values, notes = read_values(table, self.schema, given)
         return values, np.asarray(~np.isnan(values).any(axis=1)), notes
 
     def unknown_labels(
-        self, table: Table, given: FileFormat, among: Flags | None = None
+        self, table: Table, given: FileFormat, among: Mask | None = None
     ) -> Counter[str]:
         """The number of rows with each target that the model cannot learn.  among: or all rows."""
         return Counter()
@@ -226,7 +226,7 @@ class ExampleBuilder:
 
     def cut_lazily(
         self, timeline: Timeline, given: FileFormat, scale: Scale | None, most: int
-    ) -> tuple[Indices, Values, Observed | None, Mapping[str, Flags]]:
+    ) -> tuple[IndexArray, Values, Observed | None, Mapping[str, Mask]]:
         """Like `cut`, for callers that use few examples at a time. The last are `Inputs.gaps`."""
         rows, features, observed = self.cut(timeline, given, scale, most)
         gaps = self._gaps_at(rows, features)
@@ -237,7 +237,7 @@ class ExampleBuilder:
             {x: gaps[x] for x in gaps if x not in features.absent},
         )
 
-    def _gaps_at(self, rows: Indices, features: Features) -> Mapping[str, Flags]:
+    def _gaps_at(self, rows: IndexArray, features: Features) -> Mapping[str, Mask]:
         if not self.schema.has_readings_as_inputs:
             return {}
         return {name: flags[rows] for name, flags in features.gaps.items()}
@@ -260,7 +260,7 @@ class ExampleBuilder:
         first = following - windowing.stride * -(-missing // windowing.stride)
         return first if first >= start else max(0, min(start, rows - CONTEXT_ROWS))
 
-    def needed_lines(self, lines: Rows, needed: Rows) -> Flags:
+    def needed_lines(self, lines: Rows, needed: Rows) -> Mask:
         """Which lines of a file have to stay in memory for the rows in the `needed` ones."""
         return np.isin(lines, needed)
 
@@ -410,7 +410,7 @@ class ExampleBuilder:
             table, ends, values, tuple(notes), places[ends], observed, blank=blank, gaps=gaps
         )
 
-    def _ordered(self, table: Table, given: FileFormat) -> tuple[Timeline, Indices]:
+    def _ordered(self, table: Table, given: FileFormat) -> tuple[Timeline, IndexArray]:
         schema = self.schema
         return signal_timeline(table, schema, given) if schema.is_signal else order_all(table)
 

@@ -10,7 +10,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices, distinct
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, distinct
 from gossipfl.common.listing import first_names
 from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CALENDAR
@@ -67,10 +67,10 @@ class Dataset:
     unknown: Counter[str] = attrs.field(factory=Counter)
     blank: tuple[str, ...] = ()
     stuck: tuple[tuple[str, str], ...] = ()
-    recordings: Indices | None = None
+    recordings: IndexArray | None = None
     groups: NDArray[Any] | None = None
-    spans: Exact | None = None
-    stamps: Exact | None = None
+    spans: Float64Array | None = None
+    stamps: Float64Array | None = None
 
     def __attrs_post_init__(self) -> None:
         features = self.features
@@ -103,13 +103,13 @@ class Dataset:
         """Whether the rows have targets."""
         return self.targets.size > 0
 
-    def target_matrix(self, outputs: int) -> Exact:
+    def target_matrix(self, outputs: int) -> Float64Array:
         """f64[n, outputs]: the values, or a 1 for the class."""
         if self.classification:
             return np.asarray(self.targets[:, None] == np.arange(outputs), np.float64)
         return self.targets.astype(np.float64)
 
-    def take(self, rows: Indices) -> "Dataset":
+    def take(self, rows: IndexArray) -> "Dataset":
         """A copy of the given rows."""
         parts = {name: getattr(self, name) for name in ("features", "targets", *_OF_ROWS)}
         return attrs.evolve(self, **{name: x[rows] for name, x in parts.items() if x is not None})
@@ -143,7 +143,7 @@ def pieces(rows: int, width: int) -> list[slice]:
 
 
 def mixed_rows(
-    parts: Sequence[Dataset], chosen: Sequence[Indices] = (), former: Dataset | None = None
+    parts: Sequence[Dataset], chosen: Sequence[IndexArray] = (), former: Dataset | None = None
 ) -> Dataset | None:
     """The rows of datasets of the same schema, alternating so that the newest of each come last.
 
@@ -170,7 +170,7 @@ def mixed_rows(
     return attrs.evolve(parts[0], features=features, targets=targets, spans=spans, stamps=stamps)
 
 
-def room_for(shape: tuple[int, ...], former: Dataset | None) -> Floats:
+def room_for(shape: tuple[int, ...], former: Dataset | None) -> Float32Array:
     """An array to be filled. It overwrites the features of an earlier one, if they have room."""
     rows = shape[0]
     room = None if former is None else former.features.base
@@ -181,8 +181,8 @@ def room_for(shape: tuple[int, ...], former: Dataset | None) -> Floats:
 
 
 def _mixed(
-    arrays: Sequence[Exact | None], chosen: Sequence[Indices], order: Indices
-) -> Exact | None:
+    arrays: Sequence[Float64Array | None], chosen: Sequence[IndexArray], order: IndexArray
+) -> Float64Array | None:
     """The chosen rows of all arrays in this order. None if one of them is missing."""
     taken = [array[rows] for array, rows in zip(arrays, chosen, strict=True) if array is not None]
     return np.concatenate(taken)[order] if len(taken) == len(arrays) else None
@@ -250,7 +250,7 @@ def split_validation(
 
 def draw_validation(
     dataset: Dataset, fraction: float, rng: np.random.Generator, groups: NDArray[Any] | None = None
-) -> tuple[Indices, Indices]:
+) -> tuple[IndexArray, IndexArray]:
     """The row numbers of `split_validation`, ascending. Either part can be empty.
 
     groups: the person or device of each row. All rows of some are then held back, so that accuracy
@@ -275,7 +275,7 @@ def draw_validation(
     return out_of_reach(held, dataset), held
 
 
-def _draw_rows(dataset: Dataset, fraction: float, rng: np.random.Generator) -> Indices:
+def _draw_rows(dataset: Dataset, fraction: float, rng: np.random.Generator) -> IndexArray:
     groups = [np.arange(len(dataset))]
     if dataset.classification:
         groups = [np.flatnonzero(dataset.targets == c) for c in distinct(dataset.targets)]
@@ -287,7 +287,7 @@ def _draw_rows(dataset: Dataset, fraction: float, rng: np.random.Generator) -> I
     return np.sort(np.concatenate(held)[: max(1, len(dataset) - 1)])
 
 
-def _draw_stretches(dataset: Dataset, fraction: float, rng: np.random.Generator) -> Indices:
+def _draw_stretches(dataset: Dataset, fraction: float, rng: np.random.Generator) -> IndexArray:
     """One stretch at random in each of several equal parts of the rows.
 
     Long stretches leave few partly overlapping windows.
@@ -302,7 +302,7 @@ def _draw_stretches(dataset: Dataset, fraction: float, rng: np.random.Generator)
     return np.concatenate(held)
 
 
-def out_of_reach(held: Indices, dataset: Dataset) -> Indices:
+def out_of_reach(held: IndexArray, dataset: Dataset) -> IndexArray:
     """The rows that share no data with the rows held back."""
     rows = np.arange(len(dataset))
     if not held.size:
@@ -334,25 +334,25 @@ def file_number(name: str) -> float:
     return float(int.from_bytes(hashlib.blake2b(name.encode(errors="replace")).digest()[:6]))
 
 
-def files_of(rows: Dataset) -> Exact:
+def files_of(rows: Dataset) -> Float64Array:
     """f64[n], a view."""
     assert rows.stamps is not None
     return rows.stamps[:, 0]
 
 
-def moments_of_rows(rows: Dataset) -> Exact:
+def moments_of_rows(rows: Dataset) -> Float64Array:
     """f64[n], a view."""
     assert rows.stamps is not None
     return rows.stamps[:, 1]
 
 
-def are_lessons(rows: Dataset) -> Flags:
+def are_lessons(rows: Dataset) -> Mask:
     """bool[n]: the rows that a program or a person has taught with their readings."""
     if rows.stamps is None:
         return np.zeros(len(rows), np.bool_)
     return np.asarray(files_of(rows) == file_number(LESSONS))
 
 
-def is_time(moments: Exact) -> Flags:
+def is_time(moments: Float64Array) -> Mask:
     """Which moments are Unix times."""
     return moments > 0

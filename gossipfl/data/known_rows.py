@@ -5,7 +5,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.common.records import frozen
 
 Keys = NDArray[np.uint64]
@@ -44,9 +44,9 @@ class RowStates:
     counted: whether they were read in this run.
     """
 
-    known: Flags
-    held_back: Flags
-    counted: Flags
+    known: Mask
+    held_back: Mask
+    counted: Mask
 
 
 class KnownRows:
@@ -78,7 +78,7 @@ class KnownRows:
             known[here] = True
         return RowStates(known, (found & HELD_BACK) > 0, (found & COUNTED) > 0)
 
-    def note(self, keys: Keys, held_back: Flags) -> None:
+    def note(self, keys: Keys, held_back: Mask) -> None:
         """Remember rows as read in this run. Known rows keep their state."""
         fresh = np.ones(len(keys), np.bool_)
         for part in filter(len, (self._older, self._newer)):
@@ -120,7 +120,7 @@ def _sorted(entries: Keys) -> Keys:
     return np.sort(entries, kind="stable")
 
 
-def _places(part: Keys, keys: Keys) -> tuple[NDArray[np.intp], Flags]:
+def _places(part: Keys, keys: Keys) -> tuple[NDArray[np.intp], Mask]:
     """The position of each key in a sorted part with entries, and whether it is there."""
     places = np.minimum(np.searchsorted(part, keys & _KEY), len(part) - 1)
     return places, (part[places] & _KEY) == (keys & _KEY)

@@ -8,7 +8,7 @@ from typing import Final, Literal
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
@@ -358,7 +358,7 @@ class Schema:
         """The schema whose examples are the readings of the same windows."""
         return attrs.evolve(self, front_end=None, input_scale=()) if self.extractor else self
 
-    def features_of(self, readings: Floats) -> Floats:
+    def features_of(self, readings: Float32Array) -> Float32Array:
         """f32[n, inputs] from f32[n, readings] without missing values."""
         return self.extractor.features(readings) if self.extractor else readings
 
@@ -427,7 +427,7 @@ class Schema:
         return tuple(found) if any(found) else ()
 
     @property
-    def input_offsets(self) -> Exact:
+    def input_offsets(self) -> Float64Array:
         """f64[inputs]: the `offsets` of each row of a window. Computed features have none."""
         return np.resize(() if self.extractor else self.offsets, self.inputs).astype(np.float64)
 

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.paths import natural_order
 from gossipfl.common.patterns import regex
 from gossipfl.data.cleaning.timeline import order_all
@@ -51,7 +51,7 @@ def load(
     return table, grid
 
 
-def row_times(table: Table, given: FileFormat) -> Exact:
+def row_times(table: Table, given: FileFormat) -> Float64Array:
     """f64[n]: Unix time of each row, or NaN if it has no date."""
     timeline, places = order_all(table)
     times = timeline.unix_times(given.zone)

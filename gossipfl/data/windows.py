@@ -8,12 +8,11 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
-Targets = Indices | Exact
-Places = Indices
+Targets = IndexArray | Float64Array
 T = TypeVar("T")
 
 IntValidator = Callable[[object, "attrs.Attribute[int]", int], None]
@@ -31,7 +30,7 @@ def _from(low: int) -> IntValidator:
     return check
 
 
-def changes(values: NDArray[Any]) -> Places:
+def changes(values: NDArray[Any]) -> IndexArray:
     """i64: the rows of [n] or [n, k] that differ from the row before. NaN equals NaN."""
     now = values[1:]
     before = values[:-1]
@@ -83,7 +82,7 @@ class Windowing:
         """Number of examples in this number of rows."""
         return max(0, (rows - self.rows) // self.stride + 1)
 
-    def cut(self, features: Floats) -> Floats:
+    def cut(self, features: Float32Array) -> Float32Array:
         """f32[count, length * c], C-contiguous, from f32[n, c] without a pause."""
         return self.cut_at(features, self.firsts(len(features), np.zeros(1, np.int64)))
 
@@ -92,14 +91,14 @@ class Windowing:
         firsts = self.firsts(len(targets), np.zeros(1, np.int64))
         return self.labels(targets, np.ones(len(targets), np.bool_), firsts)[0]
 
-    def firsts(self, rows: int, starts: Places) -> Places:
+    def firsts(self, rows: int, starts: IndexArray) -> IndexArray:
         """i64: the first row of each example. No example contains a pause.
 
         starts: first row of each stretch without a pause, ascending.
         """
         return self.firsts_within(starts, np.append(starts[1:], rows))
 
-    def firsts_within(self, starts: Places, ends: Places) -> Places:
+    def firsts_within(self, starts: IndexArray, ends: IndexArray) -> IndexArray:
         """`firsts` for stretches that end before these rows."""
         found = [
             start + self.stride * np.arange(self.count(end - start))
@@ -107,7 +106,7 @@ class Windowing:
         ]
         return np.concatenate(found).astype(np.int64)
 
-    def cut_at(self, features: Floats, firsts: Places) -> Floats:
+    def cut_at(self, features: Float32Array, firsts: IndexArray) -> Float32Array:
         """f32[k, length * c], C-contiguous: the windows of f32[n, c] that begin with these rows."""
         if not len(firsts):  # perhaps fewer rows than a window has
             return np.empty((0, self.length * features.shape[1]), np.float32)
@@ -115,7 +114,7 @@ class Windowing:
         flat = windows[firsts].transpose(0, 2, 1).reshape(len(firsts), -1)
         return np.ascontiguousarray(flat, np.float32)
 
-    def labels(self, targets: Targets, known: Flags, firsts: Places) -> tuple[Targets, Flags]:
+    def labels(self, targets: Targets, known: Mask, firsts: IndexArray) -> tuple[Targets, Mask]:
         """The target of each of these windows, and whether it is known.
 
         known: whether the target of each of the n rows is known.

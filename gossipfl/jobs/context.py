@@ -13,7 +13,7 @@ from attrs import Factory, evolve, field
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.cluster.protection import Protection
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.machine_names import kept_prefix
 from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CATEGORIES_MAX
@@ -85,7 +85,7 @@ class OwnData(Protocol):
     def results_path(self, machine: str, targets: Sequence[str]) -> Path:
         """The store from which `open_job` reads the results for times."""
 
-    def read_times(self, machine: str, since_s: float, until_s: float) -> Sequence[Exact]:
+    def read_times(self, machine: str, since_s: float, until_s: float) -> Sequence[Float64Array]:
         """The ascending Unix times of each file that can have rows of this stretch."""
 
     def open_job(self, manifest: Manifest, of_task: bytes | None) -> Job:

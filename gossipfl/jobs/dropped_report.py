@@ -11,10 +11,10 @@ from gossipfl.fleet.status import DroppedStatus
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.running import RunningJob
 from gossipfl.jobs.training.local_training import rows_of
-from gossipfl.sources.calls.places import database_path, lessons_path
+from gossipfl.sources.lessons.calls.places import database_path, lessons_path
 
 if TYPE_CHECKING:
-    from gossipfl.sources.results.store import ResultStore
+    from gossipfl.sources.lessons.results.store import ResultStore
 
 CLASSES_MAX: Final = 20
 
@@ -58,7 +58,7 @@ def _report_without_model(context: JobContext) -> Iterator[DroppedStatus]:
             path = lessons_path(context.config.state, machine, targets)
             if not database_path(path).exists():
                 continue
-            from gossipfl.sources.results.store import open_lessons  # most nodes have none
+            from gossipfl.sources.lessons.results.store import open_lessons  # most nodes have none
 
             with suppress(StateError), closing(open_lessons(path, writes=False)) as store:
                 if store.has_dropped() and store.count():

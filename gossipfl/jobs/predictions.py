@@ -10,9 +10,9 @@ from typing import Any, Final, TypeVar, cast
 import trio
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.systems.memory import return_freed, return_large_blocks, return_unused
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.errors import ConfigError, StateError
@@ -312,7 +312,7 @@ class Predictions:
         found = self._predictor.episodes()
         return found if self._noise is None else tuple(map(self._noise.apply, found))
 
-    def departures(self) -> tuple[tuple[Episode, Floats], ...]:
+    def departures(self) -> tuple[tuple[Episode, Float32Array], ...]:
         """See `Predictor.departures`."""
         return () if self._predictor is None else self._predictor.departures()
 

@@ -5,7 +5,7 @@
 
 from typing import Final
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.common.records import frozen
 
 STATISTICS: Final = ("mean", "deviation", "skew", "kurtosis", "roughness")
@@ -22,9 +22,9 @@ class Spectrum:
         its entries above 0 are contiguous.
     """
 
-    taper: Floats
+    taper: Float32Array
     size: int
-    bands: Floats
+    bands: Float32Array
 
 
 @frozen(eq=False, kw_only=True)
@@ -38,10 +38,10 @@ class Patterns:
     limits: f32[d, k, limits]. There can be none.
     """
 
-    places: Indices
-    channels: Indices
-    weights: Floats
-    limits: Floats
+    places: IndexArray
+    channels: IndexArray
+    weights: Float32Array
+    limits: Float32Array
 
     @property
     def features(self) -> int:
@@ -62,7 +62,7 @@ class Timing:
 
     block: int
     envelope: Spectrum
-    cepstrum: Floats
+    cepstrum: Float32Array
     courses: int
     patterns: Patterns | None
 
@@ -77,10 +77,10 @@ class SignalPlan:
     """
 
     rows: int
-    gains: Floats
+    gains: Float32Array
     spectrum: Spectrum
     hop: int
-    pairs: Indices
+    pairs: IndexArray
     timing: Timing | None
     patterns: Patterns | None
 

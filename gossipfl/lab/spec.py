@@ -97,7 +97,7 @@ class PartitionSpec:
 
     def manifest(self, name: str, spec: ModelSpec, cluster: ClusterSpec) -> "Manifest":
         """The manifest of a cluster whose nodes have these rows. Raises ConfigError, DataError."""
-        from gossipfl.standalone.model_files import read_model_file
+        from gossipfl.exports.model_files import read_model_file
         from gossipfl.tasks.manifests import continued_manifest, make_manifest
 
         like = self.source

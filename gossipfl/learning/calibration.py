@@ -19,7 +19,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.learning.independence import independence_of
 
@@ -41,13 +41,13 @@ class Claims:
     weights: f64[n], what each row of a stratified sample counts.
     """
 
-    claimed: Exact
-    right: Flags
+    claimed: Float64Array
+    right: Mask
     classes: int = 2
-    weights: Exact | None = None
+    weights: Float64Array | None = None
 
     @cached_property
-    def counts(self) -> Exact:
+    def counts(self) -> Float64Array:
         """f64[LEADS, 2]: the independent wrong and right answers with each lead."""
         claimed = self.claimed.reshape(len(self.claimed), -1)
         doubts = np.maximum(1 - claimed, np.finfo(float).eps)
@@ -84,7 +84,7 @@ def find_temperature(later: Claims | None, validated: Claims | None = None) -> f
 
 
 @lru_cache(maxsize=4)
-def _costs_of_answers(classes: int) -> tuple[Exact, Exact]:
+def _costs_of_answers(classes: int) -> tuple[Float64Array, Float64Array]:
     """The losses f64[temperatures, LEADS] of a right answer, and those of a wrong one."""
     odds = LEADS / np.exp(LOGARITHMS)[:, None] - np.log(max(classes - 1, 1))
     return np.logaddexp(0, -odds), np.logaddexp(0, odds)

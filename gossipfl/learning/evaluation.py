@@ -4,7 +4,7 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.transforms.targets import TargetScale, deviations_of
 from gossipfl.learning.calibration import Claims
 from gossipfl.learning.learner import Evaluation
@@ -13,9 +13,9 @@ from gossipfl.learning.models.sequential import Loss
 
 def evaluate_outputs(
     loss: Loss,
-    outputs: Floats,
-    targets: Floats,
-    weights: Floats | None = None,
+    outputs: Float32Array,
+    targets: Float32Array,
+    weights: Float32Array | None = None,
     scale: TargetScale = (),
 ) -> Evaluation:
     """Evaluation of `outputs` f32[n, k], n >= 1, against targets f32[n, 1] classes or f32[n, k].
@@ -41,16 +41,16 @@ def evaluate_outputs(
     )
 
 
-def with_errors(evaluation: Evaluation, answers: Floats, values: Floats) -> Evaluation:
+def with_errors(evaluation: Evaluation, answers: Float32Array, values: Float32Array) -> Evaluation:
     """With the errors of these answers for these values, both f32[n, k] in their unit."""
     squares = np.square(answers.astype(np.float64) - values).mean(0)
     errors = tuple(np.sqrt(squares).tolist())
     return evolve(evaluation, error=float(squares.mean()) ** 0.5, errors=errors)
 
 
-def row_losses(loss: Loss, outputs: Exact, targets: Floats) -> Exact:
+def row_losses(loss: Loss, outputs: Float64Array, targets: Float32Array) -> Float64Array:
     """The loss f64[..., n] of each row, for the outputs f64[..., n, k] of one model or several."""
-    losses: Exact
+    losses: Float64Array
     if loss == "cross-entropy":
         logits = outputs - outputs.max(-1, keepdims=True)
         chosen = logits[..., np.arange(len(targets)), targets[:, 0].astype(np.int64)]
@@ -62,12 +62,14 @@ def row_losses(loss: Loss, outputs: Exact, targets: Floats) -> Exact:
     return losses
 
 
-def value_losses(loss: Loss, errors: Exact) -> Exact:
-    losses: Exact = np.square(errors) if loss == "squared-error" else _huber(np.abs(errors))
+def value_losses(loss: Loss, errors: Float64Array) -> Float64Array:
+    losses: Float64Array = np.square(errors) if loss == "squared-error" else _huber(np.abs(errors))
     return losses
 
 
-def class_losses(logits: Floats | Exact, classes: NDArray[np.int64]) -> tuple[Exact, Exact]:
+def class_losses(
+    logits: Float32Array | Float64Array, classes: NDArray[np.int64]
+) -> tuple[Float64Array, Float64Array]:
     """The cross-entropies f64[n] of the logits [n, k], and the denominators of their softmax."""
     # For a few rows, the wrappers around these NumPy functions would take most of the time. For
     # more, NumPy reduces a few long lines faster than many short ones, and new memory is slow.
@@ -78,7 +80,9 @@ def class_losses(logits: Floats | Exact, classes: NDArray[np.int64]) -> tuple[Ex
     return np.log(sums) - chosen, sums
 
 
-def _classes(logits: Floats, classes: NDArray[np.int64], weights: Floats | None) -> Evaluation:
+def _classes(
+    logits: Float32Array, classes: NDArray[np.int64], weights: Float32Array | None
+) -> Evaluation:
     rows = len(classes)
     losses, sums = class_losses(logits, classes)
     found = logits.argmax(1)
@@ -103,7 +107,7 @@ def _hits(
     return tuple(zip(right, np.bincount(classes, minlength=count).tolist(), strict=True))
 
 
-def _bits(logits: Exact, targets: Floats) -> Evaluation:
+def _bits(logits: Float64Array, targets: Float32Array) -> Evaluation:
     losses = binary_losses(logits, targets)
     found = logits > 0
     ones = targets > 0
@@ -120,13 +124,13 @@ def _bits(logits: Exact, targets: Floats) -> Evaluation:
     )
 
 
-def binary_losses(logits: Exact, targets: Floats | Exact) -> Exact:
+def binary_losses(logits: Float64Array, targets: Float32Array | Float64Array) -> Float64Array:
     """Cross-entropies of logistic outputs, f64[n, k]."""
-    found: Exact = np.logaddexp(0, logits) - logits * targets
+    found: Float64Array = np.logaddexp(0, logits) - logits * targets
     return found
 
 
-def _huber(error: Exact) -> Exact:
+def _huber(error: Float64Array) -> Float64Array:
     slope = np.minimum(error, 1)
-    found: Exact = slope * (error - slope / 2)
+    found: Float64Array = slope * (error - slope / 2)
     return found

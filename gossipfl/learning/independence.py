@@ -4,14 +4,14 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 
 # Even the rows of very smooth readings count this much. Otherwise, a device that differs from the
 # others could never outvote the priors.
 INDEPENDENCE_MIN: Final = 0.1
 
 
-def independence_of(values: Floats | Exact) -> float:
+def independence_of(values: Float32Array | Float64Array) -> float:
     """What one row is worth, from 0 to 1, given how alike the successive rows [n, k] are."""
     variance = float(values.var(0).sum())
     if not variance:

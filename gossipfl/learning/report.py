@@ -3,7 +3,7 @@
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import DataError
@@ -103,7 +103,7 @@ class LabelReport:
 Report = ClassReport | ValueReport | LabelReport
 
 
-def class_logits(outputs: Floats) -> Floats:
+def class_logits(outputs: Float32Array) -> Float32Array:
     """Logits of a softmax, f32[n, classes].
 
     For the single logit of a binary loss, the other class gets 0.
@@ -113,21 +113,21 @@ def class_logits(outputs: Floats) -> Floats:
     return np.concatenate([np.zeros_like(outputs), outputs], 1)
 
 
-def probabilities(outputs: Floats) -> Exact:
+def probabilities(outputs: Float32Array) -> Float64Array:
     """Class probabilities f64[n, classes] from a classifier's outputs f32[n, k]."""
     logits = class_logits(outputs)
     shifted = np.exp(logits.astype(np.float64) - logits.max(1, keepdims=True))
-    found: Exact = shifted / shifted.sum(1, keepdims=True)
+    found: Float64Array = shifted / shifted.sum(1, keepdims=True)
     return found
 
 
-def label_probabilities(outputs: Floats) -> Exact:
+def label_probabilities(outputs: Float32Array) -> Float64Array:
     """Probability that each label is 1, f64[n, k], from logits f32[n, k]."""
-    found: Exact = np.exp(-np.logaddexp(0, -outputs.astype(np.float64)))
+    found: Float64Array = np.exp(-np.logaddexp(0, -outputs.astype(np.float64)))
     return found
 
 
-def judge_outputs(loss: Loss, outputs: Floats, truth: Dataset) -> Report:
+def judge_outputs(loss: Loss, outputs: Float32Array, truth: Dataset) -> Report:
     """The report on outputs f32[n, k] of a model with this loss, for the rows of `truth`.
 
     Raises DataError if a label is neither 0 nor 1.
@@ -142,7 +142,7 @@ def judge_outputs(loss: Loss, outputs: Floats, truth: Dataset) -> Report:
     return _judge_labels(outputs.astype(np.float64), targets)
 
 
-def _judge_classes(logits: Floats, classes: NDArray[np.int64]) -> ClassReport:
+def _judge_classes(logits: Float32Array, classes: NDArray[np.int64]) -> ClassReport:
     count = logits.shape[1]
     cells = classes * count + logits.argmax(1)
     confusion = np.bincount(cells, minlength=count * count).reshape(count, count)
@@ -152,7 +152,7 @@ def _judge_classes(logits: Floats, classes: NDArray[np.int64]) -> ClassReport:
     return ClassReport(confusion=confusion.astype(np.int64), loss=float(losses.mean()))
 
 
-def judge_values(outputs: Floats, targets: Floats) -> ValueReport:
+def judge_values(outputs: Float32Array, targets: Float32Array) -> ValueReport:
     """The report on predicted values f32[n, k]. Both arguments are in the unit of the values."""
     mean_square = np.square(outputs.astype(np.float64) - targets).mean(0)
     variance = targets.var(0, dtype=np.float64)
@@ -165,7 +165,7 @@ def judge_values(outputs: Floats, targets: Floats) -> ValueReport:
     return ValueReport(rmse=rmse, r_squared=tuple(shares), samples=len(targets), mae=mae)
 
 
-def _judge_labels(logits: Exact, targets: Exact) -> LabelReport:
+def _judge_labels(logits: Float64Array, targets: Float64Array) -> LabelReport:
     found = logits > 0
     ones = targets > 0
     hits = (found & ones).sum(0)

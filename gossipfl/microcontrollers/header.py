@@ -10,9 +10,9 @@ import numpy as np
 from attrs import evolve, frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.combined import first_of
+from gossipfl.answers.combined import first_of
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.config import NodeConfig
 from gossipfl.data.opaque_texts import readable
 from gossipfl.data.recipe import PERIODS
@@ -20,12 +20,12 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.transforms.targets import VALUE_MAX
+from gossipfl.exports.c_names import c_text, legend
+from gossipfl.exports.formats.c_signals import library_tables, work_floats
 from gossipfl.learning.models.sizes import BYTES_PER_PARAMETER, DEVICE_PARAMETERS_MAX
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.microcontrollers.room import check_size
 from gossipfl.protocol.devices.messages import FLOAT_MAX
-from gossipfl.standalone.c_names import c_text, legend
-from gossipfl.standalone.formats.c_signals import library_tables, work_floats
 from gossipfl.tasks.conflicts import refuse
 
 # Sizes that suit every model, as in config.h.

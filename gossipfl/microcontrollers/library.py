@@ -5,14 +5,14 @@ import zipfile
 from pathlib import Path
 from typing import Final
 
-import gossipfl.node
+import gossipfl.microcontrollers
 from gossipfl import __version__
 from gossipfl.data.cells.unit_table import UNITS
 from gossipfl.data.cells.units import quantity_of, stated_unit
 from gossipfl.errors import ConfigError
 from gossipfl.microcontrollers.header import DeviceFacts, device_header, device_module
 
-FIRMWARE: Final = Path(gossipfl.node.__path__[0]) / "firmware"
+FIRMWARE: Final = Path(gossipfl.microcontrollers.__path__[0]) / "firmware"
 PORTS: Final = FIRMWARE / "ports"
 MICROPYTHON = "micropython"
 ESPHOME = "esphome"

@@ -34,7 +34,7 @@ from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.teaching.service import Teaching
 from gossipfl.monitoring.vitals_report import VitalsReport
 from gossipfl.runtime.event_reader import EventReader, day_of
-from gossipfl.sources.store_problems import store_problems
+from gossipfl.sources.lessons.store_problems import store_problems
 from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.teaching.labels import Fault
 

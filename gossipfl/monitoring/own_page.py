@@ -6,7 +6,7 @@ from typing import Final
 
 import trio
 
-from gossipfl.cluster.assessing.profile import Profile
+from gossipfl.answers.assessing.profile import Profile
 from gossipfl.config import NodeConfig
 from gossipfl.data.streaming.curves import Curves, with_targets
 from gossipfl.jobs.answering.examiner import scorer_of

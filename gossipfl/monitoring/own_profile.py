@@ -4,10 +4,10 @@ from functools import partial
 
 import numpy as np
 
-from gossipfl.cluster.assessing.measuring import sample_of
-from gossipfl.cluster.assessing.profile import Profile, find_profile
+from gossipfl.answers.assessing.measuring import sample_of
+from gossipfl.answers.assessing.profile import Profile, find_profile
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.lone import LoneModel

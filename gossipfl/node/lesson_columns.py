@@ -12,8 +12,8 @@ from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.data.table import Table
 from gossipfl.errors import StateError
-from gossipfl.sources.calls.places import lessons_path
-from gossipfl.sources.stored_lessons import count_changes
+from gossipfl.sources.lessons.calls.places import lessons_path
+from gossipfl.sources.lessons.stored_lessons import count_changes
 
 
 class LessonColumns:
@@ -37,8 +37,8 @@ class LessonColumns:
         """With the cluster's names and units, or None without any. It blocks."""
         if not self.count_changes():
             return None
-        from gossipfl.sources.calls.rows import ROWS_MAX, Cells, LessonRows, as_table
-        from gossipfl.sources.results.store import open_lessons
+        from gossipfl.sources.lessons.calls.rows import ROWS_MAX, Cells, LessonRows, as_table
+        from gossipfl.sources.lessons.results.store import open_lessons
 
         rows: list[Cells] = []
         named = [name for name, own in self._config.columns if own]

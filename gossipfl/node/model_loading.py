@@ -9,11 +9,11 @@ from typing import Any
 import attrs
 import numpy as np
 
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.trained import NO_SHARED, TrainedModel, UsableModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Definition, Draft, gives_positions, without_model
 from gossipfl.cluster.manifest import Manifest, open_agreement
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.trained import NO_SHARED, TrainedModel, UsableModel
 from gossipfl.common.arrays import decode_vector
 from gossipfl.common.files import read_bytes
 from gossipfl.common.machine_names import ONLY, kept_prefix, own_name
@@ -22,6 +22,7 @@ from gossipfl.common.warn import warn_caller
 from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.fleet.columns import ColumnProblem, warnings_of
 from gossipfl.jobs.answering import stored_local
 from gossipfl.jobs.answering.encoding import decode_base, read_experience
@@ -48,7 +49,6 @@ from gossipfl.runtime.state.moving import ADMISSION, FORMER
 from gossipfl.runtime.state.reading import Damaged, OtherCluster, read_kept, read_learnt, read_model
 from gossipfl.runtime.state.saved import ANSWERING_BASE, LOCAL_MODEL, Saved
 from gossipfl.runtime.state.unadmitted import stored_draft
-from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.registry import live_task
 from gossipfl.tasks.registry import task_of

@@ -74,9 +74,9 @@ from gossipfl.runtime.state.unadmitted import (
     stored_draft,
 )
 from gossipfl.runtime.state.volatile import warn_if_volatile
-from gossipfl.sources.calls.places import UNNAMED, has_early_stores
+from gossipfl.sources.lessons.calls.places import UNNAMED, has_early_stores
+from gossipfl.sources.lessons.stored_lessons import check_stores
 from gossipfl.sources.registry import NO_RECORDERS, open_recorders
-from gossipfl.sources.stored_lessons import check_stores
 from gossipfl.tasks.conflicts import check
 from gossipfl.transports.tcp import refuse_used_port
 

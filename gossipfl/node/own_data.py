@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.config import NodeConfig
 from gossipfl.data.cursors.files import data_files
 from gossipfl.errors import DataError
@@ -17,9 +17,9 @@ from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import Job
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
-from gossipfl.sources.calls.places import early_results_path, lessons_path, results_path
+from gossipfl.sources.lessons.calls.places import early_results_path, lessons_path, results_path
+from gossipfl.sources.lessons.stored_lessons import count_changes
 from gossipfl.sources.registry import open_sources
-from gossipfl.sources.stored_lessons import count_changes
 from gossipfl.sources.training_rows import read_machines
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class DeviceData:
                 return results_path(self._config.state, machine, schema)
         return early_results_path(self._config.state, machine, targets)
 
-    def read_times(self, machine: str, since_s: float, until_s: float) -> list[Exact]:
+    def read_times(self, machine: str, since_s: float, until_s: float) -> list[Float64Array]:
         from gossipfl.node.timed_results import read_times
 
         own = self._config.machines[machine]

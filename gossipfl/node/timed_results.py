@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.counts import DAY_S
@@ -20,11 +20,11 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.opening import open_file
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError, StateError
-from gossipfl.sources.calls.places import database_path, early_results_path, results_path
+from gossipfl.sources.lessons.calls.places import database_path, early_results_path, results_path
 
 if TYPE_CHECKING:
+    from gossipfl.sources.lessons.results.store import ResultStore
     from gossipfl.sources.live.recorder import Recorder
-    from gossipfl.sources.results.store import ResultStore
 
 
 class TimedResults:
@@ -108,12 +108,12 @@ class TimedResults:
 
 
 def _open(path: Path) -> "ResultStore":
-    from gossipfl.sources.results.store import open_timed_only  # most nodes have none
+    from gossipfl.sources.lessons.results.store import open_timed_only  # most nodes have none
 
     return open_timed_only(path, writes=False)
 
 
-def _read_results(path: Path, times: Exact) -> list[Result]:
+def _read_results(path: Path, times: Float64Array) -> list[Result]:
     """Those that can be for these rows, the latest last."""
     reach_s = step_of(times)
     with closing(_open(path)) as store:
@@ -123,7 +123,7 @@ def _read_results(path: Path, times: Exact) -> list[Result]:
 
 def read_times(
     config: NodeConfig, recorder: "Recorder | None", since_s: float, until_s: float
-) -> list[Exact]:
+) -> list[Float64Array]:
     """The ascending Unix times of each file of a machine that can have rows of this stretch.
 
     It blocks. A file that cannot be read has none.

@@ -19,8 +19,8 @@ import numpy as np
 import trio
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.api.model import load, train
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.addresses import parse_source_address
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import PLAIN, FileFormat

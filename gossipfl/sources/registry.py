@@ -70,7 +70,7 @@ def open_source(
     if config.data is None:
         raise ConfigError(NO_DATA)
     if config.has_only_calls:
-        from gossipfl.sources.calls.source import CallSource
+        from gossipfl.sources.lessons.calls.source import CallSource
 
         source = CallSource(config, schema, machine, is_local=is_local)
         if not source.takes_results:

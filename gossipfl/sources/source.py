@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.words import clean_text
 from gossipfl.data.cursors.files import newest_files
 from gossipfl.data.format import PLAIN, FileFormat
@@ -251,7 +251,7 @@ class Source(Folder):
             return None
 
 
-def _covers(times: Exact, span_s: float) -> bool:
+def _covers(times: Float64Array, span_s: float) -> bool:
     """Whether ascending times last this long, without the leap to a row with a wrong date."""
     steps = np.diff(times)
     return bool(steps[steps <= span_s].sum() >= span_s)

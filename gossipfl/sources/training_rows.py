@@ -31,26 +31,31 @@ from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.sampling.rewrites import COMPARED_ROWS
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError, TooFewRows
+from gossipfl.exports.local_zone import clock_zone
 from gossipfl.fleet.states import UNKNOWN_ADVICE
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.format_file import FormatFile
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.split import SplitFile
-from gossipfl.sources.calls.places import early_results_path, has_store, lessons_path, results_path
 from gossipfl.sources.folder import Folder, overlapping
+from gossipfl.sources.lessons.calls.places import (
+    early_results_path,
+    has_store,
+    lessons_path,
+    results_path,
+)
+from gossipfl.sources.lessons.stored_lessons import count_changes
 from gossipfl.sources.machine_files import find_machine_column
 from gossipfl.sources.source import Source
-from gossipfl.sources.stored_lessons import count_changes
-from gossipfl.standalone.local_zone import clock_zone
 from gossipfl.tasks.registry import task_of
 
 if TYPE_CHECKING:
     from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
-    from gossipfl.sources.results.following import FollowedResults
-    from gossipfl.sources.results.joining import Joined
-    from gossipfl.sources.results.results import Results
-    from gossipfl.sources.results.store import ResultStore
+    from gossipfl.sources.lessons.results.following import FollowedResults
+    from gossipfl.sources.lessons.results.joining import Joined
+    from gossipfl.sources.lessons.results.results import Results
+    from gossipfl.sources.lessons.results.store import ResultStore
 
 # Memory for the rows of a file that grows. A file that is larger at the start is kept whole.
 FILE_BYTES_MAX: Final = 128 * 2**20
@@ -122,8 +127,10 @@ class TrainingRows:
 
     def open_results(self) -> "Results":
         """The late results."""
-        from gossipfl.sources.results.following import FollowedResults  # most nodes have none
-        from gossipfl.sources.results.results import Results
+        from gossipfl.sources.lessons.results.following import (
+            FollowedResults,
+        )  # most nodes have none
+        from gossipfl.sources.lessons.results.results import Results
 
         assert isinstance(self.folder, Source)
         assert self.results_path is not None

@@ -8,7 +8,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.trained import UsableModel
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays

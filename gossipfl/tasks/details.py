@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import Factory, frozen
 
-from gossipfl.cluster.assessing.assessment import Assessment
+from gossipfl.answers.assessing.assessment import Assessment
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
 

@@ -1,4 +1,4 @@
-"""What a task adds to exported models. `standalone/formats` writes it."""
+"""What a task adds to exported models. `exports/formats` writes it."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -18,7 +18,7 @@ class Wrapper:
     """A function that prepares the inputs of the network, calls it, and interprets its outputs.
 
     summary: its name and what it returns, for the user.
-    templates: its C code, by the names of files in `node/firmware/inference`.
+    templates: its C code, by the names of files in `exports/templates`.
     constants: the values of their marks @NAME@.
     tables: the constant arrays that they use. Each has the C type of its dtype.
     memory_bytes: of their static variables.

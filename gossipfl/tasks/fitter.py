@@ -8,8 +8,8 @@ from typing import Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Indices
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.dataset import Dataset, draw_validation
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
@@ -53,7 +53,7 @@ class Fitter:
 
     def split(
         self, readings: Dataset, share: float, rng: np.random.Generator, groups: NDArray[Any] | None
-    ) -> tuple[Indices, Indices]:
+    ) -> tuple[IndexArray, IndexArray]:
         """The examples for training and for validation; see `draw_validation`."""
         return draw_validation(readings, share, rng, groups)
 

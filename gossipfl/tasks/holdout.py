@@ -5,8 +5,8 @@ from typing import ClassVar, Final, Self
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset, out_of_reach
 from gossipfl.data.datasets.devices import DeviceRows
 from gossipfl.data.format import FileFormat
@@ -64,13 +64,13 @@ class Holdout:
         """The model of a simulated node, with the state that a real one has after these rounds."""
         return model
 
-    def losses(self, model: TrainedModel) -> Exact:
+    def losses(self, model: TrainedModel) -> Float64Array:
         """f64[n], for each later row: 1 for a wrong class and 0 for the right one, or the squared
         error. Several targets count in their deviations, because their units differ.
         """
         return self.losses_of(model.outputs(self.later.features), model.manifest.loss)
 
-    def losses_of(self, outputs: Floats, loss: str | None) -> Exact:
+    def losses_of(self, outputs: Float32Array, loss: str | None) -> Float64Array:
         """`losses` for the outputs of a model with this `Manifest.loss`."""
         targets = self.later.targets
         if self.later.classification:
@@ -99,7 +99,7 @@ class Holdout:
         return float(np.square(targets - known.mean(dtype=np.float64)).mean())
 
 
-def _choose_later(examples: Dataset, *, has_times: bool) -> tuple[Flags, str]:
+def _choose_later(examples: Dataset, *, has_times: bool) -> tuple[Mask, str]:
     """Which examples are held back, and the rule."""
     count = len(examples)
     strata = [np.arange(count)]
@@ -118,7 +118,7 @@ def _choose_later(examples: Dataset, *, has_times: bool) -> tuple[Flags, str]:
     return is_later, rule
 
 
-def _last_quarter(count: int, recordings: Indices | None) -> Flags:
+def _last_quarter(count: int, recordings: IndexArray | None) -> Mask:
     """Recordings stay whole if there are several, because the windows of one are much alike."""
     if recordings is not None:
         numbers = [*dict.fromkeys(recordings.tolist())]
@@ -127,7 +127,7 @@ def _last_quarter(count: int, recordings: Indices | None) -> Flags:
     return np.arange(count) >= count - _quarter(count)
 
 
-def _apart_from(later: Indices, examples: Dataset) -> Indices:
+def _apart_from(later: IndexArray, examples: Dataset) -> IndexArray:
     """The examples that share no reading with the later ones."""
     if examples.recordings is None:
         return out_of_reach(later, examples)

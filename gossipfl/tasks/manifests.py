@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import attrs
 
-from gossipfl.cluster.combined import first_of
+from gossipfl.answers.combined import first_of
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import parse_privacy
-from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.common.listing import first_names
 from gossipfl.common.options import flag_of
 from gossipfl.data.dataset import Dataset, balanced_weights

@@ -6,7 +6,7 @@ from typing import Any
 import attrs
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel, UsableModel
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.common.listing import escaped, first_names
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat

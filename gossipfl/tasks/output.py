@@ -13,7 +13,7 @@ import numpy as np
 from attrs import Factory, define, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.cells.spreadsheets import as_text
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.table import Column, count_rows
@@ -175,7 +175,7 @@ class PredictionWriter(Writer[PredictedBatch]):
         """The `columns` of a batch."""
         return self.columns(batch.outputs)
 
-    def columns(self, outputs: Floats) -> list[list[Any]]:
+    def columns(self, outputs: Float32Array) -> list[list[Any]]:
         """The content of each column for a model's outputs f32[n, k]."""
         if self._is_binary:
             return [each.tolist() for each in np.round(label_probabilities(outputs), DIGITS).T]

@@ -7,9 +7,9 @@ import numpy as np
 from attrs import field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.assessing.assessment import Assessment, assess
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Flags, Floats, Indices
+from gossipfl.answers.assessing.assessment import Assessment, assess
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.format import FileFormat
@@ -35,15 +35,15 @@ class PredictedBatch:
 
     lines: NDArray[np.int64]
     times: Column | None
-    outputs: Floats
+    outputs: Float32Array
     out_of_range: list[str]
-    features: Floats
+    features: Float32Array
     heads: Mapping[str, list[Any]] = field(factory=dict)
     assessment: Assessment | None = None
 
     @classmethod
     def of(
-        cls, lines: Indices, times: Column | None, features: Floats, assessment: Assessment
+        cls, lines: IndexArray, times: Column | None, features: Float32Array, assessment: Assessment
     ) -> "PredictedBatch":
         furthest = assessment.furthest
         return cls(lines, times, assessment.outputs, furthest, features, assessment=assessment)
@@ -69,7 +69,7 @@ def predict_inputs(
     lines = inputs.lines
     times = inputs.times
     for start in range(0, len(lines), BATCH):
-        part: slice | Indices = slice(start, start + BATCH)
+        part: slice | IndexArray = slice(start, start + BATCH)
         if inputs.empty is not None:
             part = start + np.flatnonzero(~inputs.empty[part])
             if not len(part):
@@ -94,9 +94,9 @@ def predict_stream(
     schema = model.manifest.schema
     reading = given, model.row_scale, stream.ready, note
     empty: Table | None = None  # the latest row without any reading
-    gaps: Mapping[str, Flags] = {}  # of the latest row
+    gaps: Mapping[str, Mask] = {}  # of the latest row
 
-    def note_gaps(newest: Mapping[str, Flags]) -> None:
+    def note_gaps(newest: Mapping[str, Mask]) -> None:
         nonlocal gaps
         gaps = newest
 

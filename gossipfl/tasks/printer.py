@@ -4,8 +4,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from gossipfl.cluster.assessing.assessment import assess, explained_columns, importance
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.assessing.assessment import assess, explained_columns, importance
+from gossipfl.answers.trained import UsableModel
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import notes_on_absent, notes_on_blank

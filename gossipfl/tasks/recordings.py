@@ -8,9 +8,9 @@ from pathlib import Path
 import attrs
 import numpy as np
 
-from gossipfl.cluster.assessing.out_of_range import RangeCheck
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.assessing.out_of_range import RangeCheck
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recordings.examples import Reading, reading_all
@@ -55,7 +55,7 @@ def _wholes(model: UsableModel, reading: Reading, output: Output) -> Iterator[Pr
         yield PredictedBatch(np.zeros(1, np.int64), None, outputs[None], [unusual], features, heads)
 
 
-def whole_outputs(model: UsableModel, reading: Reading) -> Iterator[tuple[str, Floats, str]]:
+def whole_outputs(model: UsableModel, reading: Reading) -> Iterator[tuple[str, Float32Array, str]]:
     """The name of each recording, its outputs f32[k], and what is out of range in most windows.
 
     As in training, padding with zeros does not count.
@@ -69,7 +69,7 @@ def whole_outputs(model: UsableModel, reading: Reading) -> Iterator[tuple[str, F
         yield reading.clips[number].name, _mean(model, outputs[counts]), most
 
 
-def _mean(model: UsableModel, outputs: Floats) -> Floats:
+def _mean(model: UsableModel, outputs: Float32Array) -> Float32Array:
     """The mean of values, or outputs that give the mean of the probabilities of classes."""
     if not model.manifest.schema.classes:
         return np.asarray(outputs.mean(0))

@@ -54,7 +54,7 @@ def task_of(schema: "Schema") -> "Task":
 
 
 def has_plain_outputs(schema: "Schema") -> bool:
-    """Whether the outputs are classes or values as they are, which cluster/assessing/ can judge."""
+    """Whether the outputs are classes or values as they are, which answers/assessing/ can judge."""
     plain = "classification" if schema.classes else "regression"
     if not schema.plugin:
         return task_name(schema) == plain and not schema.chip_forecast

@@ -5,7 +5,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from gossipfl.cluster.trained import TaskState, UsableModel
+from gossipfl.answers.trained import TaskState, UsableModel
 from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import DeviceRows
 from gossipfl.data.format import FileFormat

@@ -14,12 +14,16 @@ from scripts.ci.times import SLOW_TESTS
 
 PASSED: Final = ".ci/passed.json"
 _WHOLE_NODES: Final = "gossipfl/gossip/", "gossipfl/jobs/", "gossipfl/node/", "gossipfl/protocol/"
-_FORMATS: Final = "gossipfl/runtime/state/", "gossipfl/sources/results/", "gossipfl/protocol/wire/"
+_FORMATS: Final = (
+    "gossipfl/runtime/state/",
+    "gossipfl/sources/lessons/results/",
+    "gossipfl/protocol/wire/",
+)
 _GUIDES: Final = "docs/guides/installation.md", "docs/guides/deployment.md", "scripts/wheel"
 # What is tested, if that is not the folder of the same name in the package. The first match counts.
 SUBJECTS: Final = {
     "tests/bench/": ("scripts/bench/", "scripts/last_release/costs/"),
-    "tests/compatibility/": (*_FORMATS, "gossipfl/cluster/", "gossipfl/api/"),
+    "tests/compatibility/": (*_FORMATS, "gossipfl/answers/", "gossipfl/cluster/", "gossipfl/api/"),
     "tests/deploy/test_aarch64.py": (
         *("gossipfl/kernels/", "scripts/machine_code.py", "scripts/wheel"),
         "constraints.txt",  # has the versions of Numba and LLVM
@@ -29,7 +33,7 @@ SUBJECTS: Final = {
     "tests/deploy/test_release.py": ("scripts/release", "scripts/wheel", "gossipfl/kernels/"),
     "tests/deploy/": ("deploy/", "scripts/last_release/", "pyproject.toml"),
     "tests/examples/": ("examples/", "README.md", "docs/tutorial"),
-    "tests/firmware/": ("gossipfl/node/firmware/", "gossipfl/microcontrollers/"),
+    "tests/firmware/": ("gossipfl/microcontrollers/",),
     "tests/life/": (*_WHOLE_NODES, "gossipfl/operator/"),
     "tests/loopback/": (*_WHOLE_NODES, "gossipfl/transports/"),
     "tests/manual/": ("docs/guides/", "docs/sources/"),

@@ -13,7 +13,7 @@ from gossipfl.api.signatures import further_options
 from gossipfl.common.options import options_of
 from gossipfl.config import KEYS
 from gossipfl.lab.spec import SimulationSpec
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.sensitivity import Sensitivity
 from scripts.python_options import print_page
 from tests.lab.gains.device_files import home, write_table

@@ -8,7 +8,7 @@ import pytest
 
 import gossipfl
 from gossipfl.errors import DataError
-from gossipfl.standalone.export import export_model
+from gossipfl.exports.export import export_model
 from tests.api.test_published_signals import wave, write
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")

@@ -9,7 +9,7 @@ import pytest
 import gossipfl
 from gossipfl.common.options import read_options
 from gossipfl.lab.gains.fleet import read_fleet
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.spec import TrainSpec
 from scripts.bench.common.figures import Figures
 from scripts.bench.subjects.fleets import sklearn_runs
 from scripts.bench.subjects.fleets.cases import Errors, Measurer, with_gap

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from gossipfl.data.format import PLAIN
-from gossipfl.standalone.model_files import decode_trained
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.tasks.anomaly_detection import long_logs
 from gossipfl.tasks.anomaly_detection.builder import NextRowBuilder
 from gossipfl.tasks.output import Output

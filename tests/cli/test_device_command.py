@@ -10,15 +10,15 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
+from gossipfl.exports.model_files import write_model_file
 from gossipfl.lab.swarm.microcontrollers import DeviceView, Report
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.microcontrollers.library import PORTS
-from gossipfl.standalone.model_files import write_model_file
 
 # Names that would end a comment, a string or a line of C if they were not escaped.
 SCHEMA = Schema(

@@ -14,8 +14,8 @@ from gossipfl.data.readers.device_formats import MachineFiles, beside_node
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.node import model_loading
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.state.settings_file import MARK
-from gossipfl.standalone.spec import TrainSpec
 from tests.lab.gains.device_files import home, hours, pump, write_folder, write_table
 
 SETTINGS = """

@@ -11,13 +11,13 @@ from gossipfl.cli.support.devices import Devices
 from gossipfl.config import build_config
 from gossipfl.data.format import PLAIN
 from gossipfl.data.opaque_texts import is_opaque
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.node.offering import Offering
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import find_cluster
 from gossipfl.operator.releases.fitting import fitted
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.environment import run_inline
-from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.registry import task_of
 
 CREATE = "cluster", "create", "saws"

@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossipfl.standalone.model_files import read_model_file
+from gossipfl.exports.model_files import read_model_file
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossipfl.exports.model_files import write_model_file
 from gossipfl.learning.models.layers import Dense, ReLU
-from gossipfl.standalone.model_files import write_model_file
-from tests.standalone.formats.models import trained
+from tests.exports.formats.models import trained
 
 MODEL = """
 [[layers]]

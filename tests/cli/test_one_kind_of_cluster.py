@@ -8,10 +8,10 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.carrying import carry_over
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.settings import decode_settings
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import build_config
 from gossipfl.data.opaque_texts import text_key_of
 from gossipfl.data.transforms.statistics import Scale

@@ -11,9 +11,9 @@ import pytest
 
 import gossipfl
 from gossipfl.data.schema_inference.pictures import SIDES
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import find_cluster
-from gossipfl.standalone.model_files import read_model_file
 from tests.data.pictures.drawn import ANGLES, write_classes, write_picture
 from tests.pretrained import network_or_skip
 

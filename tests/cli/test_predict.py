@@ -13,13 +13,13 @@ import numpy as np
 import pytest
 from click.testing import CliRunner
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cli.main import gossipfl as program
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.standalone.model_files import write_model_file
+from gossipfl.exports.model_files import write_model_file
 
 SCHEMA = Schema(columns=("a", "b"), target="mood", classes=("glad", "sad", "so-so"))
 # The logits are a, -a and b, after 1 has been subtracted from each reading.
@@ -219,9 +219,9 @@ def test_other_errors_are_one_line(refused, model, tmp_path):
 
 
 def test_a_too_long_line_is_refused(refused, model, monkeypatch, typed):
-    monkeypatch.setattr("gossipfl.standalone.textinput.LINE_MAX", 100)
+    monkeypatch.setattr("gossipfl.sources.standard_input.LINE_MAX", 100)
     monkeypatch.setattr(
-        "gossipfl.standalone.textinput.START_BYTES_MAX", 50
+        "gossipfl.sources.standard_input.START_BYTES_MAX", 50
     )  # later rows arrive one by one
     typed("a,b\n" + "1" * 200)
     assert "a line of 100 characters or more" in refused("predict", "-", "--model", model)
@@ -393,7 +393,7 @@ def test_the_header_can_be_in_any_line(run, values, typed, monkeypatch, source):
     text = "warming up\n" * 240 + "a,b\n" + "1,2\n3,4\n" * 100
     Path("capture.txt").write_text(text)
     typed(text)
-    monkeypatch.setattr("gossipfl.standalone.textinput.START_BYTES_MAX", 20)  # it stays open
+    monkeypatch.setattr("gossipfl.sources.standard_input.START_BYTES_MAX", 20)  # it stays open
     command = "--json", "--model", values, "--header"
     _, printed, _ = run("predict", source, *command, "241")
     assert [json.loads(line)["line"] for line in printed.splitlines()] == [*range(242, 442)]

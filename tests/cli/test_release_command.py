@@ -6,6 +6,7 @@ import attrs
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cli import release as cli
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.course import read_course
@@ -15,7 +16,6 @@ from gossipfl.cluster.releases.envelope import FILE_MAX, decode_file, encode_fil
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.cluster.releases.release import CONTENT_MAX, open_release
 from gossipfl.cluster.releases.settings import decode_settings
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.json_records import from_json
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, StateError

@@ -7,12 +7,12 @@ import numpy as np
 import pytest
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import ConfigError
-from gossipfl.standalone.model_files import write_model_file
+from gossipfl.exports.model_files import write_model_file
 
 # With a flow of 3, the class is "ok" with 95 %; with 1, with 73 %.
 ROWS = "flow\n3\n1\n-3\n40\n"

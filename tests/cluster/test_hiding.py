@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+from gossipfl.answers.local.columns import extend
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.answers.translating import translate
 from gossipfl.cluster.additions import Additions
 from gossipfl.cluster.carrying import carry_over
 from gossipfl.cluster.hiding import Hiding
-from gossipfl.cluster.local.columns import extend
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.cluster.translating import translate
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
 from gossipfl.data.opaque_texts import is_opaque, opaque_name, readable, text_key_of

@@ -3,14 +3,14 @@
 import attrs
 import numpy as np
 
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.jobs.answering.snapshot import Snapshot
 from gossipfl.learning.models.sequential import perceptron
-from gossipfl.standalone.model_files import decode_trained
 from tests.simulation.test_private import PRIVATE
 
 

@@ -7,22 +7,22 @@ import numpy as np
 import pytest
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.arrays import describe, start_of
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import Manifest, decode_manifest, open_agreement
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.cluster.start import Start
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, Untrusted
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.learning.models.layers import Dense, ReLU
 from gossipfl.learning.models.sequential import PARAMETERS_MAX
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.releases.publishing import release_model
 from gossipfl.protocol.security.admission import START_MAX, open_with
 from gossipfl.protocol.security.identity import DeviceKey
-from gossipfl.standalone.model_files import decode_trained
-from tests.standalone.formats.models import trained
+from tests.exports.formats.models import trained
 
 MODEL = trained((), (4,), ("a", "b"))
 MANIFEST = attrs.evolve(MODEL.manifest, start=MODEL.start())

@@ -114,7 +114,7 @@ def lookups(source: str) -> list[int]:
 @pytest.mark.long
 def test_no_option_is_looked_up_by_string():
     assert lookups('settings["a"]\noptions.pop("b", 0)\nsettings[0]\nanswer["c"]') == [1, 2]
-    parts = {"api", "cli", "lab", "standalone", "tasks", "adapters"}
+    parts = {"api", "cli", "lab", "offline_training", "tasks", "adapters"}
     found = {
         path.relative_to(PACKAGE): lookups(path.read_text("utf-8"))
         for part in parts

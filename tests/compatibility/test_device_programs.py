@@ -13,7 +13,7 @@ from tests.firmware.micropython.board import MICROPYTHON, NO_MICROPYTHON
 HERE = Path(__file__).parent
 PROGRAMS = HERE / "programs"
 # Where the README tells people to find it.
-FIRMWARE = HERE.parents[1] / "gossipfl/node/firmware"
+FIRMWARE = HERE.parents[1] / "gossipfl/microcontrollers/firmware"
 COMPILER = shutil.which("cc")
 CODE = "aaaqe-ayeau-daoca-jbifq-ydiob-4"
 needs_compiler = pytest.mark.skipif(COMPILER is None, reason="no C compiler here (cc)")

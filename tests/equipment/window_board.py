@@ -8,9 +8,9 @@ import numpy as np
 from attrs import evolve, frozen
 from numpy.typing import NDArray
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.extractor import FeatureExtractor, Form
 from gossipfl.data.transforms.statistics import Scale
@@ -27,13 +27,13 @@ WAV_UNIT: Final = np.float32(1 / 32768)
 class Computed:
     """memory_bytes: variables, the window included, and stack."""
 
-    features: Floats
+    features: Float32Array
     instructions: int
     memory_bytes: int
     flash_bytes: int
 
 
-def model_for(windows: Floats, form: Form = "small", **options: Any) -> TrainedModel:
+def model_for(windows: Float32Array, form: Form = "small", **options: Any) -> TrainedModel:
     """A linear model with random weights behind a feature extractor for f32[n, rows, channels]."""
     _, rows, channels = windows.shape
     schema = Schema(

@@ -15,11 +15,11 @@ import pytest
 from attrs import frozen
 from numpy.typing import NDArray
 
-import gossipfl.node
+import gossipfl.microcontrollers
 from gossipfl.data.transforms.pieces import Knots, Pieces
 from gossipfl.microcontrollers.header import piece_macros
 
-FIRMWARE = Path(gossipfl.node.__path__[0]) / "firmware"
+FIRMWARE = Path(gossipfl.microcontrollers.__path__[0]) / "firmware"
 RIG = Path(__file__).parent / "rig.c"
 COMPILER = shutil.which("cc")
 NO_COMPILER = "no C compiler here (cc): the firmware is not tested"

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 import trio
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.format import PLAIN
 from gossipfl.data.store.examples import GrowingFile
 from gossipfl.errors import DataError, OptionError

@@ -10,19 +10,19 @@ from typing import Any
 import numpy as np
 import pytest
 
+from gossipfl.exports.c_source import c_header
+from gossipfl.exports.formats.parts import sample_rows
 from gossipfl.learning.int8.inference import Int8Model
 from gossipfl.learning.models.layers import Conv2D, Dense, MaxPool2D, ReLU
 from gossipfl.learning.models.quantised import quantised
 from gossipfl.learning.models.sequential import Sequential, perceptron
 from gossipfl.microcontrollers.samples import write_rows
-from gossipfl.standalone.c_source import c_header
-from gossipfl.standalone.formats.parts import sample_rows
 from tests.equipment.boards import KINDS, running
 from tests.equipment.boards import build as build_board
+from tests.exports.formats.models import ABC, trained
 from tests.firmware.conftest import Build
 from tests.firmware.device import Device, c_devices, wire_for
 from tests.firmware.library import SMALL, Firmware, Floats, Sizes, pointer
-from tests.standalone.formats.models import ABC, trained
 
 SIZES = Sizes(layers=3)
 BITS = 18  # GFL_INT8_BITS

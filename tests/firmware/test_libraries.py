@@ -14,8 +14,8 @@ import yaml
 from attrs import evolve
 
 from gossipfl import __version__
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.microcontrollers.header import DeviceFacts, facts_of

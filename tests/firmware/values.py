@@ -8,8 +8,8 @@ from typing import Any, Literal
 
 import numpy as np
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import NodeConfig
 from gossipfl.data.transforms.chip_forecast import ChipForecast
 from gossipfl.data.transforms.statistics import Scale

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 import gossipfl
-from gossipfl.cluster.measured.experience import Experience
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.answering.snapshot import Snapshot
 from gossipfl.kernels import engine
@@ -14,7 +15,6 @@ from gossipfl.learning.quick.correction import Correction
 from gossipfl.learning.quick.curves import Curve, Curves
 from gossipfl.learning.quick.layer import QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
-from gossipfl.standalone.model_files import decode_trained
 
 
 @pytest.mark.long

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 import gossipfl
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.jobs.answering.quick.outputs import ModelOutputs
-from gossipfl.standalone.model_files import decode_trained
 
 
 @pytest.mark.parametrize("has_classes", [False, True])

@@ -14,7 +14,7 @@ from tests.loopback.test_processes import FAST, MANIFEST, directory, until, writ
 __all__ = ["directory"]
 
 UNUSED: Final = (
-    *("api", "lab", "adapters", "microcontrollers", "operator.viewer", "standalone.formats"),
+    *("api", "lab", "adapters", "microcontrollers", "operator.viewer", "exports.formats"),
     *("node.additions", "node.joining", "node.checks"),
     *("monitoring.teaching", "monitoring.page", "monitoring.home_assistant"),
     *("monitoring.viewing", "monitoring.vitals_report", "monitoring.disclosing"),

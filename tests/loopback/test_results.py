@@ -4,7 +4,7 @@ import pytest
 
 import gossipfl
 from tests.loopback.test_calls import PATIENCE_S, QUICK, label, until
-from tests.sources.test_result_files import PLAIN, TWO_DRYERS, in_utc, write_lab, write_log
+from tests.sources.lessons.test_result_files import PLAIN, TWO_DRYERS, in_utc, write_lab, write_log
 
 __all__ = ["in_utc"]  # a fixture
 

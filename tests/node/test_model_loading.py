@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import encode_vector
 from gossipfl.common.files import write_private
 from gossipfl.data.dataset import Dataset
@@ -20,6 +20,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.data.transforms.statistics import moments_of
 from gossipfl.errors import ConfigError, StateError
+from gossipfl.exports.model_files import write_model_file
 from gossipfl.jobs.answering.stored import OFFSETS, TEMPERATURE
 from gossipfl.learning.trainer.best import BestModel
 from gossipfl.node.device import take_join_file
@@ -31,7 +32,6 @@ from gossipfl.runtime.state.memory_folder import LINK, make_on_disk
 from gossipfl.runtime.state.reading import read_model
 from gossipfl.runtime.state.saved import Kept, ModelCheckpoint
 from gossipfl.runtime.state.store import Store
-from gossipfl.standalone.model_files import write_model_file
 
 SCHEMA = Schema(columns=("a", "b"), target="y", classes=("no", "yes"))
 MANIFEST = Manifest(cluster="home", schema=SCHEMA, layers=())

@@ -10,12 +10,12 @@ import pytest
 from attrs import evolve
 from nacl.public import PublicKey, SealedBox
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.additions import SEALED_MAX, Additions, open_additions, seal_additions
 from gossipfl.cluster.carrying import carry_over
 from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.manifest import decode_manifest
 from gossipfl.cluster.offer import encode_offer
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import NodeConfig, build_config
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
 from gossipfl.data.transforms.statistics import MomentSet

@@ -7,8 +7,8 @@ import attrs
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices

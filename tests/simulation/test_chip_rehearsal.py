@@ -7,7 +7,7 @@ import pytest
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import even_knots

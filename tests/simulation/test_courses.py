@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.privacy.accountant import epsilon_of, mu_of
 from gossipfl.cluster.privacy.ledger import decode_account
 from gossipfl.cluster.privacy.terms import MIXING_ROUNDS, ROUNDS_A_STEP, STEPS, Privacy
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from tests.simulation.cluster import SteadyCluster

@@ -9,7 +9,7 @@ from gossipfl.data.cursors.files import Mark
 from gossipfl.fleet.view import PROBLEMS
 from gossipfl.monitoring.own_fleet import OwnFleet
 from gossipfl.monitoring.page.sentence import describe_fleet
-from gossipfl.sources.results.pages import PAGE_BYTES
+from gossipfl.sources.lessons.results.pages import PAGE_BYTES
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted
 from tests.simulation.test_lessons import call, only_calls, rooms, schema_of, teach

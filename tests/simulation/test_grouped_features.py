@@ -8,8 +8,8 @@ import attrs
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.releases.publishing import Plan
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.errors import Untrusted
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.models.sequential import perceptron

@@ -10,8 +10,8 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.protection import Protection
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.node.agent import Agent
 from gossipfl.operator.backups.archive import Backup
 from gossipfl.operator.backups.restoring import restore

@@ -8,15 +8,15 @@ import pytest
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.assessing.assessment import assess
+from gossipfl.answers.assessing.assessment import assess
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.privacy.terms import parse_privacy
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.jobs.answering.handover import PATIENCE_ROUNDS, Handover
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.node.model_loading import answered_model, find_model, former_model
 from gossipfl.operator.members.forgetting import forget
-from gossipfl.standalone.model_files import decode_trained
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted, Machine
 from tests.simulation.test_growing import CENTRES, all_run, write

@@ -30,7 +30,7 @@ from gossipfl.runtime.service import running
 from gossipfl.runtime.state.decisions import recorded_terms
 from gossipfl.runtime.state.privacy_ledger import DOUBT, REPLACES
 from gossipfl.runtime.state.protections import note_leaving
-from gossipfl.sources.calls.places import with_calls
+from gossipfl.sources.lessons.calls.places import with_calls
 from gossipfl.sources.program.inbox import with_inbox
 from tests.simulation.cluster import SEED, until
 from tests.simulation.drafted import NOW_S, Drafted, Machine, manifest_of

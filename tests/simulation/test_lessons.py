@@ -9,7 +9,7 @@ from attrs import evolve
 
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
-from gossipfl.sources.calls.places import with_calls
+from gossipfl.sources.lessons.calls.places import with_calls
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted
 

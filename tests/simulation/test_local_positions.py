@@ -8,8 +8,8 @@ from attrs import evolve
 import gossipfl
 from gossipfl.api.model import Model
 from gossipfl.data.opaque_texts import readable
+from gossipfl.exports.export import export_model
 from gossipfl.node.model_loading import with_known_format
-from gossipfl.standalone.export import export_model
 from tests.simulation.drafted import Drafted
 from tests.simulation.local_logs import call, without_mode
 from tests.simulation.test_one_answer import (

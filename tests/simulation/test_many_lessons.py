@@ -13,9 +13,9 @@ from gossipfl.cli.status import _facts
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.quality.screen import Screen
 from gossipfl.data.results.matching import Result
-from gossipfl.sources.calls.places import lessons_path
-from gossipfl.sources.results import dropping
-from gossipfl.sources.results.store import read_lessons
+from gossipfl.sources.lessons.calls.places import lessons_path
+from gossipfl.sources.lessons.results import dropping
+from gossipfl.sources.lessons.results.store import read_lessons
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted
 from tests.simulation.test_lessons import ask, call, kept, only_calls, rooms, schema_of, teach

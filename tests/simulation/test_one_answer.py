@@ -11,9 +11,9 @@ from gossipfl.api.model import Model
 from gossipfl.cli.main import gossipfl as command
 from gossipfl.cluster.draft import Step
 from gossipfl.errors import StateError
+from gossipfl.exports.export import export_model
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.definitions.task_list import define, tasks_of
-from gossipfl.standalone.export import export_model
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted
 from tests.simulation.local_logs import Log, call, without_mode

@@ -16,6 +16,8 @@ from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.schema import Schema
+from gossipfl.exports.export import export_model
+from gossipfl.exports.model_files import decode_trained, read_model_file
 from gossipfl.fleet.metrics import write_metrics
 from gossipfl.fleet.status import NodeStatus
 from gossipfl.learning.models.sequential import perceptron
@@ -23,8 +25,6 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.releases.fitting import fitted
 from gossipfl.runtime.status_socket import read_answer
-from gossipfl.standalone.export import export_model
-from gossipfl.standalone.model_files import decode_trained, read_model_file
 from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE

@@ -10,7 +10,7 @@ import attrs
 import numpy as np
 import trio
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.jobs.answering.stored import completed
 from gossipfl.learning.models.layers import Dense, Tanh
 from gossipfl.learning.models.personalisation import Personalisation

@@ -17,8 +17,8 @@ from gossipfl.errors import DataError
 from gossipfl.operator.definitions.proposing import propose
 from gossipfl.operator.first_node.private.mechanisms import Mechanisms
 from gossipfl.runtime.state.privacy_ledger import read_account
-from gossipfl.sources.calls.places import early_results_path
-from gossipfl.sources.results.store import open_timed_only
+from gossipfl.sources.lessons.calls.places import early_results_path
+from gossipfl.sources.lessons.results.store import open_timed_only
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S
 from tests.simulation.test_lessons import cluster, only_calls, rooms, schema_of, teach

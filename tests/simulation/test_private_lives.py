@@ -14,11 +14,11 @@ import pytest
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy import learner
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.used_rows import decode_courses, encode_courses
+from gossipfl.cluster.summaries.noised_memory import NoisedMemory
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.jobs.private import batches
 from gossipfl.operator.backups.succession import succeed

@@ -12,7 +12,7 @@ from gossipfl.jobs.calls.limits import RATE_MAX, Refusal
 from gossipfl.jobs.calls.published import FRESH_S, LASTS_S
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.learning.quick.outlook import LASTING
-from gossipfl.sources.calls.source import CallSource
+from gossipfl.sources.lessons.calls.source import CallSource
 from tests.simulation.test_lessons import ask, call, teach
 from tests.simulation.test_quick_layer import (
     DAY_S,

@@ -10,6 +10,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.cli.status import _brief_facts
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.fleet.status import NodeStatus
 from gossipfl.jobs.answering.quick import keeper
 from gossipfl.jobs.concerns import CONVERT_IN_PROGRAM
@@ -19,7 +20,6 @@ from gossipfl.monitoring.own_fleet import OwnFleet
 from gossipfl.node.model_loading import answered_model, find_model
 from gossipfl.protocol.wire.definitions import DefinitionUpdate, JobFrame
 from gossipfl.runtime.status_socket import read_answer
-from gossipfl.standalone.model_files import decode_trained
 from tests.chance import seeded
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted, Machine

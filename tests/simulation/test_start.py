@@ -6,7 +6,7 @@ import attrs
 import numpy as np
 import trio
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.learning.models.layers import Dense, Tanh
 from tests.simulation.cluster import MANIFEST, Cluster

@@ -19,7 +19,7 @@ from gossipfl.operator.definitions.task_list import revised, tasks_of
 from gossipfl.operator.viewer.proposals import plan_for, read_offers
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.runtime.service import running
-from gossipfl.sources.calls.places import with_calls
+from gossipfl.sources.lessons.calls.places import with_calls
 from gossipfl.sources.program.inbox import with_inbox
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted, Machine

@@ -11,15 +11,15 @@ import pytest
 import trio
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.draft import Draft
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.format import PLAIN, FileFormat
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.definitions.deriving import derive_from_file
 from gossipfl.operator.definitions.task_list import Task, define
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import INVITING
-from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.registry import task_of
 from tests.durations import soaked
 from tests.simulation.cluster import SEED

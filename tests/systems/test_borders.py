@@ -19,7 +19,7 @@ DRIVERS = (
     *("runtime/file_watch.py", "runtime/conditions/", "runtime/state/memory_folder.py"),
     *(f"transports/{name}.py" for name in ("netlink", "routes", "tcp_costs", "mdns_port")),
     *(f"kernels/toolchain/{name}.py" for name in ("executable", "loader", "processor")),
-    "node/firmware/",  # runs on chips
+    "microcontrollers/firmware/",  # runs on chips
 )
 # Of these modules, all names are special but those that every system has.
 PORTABLE = {

@@ -8,7 +8,7 @@ import pytest
 import trio
 import trio.testing
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.gossip.links.summaries import FORMS
 from gossipfl.node.model_loading import answered_model
 from gossipfl.operator.directory import Operator

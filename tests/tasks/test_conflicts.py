@@ -11,7 +11,7 @@ import gossipfl
 from gossipfl.common.options import options_of, read_options
 from gossipfl.errors import ConfigError, OptionError
 from gossipfl.lab.spec import SimulationSpec
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.conflicts import ABSENT, CONFLICTS, FACTS, check, label, refuse
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.spec import SELECTORS

@@ -15,7 +15,7 @@ from gossipfl.data.quality.finding import Cause
 from gossipfl.data.quality.policy import POLICY
 from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.learning.own.training import FIRST_ROUND
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.manifests import make_manifest
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted

@@ -12,7 +12,7 @@ from gossipfl.common.toml import setting
 from gossipfl.config import NodeConfig
 
 if TYPE_CHECKING:
-    from gossipfl.cluster.trained import UsableModel
+    from gossipfl.answers.trained import UsableModel
     from gossipfl.data.format import FileFormat
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 import click
 
 from gossipfl.cli.output.terminal import make_console, make_table
-from gossipfl.standalone.rounding import Rounding
+from gossipfl.exports.rounding import Rounding
 from gossipfl.tasks.reports import Line
 
 

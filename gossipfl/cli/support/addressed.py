@@ -151,7 +151,7 @@ def _replace_addresses(
     addresses = file_or_addresses(context, table, given)
     assert isinstance(addresses, Addresses)
     if given == ["-"] and not has_options:
-        from gossipfl.standalone.textinput import STANDARD_INPUT, file_of
+        from gossipfl.sources.standard_input import STANDARD_INPUT, file_of
 
         path = context.with_resource(file_of(STANDARD_INPUT))
     else:

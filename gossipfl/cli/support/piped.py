@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import attrs
 
+from gossipfl.answers.trained import UsableModel
 from gossipfl.cli.options.model_choice import ModelForm
 from gossipfl.cli.output.plain import print_note
-from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.paths import expand
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.readers.device_formats import NodeFormat

@@ -221,7 +221,7 @@ def _prepare_node(settings: NodeConfig, joining: "JoinWait | None") -> NodeConfi
     """Its settings with calls as data. A device that is in no cluster and joins none makes one."""
     from gossipfl.runtime.state.home import Home
     from gossipfl.runtime.state.moving import FORMER, settle_move
-    from gossipfl.sources.calls.places import with_calls
+    from gossipfl.sources.lessons.calls.places import with_calls
 
     home = Home(settings.state)
     settle_move(home)

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from gossipfl.answers.assessing.out_of_range import RangeCheck
+from gossipfl.answers.trained import UsableModel
 from gossipfl.cli.output.plain import check_text_ending, print_note
-from gossipfl.cluster.assessing.out_of_range import RangeCheck
-from gossipfl.cluster.trained import UsableModel
 from gossipfl.common.addresses import BROKERS, STREAMS, Address, Addresses
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.content import is_plain
@@ -20,13 +20,13 @@ from gossipfl.data.table import Column
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.sources.live.unused_security import find_unused
 from gossipfl.sources.serial.port import find_port
+from gossipfl.sources.standard_input import Start
 from gossipfl.sources.windows import ports
 from gossipfl.sources.windows.address import StreamAddress, parse_stream
 from gossipfl.sources.windows.capture import LineCapture
 from gossipfl.sources.windows.outputs import WAV_ENDINGS, CsvRows, Rows, WavRows
 from gossipfl.sources.windows.problems import Problem, Problems
 from gossipfl.sources.windows.stream import Stream
-from gossipfl.standalone.textinput import Start
 from gossipfl.tasks.output import Output
 from gossipfl.tasks.predictions import PredictedBatch
 from gossipfl.tasks.registry import task_of

@@ -16,13 +16,15 @@ from gossipfl.cluster.privacy.accountant import DELTA, delta_of
 from gossipfl.cluster.privacy.noise import GRID, RandomBytes, blurred
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 
 # This share of a cost buys no accuracy. The delta that it leaves unused covers the threshold.
 RESERVE: Final = 0.05
 
 
-def noised_counts(cases: Flags, units: Units, cost: float, random_bytes: RandomBytes) -> Exact:
+def noised_counts(
+    cases: Mask, units: Units, cost: float, random_bytes: RandomBytes
+) -> Float64Array:
     """f64[k] for bool[k, n], where a row is in one case at most.  cost: as mu squared."""
     return blurred(cases @ units.weights, 1 / math.sqrt(cost), random_bytes)
 

@@ -19,7 +19,7 @@ from gossipfl.cluster.privacy.ledger import (
     earlier_lines,
 )
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 
 ADVICE: Final = "If no device has learnt them, start once with --unused-rows"
@@ -36,7 +36,7 @@ def start_of(account: Account) -> float:
     return max(map(float, times), default=-math.inf)
 
 
-def note_first_rows(records: PrivacyRecords, reader: str, spans: Exact) -> None:
+def note_first_rows(records: PrivacyRecords, reader: str, spans: Float64Array) -> None:
     """spans: see `Dataset`. Call it under the lock of the ledger. Raises StateError."""
     newest = np.array([spans[np.isfinite(spans)].max(initial=0)]).view(np.uint64)
     for entry in earlier_lines(records.book.account.entries):

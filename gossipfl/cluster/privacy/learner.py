@@ -12,7 +12,7 @@ from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.noise import Vector as Sums
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Flags, Vector, pack_floats, unpack_floats
+from gossipfl.common.arrays import Mask, Vector, pack_floats, unpack_floats
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import COUNT_MIN
@@ -314,7 +314,7 @@ class PrivateLearner:
         drawn, _ = add_clipped(self._spec, parameters, (rows.features, rows.targets), LENGTH_MAX)
         return (1 - share) * noisy + share * self.rows / len(rows) * drawn, share
 
-    def _add_gradients(self, parameters: Vector, chosen: Flags | None) -> Sums:
+    def _add_gradients(self, parameters: Vector, chosen: Mask | None) -> Sums:
         """The sum of the clipped gradients of the rows that have paid for the step."""
         rows = self._rows
         if chosen is not None and not chosen.all():

@@ -22,7 +22,7 @@ from gossipfl.common.records import define, frozen
 from gossipfl.errors import StateError
 
 if TYPE_CHECKING:
-    from gossipfl.common.arrays import Flags
+    from gossipfl.common.arrays import Mask
 
 # The course of reports on releases. Only validation rows pay for them.
 REPORTS: Final = "reports"
@@ -215,7 +215,7 @@ class Budget:
     chosen: bool[n], the rows that have paid for the newest step. None if all have.
     """
 
-    chosen: "Flags | None" = None
+    chosen: "Mask | None" = None
 
     def __init__(
         self,

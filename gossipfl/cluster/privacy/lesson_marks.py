@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.privacy.used_rows import UsedRows
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import FIELDS, FORMER_FIELDS, Mark
@@ -41,7 +41,7 @@ class Marks:
     """
 
     store: str
-    arrivals: Exact
+    arrivals: Float64Array
     table: Keys
 
     @classmethod
@@ -92,15 +92,15 @@ class Marks:
         return [*self.ordered, "bag", "given_bag", "whole"]
 
     @property
-    def is_timed(self) -> Flags:
+    def is_timed(self) -> Mask:
         return np.asarray(self["time"] > 0)
 
     @property
-    def times(self) -> Exact:
+    def times(self) -> Float64Array:
         """The stated ones, or else the arrivals."""
         return np.where(self.is_timed, self["time"] / 1000, self.arrivals)
 
-    def are_fine(self, field: str) -> Flags:
+    def are_fine(self, field: str) -> Mask:
         """Whether the readings of this hash hardly recur by chance."""
         return np.asarray(self["is_fine" if field in _OF_STORED else "is_given_fine"] > 0)
 
@@ -113,7 +113,7 @@ class Marks:
         keys = mixed(mixed(stretch) ^ self["time"] % np.uint64(ZONE_STEP_MS)) ^ self[field]
         return only(keys, self.is_timed & (self[field] > 0))
 
-    def number_calls(self) -> Indices:
+    def number_calls(self) -> IndexArray:
         pauses = np.abs(np.diff(self.arrivals, prepend=-np.inf))
         begins = pauses > IN_CALL_S
         starts = np.flatnonzero(begins)
@@ -121,12 +121,12 @@ class Marks:
         begins[after_full] = pauses[after_full] > PARTS_S
         return np.cumsum(begins)
 
-    def begin_runs(self) -> Flags:
+    def begin_runs(self) -> Mask:
         """One flag for each lesson but the last RUN - 1."""
         count = max(0, len(self) - RUN + 1)
         return np.asarray(np.abs(self.arrivals[RUN - 1 :] - self.arrivals[:count]) < RUN_S)
 
-    def come_in_bulk(self) -> Flags:
+    def come_in_bulk(self) -> Mask:
         """Whether each lesson is in a list or a run, as a program teaches its stored rows."""
         calls = self.number_calls()
         found = np.bincount(calls)[calls] > 1
@@ -139,12 +139,12 @@ def lacks_further_marks(used: UsedRows, store: str) -> bool:
     return used.rows_of(LESSONS + store) is not None and used.rows_of(FURTHER + store) is None
 
 
-def only(keys: Keys, kept: Flags) -> Keys:
+def only(keys: Keys, kept: Mask) -> Keys:
     """The other keys become 0, which matches none."""
     return np.where(kept, keys, np.uint64(0))
 
 
-def find_first(asked: Sequence[Keys], known: Sequence[Keys]) -> Indices:
+def find_first(asked: Sequence[Keys], known: Sequence[Keys]) -> IndexArray:
     """For each asked lesson, the first known one that shares any key with it, or their number.
 
     Each array has one key for each lesson.
@@ -161,13 +161,13 @@ def find_first(asked: Sequence[Keys], known: Sequence[Keys]) -> Indices:
     return found
 
 
-def find_places(arrivals: Exact, moments: Exact) -> Indices:
+def find_places(arrivals: Float64Array, moments: Float64Array) -> IndexArray:
     """The place of each moment among the arrivals, or -1."""
     places = find_first([moments.copy().view(np.uint64)], [arrivals.view(np.uint64)])
     return np.where(places < len(arrivals), places, -1)
 
 
-def _read_array(used: UsedRows, name: str, width: int) -> tuple[Exact, Keys]:
+def _read_array(used: UsedRows, name: str, width: int) -> tuple[Float64Array, Keys]:
     kept = used.rows_of(name)
     table = (np.zeros(0, np.uint64) if kept is None else kept).reshape(-1, 1 + width)
     return table[:, 0].copy().view(np.float64), table[:, 1:]

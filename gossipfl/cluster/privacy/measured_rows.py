@@ -9,14 +9,14 @@ import numpy as np
 
 from gossipfl.cluster.privacy.ledger import NEVER
 from gossipfl.cluster.privacy.used_rows import UsedRows
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.sampling.origin import DATED_FROM_S
 
 # The array in `privacy.rows`: the first time, the last one, and 1 if all rows without one pay.
 MEASURED: Final = "measured rows"
 
 
-def note_measured(used: UsedRows, times: Exact, rows_max: int) -> None:
+def note_measured(used: UsedRows, times: Float64Array, rows_max: int) -> None:
     """Call it before a mechanism reads the rows of these times. Raises StateError."""
     first, last, has_undated = _read(used)
     dated = times[times >= DATED_FROM_S]
@@ -26,7 +26,7 @@ def note_measured(used: UsedRows, times: Exact, rows_max: int) -> None:
     used.update({MEASURED: np.array(numbers, np.float64).view(np.uint64)})
 
 
-def are_measured(used: UsedRows, spans: Exact) -> Flags:
+def are_measured(used: UsedRows, spans: Float64Array) -> Mask:
     """bool[n]: whether it can have read each of these rows.  spans: see `Dataset`."""
     first, last, has_undated = _read(used)
     is_within = (spans[:, 0] <= last) & (spans[:, 1] >= first)

@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 
 Graph = NDArray[np.bool_]
 # Each distance gives a member two partners. More partners take time and need hardly less noise.
@@ -46,7 +46,7 @@ def _shuffled(items: Sequence[bytes], salt: bytes) -> list[int]:
     return sorted(range(len(items)), key=hashes.__getitem__)
 
 
-def covariance(graph: Graph, own: float, pair: float) -> Exact:
+def covariance(graph: Graph, own: float, pair: float) -> Float64Array:
     """S f64[n, n], the covariance of one parameter's noise on all members."""
     links = graph.astype(np.float64)
     return own**2 * np.eye(len(graph)) + pair**2 * (np.diag(links.sum(1)) - links)

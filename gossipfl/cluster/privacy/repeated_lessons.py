@@ -41,7 +41,7 @@ from gossipfl.cluster.privacy.lesson_marks import (
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.twin_lessons import find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
@@ -102,7 +102,7 @@ class LessonHistory:
         if lacks_further_marks(used, self.marks.store):
             self.keep(used)
 
-    def find_originals(self) -> Indices:
+    def find_originals(self) -> IndexArray:
         """i64[n]: the place of the lesson that each one repeats, or else its own."""
         marks = self.marks
         places = np.arange(len(marks))
@@ -127,7 +127,7 @@ class LessonHistory:
             found.append(np.where(is_doubtful, equal, places))
         return np.asarray(np.min(found, axis=0))
 
-    def are_repeated(self, rows: Dataset) -> Flags:
+    def are_repeated(self, rows: Dataset) -> Mask:
         """bool[m] for any rows of the machine. It includes late results for earlier rows."""
         if rows.stamps is None:
             return np.zeros(len(rows), np.bool_)
@@ -135,12 +135,12 @@ class LessonHistory:
         is_earlier = have_results(rows) & (moments < self.start_s)
         return np.asarray(is_earlier | np.isin(moments, self.find_repeated()))
 
-    def find_repeated(self) -> Exact:
+    def find_repeated(self) -> Float64Array:
         """The arrivals of all repetitions."""
         is_repeated = self.find_originals() < np.arange(len(self.marks))
         return self.marks.arrivals[is_repeated | self._are_earlier() | self._are_renamed()]
 
-    def find_twins(self, rows: Dataset, reader: str, *, by_time: bool = False) -> Exact:
+    def find_twins(self, rows: Dataset, reader: str, *, by_time: bool = False) -> Float64Array:
         """f64[m, others]: for any rows, the arrival of the twin that has spent most, or NaN.
 
         reader: that of this task's lines in the ledger.
@@ -158,7 +158,7 @@ class LessonHistory:
             return np.zeros((len(rows), 0))
         return twins[find_places(own.arrivals, moments_of_rows(rows))]
 
-    def find_copies(self) -> Exact:
+    def find_copies(self) -> Float64Array:
         """The arrivals of the lessons that would bring a row into a second day, or a spent one.
 
         Privacy per day takes only these. A doubt would let one day change many others.
@@ -192,14 +192,14 @@ class LessonHistory:
         is_repeated = np.bincount(originals, minlength=len(spent)) > 1
         return float(spent[is_repeated].max(initial=0))
 
-    def _are_earlier(self) -> Flags:
+    def _are_earlier(self) -> Mask:
         """A time in the future shows that the clock is behind, so it can be before that start."""
         marks = self.marks
         is_ahead = (marks.times > marks.arrivals + AHEAD_S) & math.isfinite(self.start_s)
         is_before = np.where(marks.is_timed, marks.times, marks.arrivals - START_S) < self.start_s
         return np.asarray(is_ahead | is_before)
 
-    def _are_renamed(self) -> Flags:
+    def _are_renamed(self) -> Mask:
         """A lesson pays only for what other tasks have spent of a twin, so these need a rule."""
         own = self.marks
         found = np.zeros(len(own), np.bool_)
@@ -209,7 +209,7 @@ class LessonHistory:
                     found |= find_first(*search) < len(other)
         return found
 
-    def _are_in_runs(self, field: str, is_known: Flags) -> Flags:
+    def _are_in_runs(self, field: str, is_known: Mask) -> Mask:
         """is_known: whether an earlier lesson has the same readings."""
         marks = self.marks
         readings = find_first([marks[field]], _pool(marks, field)).astype(np.uint64)
@@ -246,7 +246,7 @@ def _pool_of_ids(marks: Marks, field: str) -> list[Keys]:
     return [*map(marks.with_ids, BAGS if field in BAGS else marks.ordered)]
 
 
-def _find_equal(marks: Marks, field: str) -> Indices:
+def _find_equal(marks: Marks, field: str) -> IndexArray:
     """i64[n]: the first lesson with these readings, if one of both states no time."""
     places = np.arange(len(marks))
     pool = _pool(marks, field)
@@ -258,7 +258,7 @@ def _find_equal(marks: Marks, field: str) -> Indices:
     return np.asarray(equal)
 
 
-def _are_copies(marks: Marks) -> Flags:
+def _are_copies(marks: Marks) -> Mask:
     """Those that repeat fine readings without a time, or that a zone has moved to another day."""
     places = np.arange(len(marks))
     is_copy = np.zeros(len(marks), np.bool_)
@@ -269,13 +269,13 @@ def _are_copies(marks: Marks) -> Flags:
     return np.asarray(is_copy | _are_of_other_days(marks, marks, firsts))
 
 
-def _are_of_other_days(own: Marks, other: Marks, places: Indices) -> Flags:
+def _are_of_other_days(own: Marks, other: Marks, places: IndexArray) -> Mask:
     """places: of one lesson among the others for each own one, or their number for none."""
     days = np.append(days_of_times(other.times), 0)[places]
     return np.asarray((places < len(other)) & (days != days_of_times(own.times)))
 
 
-def _first_equal(keys: Keys, among: Flags | None = None) -> Indices:
+def _first_equal(keys: Keys, among: Mask | None = None) -> IndexArray:
     """i64[n]: the first place with each key, but no later one than its own."""
     keys = keys if among is None else only(keys, among)
     return np.asarray(np.minimum(find_first([keys], [keys]), np.arange(len(keys))))

@@ -12,7 +12,7 @@ import numpy as np
 
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 
 # Of each column. All have the same noise.
 MECHANISMS: Final = 5
@@ -41,7 +41,7 @@ def cost_of_scales(rows: int, columns: int, budget: float) -> float:
 
 
 def noised_scales(
-    readings: Exact, cost: float, random_bytes: RandomBytes, units: Units | None = None
+    readings: Float64Array, cost: float, random_bytes: RandomBytes, units: Units | None = None
 ) -> list[tuple[float, float]]:
     """The mean and the deviation of each column of f64[n, columns]. NaN is a missing reading.
 
@@ -53,13 +53,13 @@ def noised_scales(
     return [_Column(column, units, pairs, sigma, random_bytes).scale() for column in readings.T]
 
 
-def _pair_rows(count: int) -> Indices:
+def _pair_rows(count: int) -> IndexArray:
     """i64[2, pairs]. Neighbours in time are too much alike to show a spread."""
     order = np.random.default_rng(0).permutation(count)
     return order[: count - count % 2].reshape(2, -1)
 
 
-def _pair_units(units: Units) -> Indices:
+def _pair_units(units: Units) -> IndexArray:
     """One row of each. Their numbers decide the pairs, so a blank unit changes only its own."""
     chosen = {}
     for places in units.members:
@@ -74,7 +74,12 @@ class _Column:
     """Only `_histogram` and `_refine` turn readings into results, each by one mechanism."""
 
     def __init__(
-        self, readings: Exact, units: Units, pairs: Indices, sigma: float, random_bytes: RandomBytes
+        self,
+        readings: Float64Array,
+        units: Units,
+        pairs: IndexArray,
+        sigma: float,
+        random_bytes: RandomBytes,
     ) -> None:
         self._readings = readings
         self._units = units
@@ -95,11 +100,13 @@ class _Column:
             mean, deviation = self._refine(mean, deviation)
         return mean, deviation * (1 + THRESHOLD * self._sigma / self._units.count)
 
-    def _blur(self, sums: Exact) -> Exact:
+    def _blur(self, sums: Float64Array) -> Float64Array:
         self._left -= 1
         return blurred(sums, self._sigma, self._random_bytes)
 
-    def _histogram(self, numbers: Exact, weights: Exact, edges: Exact) -> Exact:
+    def _histogram(
+        self, numbers: Float64Array, weights: Float64Array, edges: Float64Array
+    ) -> Float64Array:
         """The counts, in multiples of their noise."""
         is_present = np.isfinite(numbers)
         counts, _ = np.histogram(numbers[is_present], edges, weights=weights[is_present])
@@ -149,6 +156,6 @@ class _Column:
         return float(mean + reach * shift), float(reach * NORMAL * rest)
 
 
-def _highest(scores: Exact) -> int:
+def _highest(scores: Float64Array) -> int:
     """The last bin that clearly has readings, or else the best one."""
     return int(np.flatnonzero(scores >= min(THRESHOLD + 1, scores.max()))[-1])

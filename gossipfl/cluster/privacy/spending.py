@@ -31,7 +31,7 @@ from gossipfl.cluster.privacy.ledger import (
 )
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys
@@ -63,20 +63,20 @@ class Traces:
     twins: f64[n, k], the times of the same rows in other tasks, or NaN. See twin_lessons.py.
     """
 
-    spans: Exact
+    spans: Float64Array
     keys: Keys | None = None
-    repeated: Flags | None = None
-    twins: Exact | None = None
+    repeated: Mask | None = None
+    twins: Float64Array | None = None
 
     @classmethod
     def of(
-        cls, rows: Dataset | None, keys: Keys | None = None, repeated: Flags | None = None
+        cls, rows: Dataset | None, keys: Keys | None = None, repeated: Mask | None = None
     ) -> "Traces":
         if rows is None or rows.spans is None:
             return cls(np.tile(ALWAYS, (len(rows or ()), 1)), keys)
         return cls(rows.spans, keys, repeated)
 
-    def are_within(self, span: Span) -> Flags:
+    def are_within(self, span: Span) -> Mask:
         """bool[n]: whether a line with this span can have read each row, or a twin of it."""
         first, last = span
         found = (self.spans[:, 0] <= last) & (self.spans[:, 1] >= first)
@@ -84,14 +84,14 @@ class Traces:
             found |= ((self.twins >= first) & (self.twins <= last)).any(axis=1)
         return np.asarray(found)
 
-    def span_of(self, chosen: Flags) -> Span:
+    def span_of(self, chosen: Mask) -> Span:
         """From the oldest to the newest of these rows."""
         if not chosen.any():
             return NEVER
         return float(self.spans[chosen, 0].min()), float(self.spans[chosen, 1].max())
 
 
-def spent_by(entries: Sequence[Entry], used: UsedRows, reader: str, rows: Traces) -> Exact:
+def spent_by(entries: Sequence[Entry], used: UsedRows, reader: str, rows: Traces) -> Float64Array:
     """f64[n]: the mu squared that these steps cost each row of the task with this reader."""
     is_defined = reader.startswith(DEFINED)
     costs = defaultdict[tuple[str, str, Span], float](float)
@@ -141,7 +141,9 @@ class RowBudget(Budget):
         self._is_live = is_live
         self.use(Traces.of(None))
 
-    def use(self, rows: Traces, find_twins: Callable[[], Exact | None] = lambda: None) -> None:
+    def use(
+        self, rows: Traces, find_twins: Callable[[], Float64Array | None] = lambda: None
+    ) -> None:
         """Make the next steps on these rows. Not during `take`.
 
         find_twins: see `Traces`. Another task can keep its lessons between two steps.
@@ -152,7 +154,7 @@ class RowBudget(Budget):
         # The rows, a number of the ledger's lines, and what these cost. Any thread can replace it.
         self._counted = rows, 0, np.zeros(len(rows.spans))
 
-    def _spent(self) -> tuple[Traces, Exact]:
+    def _spent(self) -> tuple[Traces, Float64Array]:
         rows = self._rows
         entries = self.book.account.entries
         known, lines, spent = self._counted
@@ -164,7 +166,7 @@ class RowBudget(Budget):
             self._counted = rows, len(entries), spent
         return rows, spent
 
-    def _payable(self) -> tuple[Traces, Exact]:
+    def _payable(self) -> tuple[Traces, Float64Array]:
         """The rows, and the number of further steps for which each can pay."""
         rows, spent = self._spent()
         steps = np.floor(np.maximum(self._most * (1 + ROUNDING) - spent, 0) / self._each)

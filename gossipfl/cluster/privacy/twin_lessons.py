@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gossipfl.cluster.privacy.lesson_marks import Marks, find_first, only
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.known_rows import Keys
 
 
@@ -22,7 +22,7 @@ class Search(NamedTuple):
     known: Sequence[Keys]
 
 
-def find_worst(searches: Sequence[Search], costs: Exact) -> Indices:
+def find_worst(searches: Sequence[Search], costs: Float64Array) -> IndexArray:
     """The place of the match with the highest cost, or the number of the known lessons."""
     order = np.argsort(-costs, kind="stable")
     ranks = [find_first(asked, [keys[order] for keys in known]) for asked, known in searches]
@@ -87,5 +87,5 @@ def _without_time(own: Marks, other: Marks, search: Search) -> list[Search]:
     ]
 
 
-def _among(arrays: Sequence[Keys], kept: Flags) -> list[Keys]:
+def _among(arrays: Sequence[Keys], kept: Mask) -> list[Keys]:
     return [only(keys, kept) for keys in arrays]

@@ -9,7 +9,7 @@ from typing import Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.records import frozen
 
 
@@ -21,7 +21,7 @@ class Units:
     count: the public number of units, at least 1. It can include blank ones, or have noise.
     """
 
-    of_rows: Indices
+    of_rows: IndexArray
     count: int
 
     @classmethod
@@ -30,13 +30,13 @@ class Units:
         return cls(np.arange(rows), max(1, rows if count is None else count))
 
     @cached_property
-    def weights(self) -> Exact:
+    def weights(self) -> Float64Array:
         """f64[n], with a sum of 1 in each unit."""
         _, places, sizes = np.unique(self.of_rows, return_inverse=True, return_counts=True)
         return np.asarray(1 / sizes[places])
 
     @cached_property
-    def members(self) -> list[Indices]:
+    def members(self) -> list[IndexArray]:
         """The places of the rows of each unit that has any."""
         order = np.argsort(self.of_rows, kind="stable")
         starts = np.flatnonzero(np.diff(self.of_rows[order])) + 1

@@ -8,7 +8,7 @@ import msgpack
 import numpy as np
 
 from gossipfl.cluster.privacy.ledger import Book
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import define
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys, mixed
@@ -32,7 +32,7 @@ def keys_of(rows: Dataset) -> Keys:
     return unique_keys(hash_cells(np.concatenate([rows.features, targets], 1, dtype=np.float32)))
 
 
-def hash_cells(cells: Floats) -> Keys:
+def hash_cells(cells: Float32Array) -> Keys:
     """u64[n] for f32[n, columns]."""
     places = mixed(np.arange(1, cells.shape[1] + 1, dtype=np.uint64))
     keys = np.zeros(len(cells), np.uint64)

@@ -8,10 +8,10 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.counts import DAY_S
 
-Times = Exact
+Times = Float64Array
 HOUR_S: Final = 3600.0
 WEEK_S: Final = 7 * DAY_S
 # Times from a day before 0 up to this have no date. They are times of day, or count from a start.
@@ -24,7 +24,7 @@ CHANGE_MONTHS: Final = (3, 4, 9, 10, 11)
 SUNDAY: Final = 3  # days from Thursday, 1 January 1970, to the first Sunday
 
 
-def are_dates(times: Times) -> Flags:
+def are_dates(times: Times) -> Mask:
     """Which times are dates, before or after 1970."""
     return (times >= UNDATED_S) | ((times < -DAY_S) & (np.abs(times - NO_DAY_S) >= 2 * DAY_S))
 
@@ -39,7 +39,7 @@ def are_daily(times: Times) -> bool:
     return bool(-np.inf < np.fmax.reduce(times, initial=-np.inf) <= DAY_S) and has_no_dates(times)
 
 
-def elapsed(times: Times, ends: Flags) -> Times:
+def elapsed(times: Times, ends: Mask) -> Times:
     """f64[n] seconds since some start, from mostly ascending times.
 
     ends: bool[n - 1], whether a row is the last one of its file.
@@ -69,7 +69,7 @@ def usual_step(times: Times) -> float:
     return float(np.median(moving, overwrite_input=True)) if moving.size else 0.0
 
 
-def change_nights(times: Times) -> Flags:
+def change_nights(times: Times) -> Mask:
     """Which times are in a night in which clocks may change, from Saturday 23:00 to 04:00."""
     hour = (times - SUNDAY * DAY_S + HOUR_S) % WEEK_S
     nights = np.flatnonzero(hour <= 5 * HOUR_S)
@@ -79,7 +79,7 @@ def change_nights(times: Times) -> Flags:
     return found
 
 
-def _with_days(times: Times, ends: Flags) -> Times:
+def _with_days(times: Times, ends: Mask) -> Times:
     """Adds a day each time that a clock without dates restarts."""
     steps = np.diff(times)
     falls = (steps < 0) & (ends | (steps < -np.ptp(times) / 2))

@@ -6,7 +6,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Indices
+from gossipfl.common.arrays import IndexArray, Mask
 
 Numbers = NDArray[np.floating[Any]]
 
@@ -109,7 +109,7 @@ def _is_far(suspect: float, rest: Numbers) -> bool:
 
 def interruptions(
     places: Iterable[int], codes: Numbers, offset: float, present: Numbers
-) -> Iterator[tuple[int, Flags]]:
+) -> Iterator[tuple[int, Mask]]:
     """(place of a code, which readings it is), for codes that interrupt a smooth curve.
 
     places: of codes in `codes`.  present: all readings, in the order of the file.
@@ -124,7 +124,7 @@ def interruptions(
         return
     sizes = np.abs(np.diff(runs))
 
-    def heights(among: Indices) -> Numbers:
+    def heights(among: IndexArray) -> Numbers:
         """Of the peaks at these places. Others have 0."""
         # The newest reading can be the first one of a fault.
         to = np.where(among > 0, runs[among] - runs[among - 1], np.inf)
@@ -150,7 +150,7 @@ def interruptions(
             yield place, np.repeat(is_code, np.diff(starts, append=len(present)))
 
 
-def sudden_codes(earlier: Numbers, readings: Numbers) -> Flags:
+def sudden_codes(earlier: Numbers, readings: Numbers) -> Mask:
     """Which readings are codes, judged only by those before them, as alarms have to.
 
     Such a code leaps out of a series of measurements. If it stays, it counts from its third row on,
@@ -176,11 +176,11 @@ def sudden_codes(earlier: Numbers, readings: Numbers) -> Flags:
     return found[len(earlier) :]
 
 
-def _are_codes(readings: Numbers) -> Flags:
+def _are_codes(readings: Numbers) -> Mask:
     """`np.isin` takes several times as long for the rows of a day."""
     codes = np.sort(np.round(CODES, 2))
     rounded = readings.round(2)
-    are_codes: Flags = codes.take(np.searchsorted(codes, rounded), mode="clip") == rounded
+    are_codes: Mask = codes.take(np.searchsorted(codes, rounded), mode="clip") == rounded
     return are_codes
 
 

@@ -14,7 +14,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.data.cleaning.codes import (
     CODES,
     RARE,
@@ -111,13 +111,13 @@ def remove_codes(column: Column, known: Iterable[tuple[str, float]]) -> None:
                 values[same] = np.nan
 
 
-def lone_codes(values: Numbers, offset: float, distances: Numbers) -> Flags:
+def lone_codes(values: Numbers, offset: float, distances: Numbers) -> Mask:
     """Which numbers are codes, by what a model knows about earlier ones.
 
     values: numbers minus `offset`.
     distances: of the readings from the mean of earlier ones, in deviations.
     """
-    found: Flags = distances > FAR_IF_RARE
+    found: Mask = distances > FAR_IF_RARE
     if found.any():
         codes = (np.array(CODES) - offset).astype(values.dtype)
         found &= np.isin(values, codes[: len(RARE)]) | (

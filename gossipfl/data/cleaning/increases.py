@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cleaning.meters import RESTART_SHARE, follow, only_rises
 from gossipfl.data.cleaning.timeline import Timeline, in_given_order
 from gossipfl.data.table import Column, Table, joined
@@ -70,7 +70,7 @@ def _increase(column: Column, timeline: Timeline, exact: bool) -> Column:
     return attrs.evolve(column, values=added.astype(np.float32), offset=0.0, added=None)
 
 
-def _catching_up(readings: Exact, added: Exact) -> Flags:
+def _catching_up(readings: Float64Array, added: Float64Array) -> Mask:
     """The rows from a fall on, for as long as the meter moves by more than is counted."""
     steps = np.diff(readings, prepend=np.nan)
     is_counted = added >= COUNTED_SHARE * np.abs(steps) - ROUNDING * np.abs(readings)
@@ -80,7 +80,7 @@ def _catching_up(readings: Exact, added: Exact) -> Flags:
     return np.asarray((last_fall > last_counted) & (places - last_fall <= CATCHING_ROWS))
 
 
-def _around_restarts(readings: Exact) -> Flags:
+def _around_restarts(readings: Float64Array) -> Mask:
     """The rows after the last reading before a restart, up to the first one after it."""
     rows = np.flatnonzero(~np.isnan(readings))
     before = readings[rows[:-1]]

@@ -7,11 +7,11 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import largest_usual
 
-Numbers = Exact
+Numbers = Float64Array
 
 # A total that falls below this share of its last value has restarted at 0.
 RESTART_SHARE: Final = 0.9
@@ -48,12 +48,12 @@ class Meter:
     interval: the longest usual one between two readings.
     """
 
-    rows: Indices
+    rows: IndexArray
     places: Numbers
     added: Numbers
     totals: Numbers
-    sections: Indices
-    paused: Flags
+    sections: IndexArray
+    paused: Mask
     interval: float
 
     def added_until(self, ticks: Numbers, hold: float) -> Numbers:
@@ -112,9 +112,9 @@ def follow(values: Numbers, places: Numbers) -> Meter:
     )
 
 
-def strays(values: Numbers, places: Numbers) -> Flags:
+def strays(values: Numbers, places: Numbers) -> Mask:
     """Which readings are faults, such as a single 0, after which the total goes on as before."""
-    zeros: Flags = (values == 0) & (np.maximum.accumulate(np.append(0.0, values))[:-1] > 0)
+    zeros: Mask = (values == 0) & (np.maximum.accumulate(np.append(0.0, values))[:-1] > 0)
     if zeros.any() and _never_falls(values[~zeros]):
         return zeros
     starts = np.flatnonzero(np.diff(values, prepend=np.nan) != 0)
@@ -138,7 +138,7 @@ def strays(values: Numbers, places: Numbers) -> Flags:
     return np.repeat(found, np.diff(starts, append=len(values)))
 
 
-def _excursions(values: Numbers, places: Numbers) -> Flags:
+def _excursions(values: Numbers, places: Numbers) -> Mask:
     """Which readings lie between two leaps, after which the total goes on as before.
 
     For a while, a meter can show another unit, or the reading of another register.
@@ -171,7 +171,7 @@ def only_rises(values: Numbers) -> bool:
     return not falls or (_never_falls(values) and np.unique(values).size > 1 + min(falls, 4))
 
 
-def restart_rows(values: Numbers) -> Indices | None:
+def restart_rows(values: Numbers) -> IndexArray | None:
     """The readings at which a meter has restarted. None if these are no readings of a meter."""
     steps = np.diff(values)
     falls = int((steps < 0).sum())
@@ -229,7 +229,7 @@ def _slowness(spans: Numbers) -> Numbers:
     return np.maximum(spans / np.median(moving), 1.0) if moving.size else np.ones(len(spans))
 
 
-def _hides_restarts(places: Numbers, restarted: Flags) -> Flags:
+def _hides_restarts(places: Numbers, restarted: Mask) -> Mask:
     """Whether a meter that restarts regularly has probably restarted unseen before a reading."""
     periods = np.diff(places[restarted])
     if periods.size < 2:

@@ -11,7 +11,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cleaning.timeline import filled
@@ -48,7 +48,7 @@ class Pace:
     unit_s: float = 0.0
     tick: float = 0.0
     error: float = 0.0
-    starts: Indices = attrs.field(factory=lambda: np.zeros(0, np.int64))
+    starts: IndexArray = attrs.field(factory=lambda: np.zeros(0, np.int64))
 
     @property
     def is_fast(self) -> bool:
@@ -105,7 +105,7 @@ def pace_of(clock: Column | None) -> Pace:
     """The pace of rows with these times."""
     if clock is None or clock.missing.all():
         return Pace()
-    times: Exact = filled(clock.values)
+    times: Float64Array = filled(clock.values)
     moved = np.flatnonzero(times[1:] != times[:-1]) + 1
     steps = times[moved].astype(np.float64) - times[moved - 1]
     # The rows before the first step can be the end of a longer tick.

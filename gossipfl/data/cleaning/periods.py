@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import HOUR_S, Times, are_daily, change_nights, usual_step
@@ -62,7 +62,7 @@ def named_lengths(columns: Sequence[Column]) -> Times | None:
     return None
 
 
-def spanning_rows(starts: Times, lengths: Times) -> Flags:
+def spanning_rows(starts: Times, lengths: Times) -> Mask:
     """Which rows are sums, such as of a year: the periods of shorter rows fill their own."""
     is_long = lengths > 2.5 * np.median(lengths)
     if not is_long.any():

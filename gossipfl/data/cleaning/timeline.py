@@ -9,7 +9,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import (
@@ -216,7 +216,7 @@ def _falls(times: Times) -> bool:
     return len(times) > 1 and bool(_falling(times).mean() > 0.5)
 
 
-def _falling(values: Times | NDArray[np.int64]) -> Flags:
+def _falling(values: Times | NDArray[np.int64]) -> Mask:
     """bool[n - 1]: whether the next value is smaller."""
     return values[1:] < values[:-1]
 
@@ -349,14 +349,14 @@ def filled(times: Times) -> Times:
     return found
 
 
-def _summaries(missing: Flags, lines: NDArray[np.int64]) -> Flags:
+def _summaries(missing: Mask, lines: NDArray[np.int64]) -> Mask:
     """Rows at the end of a file, if only they lack a time."""
     if not missing[-1] and not _falling(lines).any():
         return np.zeros_like(missing)
     rows = np.arange(len(missing))
     following = np.minimum.accumulate(np.where(missing, len(missing), rows)[::-1])[::-1]
     lasts = np.append(np.flatnonzero(np.diff(lines) < 0), len(missing) - 1)
-    found: Flags = missing & (following > lasts[np.searchsorted(lasts, rows)])
+    found: Mask = missing & (following > lasts[np.searchsorted(lasts, rows)])
     few = found.sum() <= min(SUMMARIES_MAX * lasts.size, len(missing) // 2)
     return found if few and (found == missing).all() else np.zeros_like(found)
 

@@ -11,7 +11,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.common.paths import natural_order
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import Timeline
@@ -133,7 +133,7 @@ def read_own_files(devices: Sequence[MachineFiles], builder: ExampleBuilder) -> 
     return found
 
 
-def joined_devices(parts: Sequence[Dataset]) -> tuple[Dataset, Indices]:
+def joined_devices(parts: Sequence[Dataset]) -> tuple[Dataset, IndexArray]:
     """The examples of all devices, and the number of each example's device."""
     recordings = []
     first = 0
@@ -193,7 +193,7 @@ def _tables(
         yield name, merged(own, selection, grid)[0]
 
 
-def _places_by_device(table: Table, column: str) -> dict[str, Indices]:
+def _places_by_device(table: Table, column: str) -> dict[str, IndexArray]:
     found = table.find(column)
     if found is None:
         raise missing_columns(table, [column], "name the column of the devices with --group")

@@ -7,11 +7,11 @@ from typing import overload
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.errors import ConfigError
 
-Rows = Indices
+Rows = IndexArray
 HELP = "a partition is iid, dirichlet:ALPHA, shards:K, quantity:ALPHA, feature:SIGMA or by-group"
 # name -> (name of its argument or "", lowest value, highest value)
 ARGUMENTS = {
@@ -166,8 +166,8 @@ def _places(
 
 
 def skew_features(
-    features: Floats, sigma: float, channels: int, rng: np.random.Generator
-) -> Floats:
+    features: Float32Array, sigma: float, channels: int, rng: np.random.Generator
+) -> Float32Array:
     """f32[n, f] as measured by another sensor, with a gain and an offset per channel.
 
     Feature i belongs to channel i % channels. Gains are log-normal, offsets are normal. `sigma`
@@ -181,21 +181,21 @@ def skew_features(
     return np.ascontiguousarray(skewed.reshape(features.shape), np.float32)
 
 
-def shift_of(part: Floats, features: Floats) -> float:
+def shift_of(part: Float32Array, features: Float32Array) -> float:
     """Mean distance of a part's features from those of all rows, in standard deviations."""
     varies = np.ptp(features, axis=0) > 0
     return float(np.abs(shifts_of(part, features)[varies]).mean()) if varies.any() else 0.0
 
 
-def shifts_of(part: Floats, features: Floats) -> Exact:
+def shifts_of(part: Float32Array, features: Float32Array) -> Float64Array:
     """f64[f]: distance of each feature's mean in a part from that in all rows, in deviations."""
     deviation = features.std(0, dtype=np.float64)
     offset = part.mean(0, dtype=np.float64) - features.mean(0, dtype=np.float64)
-    found: Exact = offset / np.where(deviation > 0, deviation, 1.0)
+    found: Float64Array = offset / np.where(deviation > 0, deviation, 1.0)
     return found
 
 
-def split_table(parts: Sequence[Indices], names: Sequence[str]) -> str:
+def split_table(parts: Sequence[IndexArray], names: Sequence[str]) -> str:
     """A text table with the number of rows per node and class."""
     counts = [np.bincount(part, minlength=len(names)).tolist() for part in parts]
     body = [[str(i), *map(str, row), str(sum(row))] for i, row in enumerate(counts)]

@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.pictures.onnx_writer import FLOAT, Shape, Writer, integers
 
 INPUT: Final = "pixels"
@@ -28,7 +28,7 @@ SPREAD: Final = np.array([0.229, 0.224, 0.225]).reshape(3, 1, 1)
 EPSILON: Final = 1e-5
 
 
-def network_file(weights: Mapping[str, Floats], with_maps: bool = True) -> bytes:
+def network_file(weights: Mapping[str, Float32Array], with_maps: bool = True) -> bytes:
     """An ONNX file whose outputs are the features and, in NCHW order, the maps."""
     graph = Writer("network")
     maps = _Layers(graph, weights).maps()
@@ -42,7 +42,7 @@ def network_file(weights: Mapping[str, Floats], with_maps: bool = True) -> bytes
 
 
 class _Layers:
-    def __init__(self, graph: Writer, weights: Mapping[str, Floats]) -> None:
+    def __init__(self, graph: Writer, weights: Mapping[str, Float32Array]) -> None:
         self._add = graph.add
         self._weights = weights
 

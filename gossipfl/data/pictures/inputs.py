@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.pictures.decoding import BYTES_MAX, Picture, decode, squared
 from gossipfl.data.pictures.network import WEIGHTS_SHA256, open_network
 from gossipfl.data.transforms.picture_inputs import STATISTICS, PictureInputs
@@ -16,7 +16,7 @@ PATCH_MAP: Final = 3
 DECODED: Final = 4
 
 
-def read_picture(path: Path, pictures: PictureInputs) -> Floats:
+def read_picture(path: Path, pictures: PictureInputs) -> Float32Array:
     """`inputs_of` the picture in a file. Raises DataError, which names the file, or ConfigError."""
     try:
         with path.open("rb") as file:
@@ -28,7 +28,7 @@ def read_picture(path: Path, pictures: PictureInputs) -> Floats:
     return inputs_of(pictures, picture)
 
 
-def inputs_of(pictures: PictureInputs, picture: Picture) -> Floats:
+def inputs_of(pictures: PictureInputs, picture: Picture) -> Float32Array:
     """f32[inputs] of a picture of any size. Raises ConfigError without packages or weights."""
     square = squared(picture, pictures.side)
     if not pictures.is_pretrained:

@@ -9,7 +9,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.dataset import Dataset
 
 # Cosines of standardised inputs. Pictures that are ALIKE form groups of at most SHARE_MAX of their
@@ -29,7 +29,7 @@ def with_near_equal(pictures: Dataset) -> Dataset:
     return attrs.evolve(pictures, recordings=near_equal(pictures.features, classes.astype("i8")))
 
 
-def near_equal(inputs: Floats, classes: Indices) -> Indices:
+def near_equal(inputs: Float32Array, classes: IndexArray) -> IndexArray:
     """i64[n]: for each picture f32[n, f], the place of the first one in its group."""
     mean = inputs.mean(0)
     deviation = inputs.std(0) + FLOOR
@@ -42,7 +42,7 @@ def near_equal(inputs: Floats, classes: Indices) -> Indices:
     return found
 
 
-def _pairs(points: Floats) -> Iterator[tuple[float, int, int]]:
+def _pairs(points: Float32Array) -> Iterator[tuple[float, int, int]]:
     """The cosine and the places of points that are alike."""
     points = points / (np.linalg.norm(points, axis=1, keepdims=True) + FLOOR)
     for place, cosines in enumerate(points @ points.T):
@@ -51,7 +51,7 @@ def _pairs(points: Floats) -> Iterator[tuple[float, int, int]]:
             yield float(cosines[other]), place, other
 
 
-def _joined(pairs: Iterator[tuple[float, int, int]], count: int, most: float) -> Indices:
+def _joined(pairs: Iterator[tuple[float, int, int]], count: int, most: float) -> IndexArray:
     """Single linkage: joins the groups of the most similar pair first."""
     firsts = np.arange(count, dtype=np.int64)
     sizes = np.ones(count)

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.onnx_runtime import import_runtime
 from gossipfl.data.pictures.decoding import NEEDS_EXTRA, Picture
 from gossipfl.data.pictures.graph import FEATURES, INPUT, MAPS, OUTPUT, STRIDES, network_file
@@ -35,24 +35,24 @@ class Network:
             network_file(load_weights()), options, providers=["CPUExecutionProvider"]
         )
 
-    def features(self, picture: Picture) -> Floats:
+    def features(self, picture: Picture) -> Float32Array:
         """f32[1600], in the order that `docs/reference/pictures.md` lists."""
         return np.asarray(self._run(picture[None], OUTPUT)[0][0])
 
-    def maps(self, picture: Picture) -> tuple[Floats, ...]:
+    def maps(self, picture: Picture) -> tuple[Float32Array, ...]:
         """f32[height / stride, width / stride, channels] for `graph.STRIDES` and `CHANNELS`."""
         return tuple(each[0] for each in self.batch_maps(picture[None]))
 
-    def features_and_map(self, picture: Picture, number: int) -> tuple[Floats, Floats]:
+    def features_and_map(self, picture: Picture, number: int) -> tuple[Float32Array, Float32Array]:
         """`features` and one of the `maps`, in the time of one."""
         features, found = self._run(picture[None], OUTPUT, MAPS[number])
         return features[0], found[0].transpose(1, 2, 0)
 
-    def batch_maps(self, pictures: Picture) -> tuple[Floats, ...]:
+    def batch_maps(self, pictures: Picture) -> tuple[Float32Array, ...]:
         """As `maps`, with a first axis for the pictures. It is faster for many small ones."""
         return tuple(each.transpose(0, 2, 3, 1) for each in self._run(pictures, *MAPS))
 
-    def _run(self, pictures: Picture, *outputs: str) -> list[Floats]:
+    def _run(self, pictures: Picture, *outputs: str) -> list[Float32Array]:
         sides = pictures.shape[1:3]
         step = STRIDES[-1]
         is_rgb = pictures.dtype == np.uint8 and pictures.shape[3:] == (3,)

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.files import read_start, write_private
 from gossipfl.errors import ConfigError, StateError
 
@@ -35,7 +35,7 @@ DOWNLOAD_MAX_S: Final = 1800  # enough for 50 kbit/s
 PROGRESS_STEPS: Final = 5
 
 
-def load_weights() -> dict[str, Floats]:
+def load_weights() -> dict[str, Float32Array]:
     """The tensors by their names in timm. Raises ConfigError if they cannot be had."""
     return _tensors(weights_file())
 
@@ -210,7 +210,7 @@ def _say(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
-def _tensors(content: bytes) -> dict[str, Floats]:
+def _tensors(content: bytes) -> dict[str, Float32Array]:
     """Views into a safetensors file. Its hash is pinned, so the header needs no validation."""
     start = 8 + int.from_bytes(content[:8], "little")
     body = memoryview(content)[start:]

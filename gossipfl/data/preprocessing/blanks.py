@@ -7,7 +7,7 @@ Its class is -1, or its values are NaN. No model gets such a row.
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.data.schema import Schema
 
@@ -18,13 +18,13 @@ def blank_targets(schema: Schema, rows: int) -> Targets:
     return np.full((rows, schema.values), np.nan, np.float32)
 
 
-def are_blank(rows: Dataset) -> Flags:
+def are_blank(rows: Dataset) -> Mask:
     if rows.classification:
         return rows.targets < 0
     return np.asarray(np.isnan(rows.targets).any(axis=1))
 
 
-def blanked(rows: Dataset, flags: Flags) -> Dataset:
+def blanked(rows: Dataset, flags: Mask) -> Dataset:
     """The same rows, of which these bool[n] are blank too."""
     targets = rows.targets.copy()
     targets[flags] = -1 if rows.classification else np.nan

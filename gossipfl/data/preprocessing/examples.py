@@ -7,7 +7,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import span
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
@@ -92,7 +92,7 @@ def without_sentinels(
 
 
 def as_dataset(
-    table: Table, schema: Schema, values: Floats, targets: NDArray[Any], notes: Iterable[str]
+    table: Table, schema: Schema, values: Float32Array, targets: NDArray[Any], notes: Iterable[str]
 ) -> Dataset:
     """Examples f32[n, inputs] of a table, with class indices [n] or values [n, k]."""
     return Dataset(
@@ -227,7 +227,9 @@ def mostly_there(timeline: Timeline, features: Features, schema: Schema) -> NDAr
     return kept
 
 
-def windows_at(rows: Floats, firsts: NDArray[np.int64], schema: Schema, speed: float = 1) -> Floats:
+def windows_at(
+    rows: Float32Array, firsts: NDArray[np.int64], schema: Schema, speed: float = 1
+) -> Float32Array:
     """f32[k, inputs]: the features of the windows of f32[n, width] that begin with these rows.
 
     speed: see `Timeline`.

@@ -7,7 +7,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.units import conversion, unit_of_name
@@ -48,13 +48,13 @@ class Features:
     absent: the optional columns that the machine does not have.
     """
 
-    values: Floats
-    missing: Indices
+    values: Float32Array
+    missing: IndexArray
     notes: tuple[str, ...] = ()
-    gaps: Mapping[str, Flags] = attrs.field(factory=dict)
+    gaps: Mapping[str, Mask] = attrs.field(factory=dict)
     absent: frozenset[str] = frozenset()
 
-    def empty_rows(self, schema: Schema) -> Flags:
+    def empty_rows(self, schema: Schema) -> Mask:
         """bool[n]: the rows without any reading. Their inputs are all replacements."""
         columns = sum(rule.kind != "clock" for rule in schema.rules)
         return self.missing >= max(1, columns)
@@ -116,7 +116,7 @@ def make_features(
     values = np.empty((len(table), schema.width), np.float32) if beside is None else beside
     missing = np.zeros(len(table), np.int64)
     notes = list[str]()
-    absent = dict[str, Flags]()
+    absent = dict[str, Mask]()
     settled = given.codes(table.names)
     lanes = zip(names, columns, schema.rules, schema.places, strict=True)
     for name, column, rule, places in lanes:
@@ -187,14 +187,14 @@ def with_notes_on_texts(features: Features, schema: Schema, given: FileFormat) -
     return attrs.evolve(features, notes=tuple(notes))
 
 
-def _remove_steps(lane: Floats, timeline: Timeline, name: str, given: FileFormat) -> None:
+def _remove_steps(lane: Float32Array, timeline: Timeline, name: str, given: FileFormat) -> None:
     """Correct the inputs f32[n, 1] of a column for replaced sensors."""
     for step in given.known.steps:
         if step.column == name and timeline.times is not None and not timeline.daily:
             lane[timeline.times >= step.since_s] -= np.float32(step.size)
 
 
-def _far(column: Column, rows: Flags) -> list[str]:
+def _far(column: Column, rows: Mask) -> list[str]:
     """A note about readings beyond those that a model has learnt. A wrong unit affects most."""
     advice = CHECK_UNIT * bool(2 * rows.sum() > (~column.missing).sum())
     return [
@@ -203,7 +203,7 @@ def _far(column: Column, rows: Flags) -> list[str]:
     ]
 
 
-def _unread(column: Column, name: str, unread: Flags) -> list[str]:
+def _unread(column: Column, name: str, unread: Mask) -> list[str]:
     """A note about cells that cannot be converted to inputs."""
     rows = np.flatnonzero(unread & ~column.missing)
     if not rows.size:
@@ -239,7 +239,7 @@ def readings_of(row: Table, schema: Schema, given: FileFormat) -> dict[str, floa
 
 def numbers_of(
     column: Column, name: str, rule: ColumnRule, given: FileFormat, source: str
-) -> Exact:
+) -> Float64Array:
     """f64[n]: the readings of a column in the cluster's unit, NaN if missing. Texts count as 0.
 
     name, rule: of the cluster's column. Raises DataError.
@@ -273,7 +273,7 @@ def _sources(timeline: Timeline, schema: Schema, given: FileFormat) -> list[Colu
     return [by_name[found[name] or ""] if name in found else None for name in schema.columns]
 
 
-def _adjacent(names: Sequence[str], columns: Sequence[Column | None]) -> Floats | None:
+def _adjacent(names: Sequence[str], columns: Sequence[Column | None]) -> Float32Array | None:
     """The columns as one array, if they already are adjacent columns of one.
 
     This avoids a copy.
@@ -296,7 +296,9 @@ def _adjacent(names: Sequence[str], columns: Sequence[Column | None]) -> Floats 
     return base[: len(first.values)] if first is not None else None
 
 
-def _inputs(column: Column, rule: ColumnRule, change: tuple[float, float], source: str) -> Floats:
+def _inputs(
+    column: Column, rule: ColumnRule, change: tuple[float, float], source: str
+) -> Float32Array:
     """f32[n, inputs], with NaN for missing readings.
 
     change: factor and offset to the unit of the model.
@@ -319,12 +321,12 @@ def _inputs(column: Column, rule: ColumnRule, change: tuple[float, float], sourc
     return numbers.astype(np.float32)[:, None]
 
 
-def _flag_values(column: Column) -> Exact:
+def _flag_values(column: Column) -> Float64Array:
     """0, 1 or NaN for each word, and a last NaN for missing cells."""
     return np.array([*(FLAGS.get(name_key(word), np.nan) for word in column.words), np.nan])
 
 
-def _word_values(column: Column, where: str) -> Exact:
+def _word_values(column: Column, where: str) -> Float64Array:
     """Numbers for words with a numerical meaning: on and off, or numbers among other texts."""
     meant = _flag_values(column)
     numbers = column.numbers() if np.isnan(meant[:-1]).all() else meant[column.values]
@@ -338,7 +340,7 @@ def _word_values(column: Column, where: str) -> Exact:
     return numbers
 
 
-def _categories(column: Column, rule: ColumnRule) -> Floats:
+def _categories(column: Column, rule: ColumnRule) -> Float32Array:
     """One input per value. All are zero for a value that the recipe does not contain."""
     labels, places = labels_of(column)
     found = [find_text(label, rule.values) for label in labels]
@@ -350,12 +352,12 @@ def _categories(column: Column, rule: ColumnRule) -> Floats:
         pairs = zip(labels, found, strict=True)
         found = [state_of(label, rule) if code < 0 else code for label, code in pairs]
     codes = np.array([*found, -2])[places]
-    inputs: Floats = (codes[:, None] == np.arange(len(rule.values))).astype(np.float32)
+    inputs: Float32Array = (codes[:, None] == np.arange(len(rule.values))).astype(np.float32)
     inputs[codes == -2] = np.nan
     return inputs
 
 
-def _clock(timeline: Timeline, rule: ColumnRule, given: FileFormat) -> Floats:
+def _clock(timeline: Timeline, rule: ColumnRule, given: FileFormat) -> Float32Array:
     """f32[n, 2]: sine and cosine of the local time within a day, a week or a year."""
     if timeline.times is None:
         raise DataError(

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
@@ -14,7 +14,7 @@ from gossipfl.data.transforms.steps import (
 )
 
 
-def fill_examples(examples: Floats, schema: Schema, scale: Scale | None) -> None:
+def fill_examples(examples: Float32Array, schema: Schema, scale: Scale | None) -> None:
     """Replace missing readings in examples f32[n, inputs], by the same rules as in files.
 
     scale: of each input of a row, as the model knows it.
@@ -30,7 +30,7 @@ def fill_examples(examples: Floats, schema: Schema, scale: Scale | None) -> None
         scale.imputer.fill(rows, gaps)
 
 
-def _fill_gaps(rows: Floats, schema: Schema, scale: Scale | None) -> None:
+def _fill_gaps(rows: Float32Array, schema: Schema, scale: Scale | None) -> None:
     reach = reach_of(schema) and np.arange(len(rows)) % schema.windowing.length
     for rule, places in zip(schema.rules, schema.places, strict=True):
         lane = rows[:, places.start : places.stop - rule.marked]
@@ -50,7 +50,7 @@ def text_places(schema: Schema) -> tuple[range, ...]:
     return tuple(places for rule, places in lanes if rule.kind == "category" and rule.fill)
 
 
-def neutralise_texts(rows: Floats, schema: Schema) -> None:
+def neutralise_texts(rows: Float32Array, schema: Schema) -> None:
     """Give unknown texts in rows f32[n, width] an equal share of each value, in place.
 
     No row of training has zeros in all inputs of a text, so a model's answer to them is arbitrary.
@@ -66,10 +66,10 @@ def neutralise_texts(rows: Floats, schema: Schema) -> None:
 
 
 def find_unknown_texts(
-    examples: Floats, schema: Schema, gaps: Mapping[str, Flags]
-) -> dict[str, Flags]:
+    examples: Float32Array, schema: Schema, gaps: Mapping[str, Mask]
+) -> dict[str, Mask]:
     """Like `Inputs.gaps`, for the texts that the model lacks.  examples: f32[n, inputs], filled."""
-    unknown: dict[str, Flags] = {}
+    unknown: dict[str, Mask] = {}
     if not (schema.recipe and schema.has_readings_as_inputs):
         return unknown
     newest = examples[:, -schema.width :]
@@ -100,7 +100,7 @@ def fill_step(schema: Schema, scale: Scale | None) -> Fill:
     return Fill(rows, bool(reach_of(schema)), values, sources, text_places(schema), imputer)
 
 
-def _remove_codes(rows: Floats, schema: Schema, scale: Scale) -> None:
+def _remove_codes(rows: Float32Array, schema: Schema, scale: Scale) -> None:
     """Replace codes of sensors in rows f32[n, width] by NaN, in place."""
     for name, rule, places in zip(schema.row_columns, schema.rules, schema.places, strict=True):
         if rule.kind == "number" and name not in schema.increases:
@@ -108,7 +108,7 @@ def _remove_codes(rows: Floats, schema: Schema, scale: Scale) -> None:
             lane[lone_codes(lane, rule.offset, scale.distances(lane, places[0]))] = np.nan
 
 
-def fill_lane(lane: Floats, gaps: Flags, reach: int | Indices, value: float | None) -> None:
+def fill_lane(lane: Float32Array, gaps: Mask, reach: int | IndexArray, value: float | None) -> None:
     """Replace missing readings in the inputs f32[n, k] of one column.
 
     gaps: bool[n], where they are.

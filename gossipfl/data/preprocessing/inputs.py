@@ -6,7 +6,7 @@ from typing import Final, Protocol, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import Timeline, filled, join_clock, order_all
@@ -26,17 +26,17 @@ class Values(Protocol):
 
     def __len__(self) -> int: ...
 
-    def __getitem__(self, places: slice | Indices, /) -> Floats: ...
+    def __getitem__(self, places: slice | IndexArray, /) -> Float32Array: ...
 
 
 class Observed(Protocol):
     """What a task keeps of the last row of each example, to compare the model's outputs with."""
 
-    def take(self, rows: Indices) -> Self: ...
+    def take(self, rows: IndexArray) -> Self: ...
 
 
 # The last row of each example i64[n], their inputs, and what is observed in these rows.
-Cut = tuple[Indices, Features, Observed | None]
+Cut = tuple[IndexArray, Features, Observed | None]
 
 
 @frozen(eq=False)
@@ -56,18 +56,18 @@ class Inputs:
     """
 
     table: Table
-    rows: Indices
-    values: Floats
+    rows: IndexArray
+    values: Float32Array
     notes: tuple[str, ...] = ()
-    places: Indices | None = None
+    places: IndexArray | None = None
     observed: Observed | None = None
     before: int = 0
-    empty: Flags | None = None
+    empty: Mask | None = None
     blank: tuple[str, ...] = ()
-    gaps: Mapping[str, Flags] = attrs.field(factory=dict)
+    gaps: Mapping[str, Mask] = attrs.field(factory=dict)
 
     @property
-    def lines(self) -> Indices:
+    def lines(self) -> IndexArray:
         """i64[n], the line number of each of these rows."""
         return self.table.lines[self.rows]
 
@@ -78,7 +78,7 @@ class Inputs:
         return None if clock is None else clock.take(self.rows)
 
 
-def of_examples(source: str, values: Floats) -> Inputs:
+def of_examples(source: str, values: Float32Array) -> Inputs:
     """Rows that are examples already."""
     rows = np.arange(len(values))
     return Inputs(Table(source=source, columns=(), lines=rows), rows, values)
@@ -101,7 +101,7 @@ def without_readings(count: int) -> tuple[str, ...]:
     return (f"no prediction for {count_rows(count)} without any reading",) if count else ()
 
 
-def has_totals(table: Table, schema: Schema, given: FileFormat) -> Flags:
+def has_totals(table: Table, schema: Schema, given: FileFormat) -> Mask:
     """The rows with the reading of a meter. They are not empty, even if they have no increase."""
     totals = map(
         table.find, given.own([x for x in schema.increases if x in schema.row_columns], schema)
@@ -124,7 +124,7 @@ def row_by_row(table: Table, schema: Schema, given: FileFormat, scale: Scale | N
     return with_notes_on_texts(make_features(timeline, schema, given, scale), schema, given)
 
 
-def _placed(column: Column, places: Indices) -> Column:
+def _placed(column: Column, places: IndexArray) -> Column:
     """The column with a value for each place. It is missing for the place -1."""
     return attrs.evolve(column, values=np.append(column.values, np.float32(np.nan))[places])
 
@@ -169,7 +169,7 @@ def cut_examples(timeline: Timeline, features: Features, schema: Schema, most: i
     return firsts + windowing.length - 1, attrs.evolve(features, values=values), None
 
 
-def _are_empty(rows: Flags, firsts: Indices, length: int, schema: Schema) -> Flags:
+def _are_empty(rows: Mask, firsts: IndexArray, length: int, schema: Schema) -> Mask:
     """Whether the last row of each window is empty. A fast signal can lack single samples."""
     if not schema.is_signal:
         return rows[firsts + length - 1]
@@ -177,7 +177,7 @@ def _are_empty(rows: Flags, firsts: Indices, length: int, schema: Schema) -> Fla
     return np.asarray(counts[firsts + length] - counts[firsts] == length)
 
 
-def _apart(firsts: Indices, timeline: Timeline, schema: Schema) -> Indices:
+def _apart(firsts: IndexArray, timeline: Timeline, schema: Schema) -> IndexArray:
     """Of a window at each row, those that hardly overlap. The features of all would take too long.
 
     With times, they are the same whichever part of a file is read.

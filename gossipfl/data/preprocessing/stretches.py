@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.cleaning.pace import COUNTS, Pace, find_counts, pace_of, rate_of
 from gossipfl.data.cleaning.timeline import Timeline, filled, join_clock
 from gossipfl.data.format import FileFormat
@@ -29,7 +29,7 @@ def beside_signal(schema: Schema) -> tuple[str, ...]:
 
 def in_stretches(
     table: Table, groups: Sequence[str], labels: Sequence[str] = ()
-) -> tuple[Timeline, Indices, Pace]:
+) -> tuple[Timeline, IndexArray, Pace]:
     """The rows in the order of their recordings, the place of each row in it, and their pace.
 
     A stretch ends with its file, at a pause, and where one of these columns changes.
@@ -65,7 +65,7 @@ def _falls(clock: Column) -> bool:
     return bool((steps < 0).sum() > 2 * (steps > 0).sum() + 2)
 
 
-def signal_timeline(table: Table, schema: Schema, given: FileFormat) -> tuple[Timeline, Indices]:
+def signal_timeline(table: Table, schema: Schema, given: FileFormat) -> tuple[Timeline, IndexArray]:
     """The rows for a schema of a fast signal, and the place of each; see `order_all`.
 
     Raises DataError if their rate is too far from the schema's.
@@ -112,7 +112,7 @@ def other_rate(source: str, rate_hz: float, schema: Schema) -> DataError:
     )
 
 
-def resampled(windows: Floats, length: int, channels: int) -> Floats:
+def resampled(windows: Float32Array, length: int, channels: int) -> Float32Array:
     """f32[n, length * channels] from windows of the same duration with another number of rows."""
     from gossipfl.data.signals.resampler import Resampler  # its fractions take 0.6 MB
 

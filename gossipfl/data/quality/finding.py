@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Sequence
 from enum import Enum, auto
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
@@ -37,10 +37,10 @@ class Finding:
     column: str
     text: str
     evidence: object = None
-    rows: Flags | None = None
-    among: Callable[[Dataset], Flags] | None = None
-    limited: Callable[[Dataset], Floats] | None = None
-    are_codes: Callable[[Dataset], Flags] | None = None
+    rows: Mask | None = None
+    among: Callable[[Dataset], Mask] | None = None
+    limited: Callable[[Dataset], Float32Array] | None = None
+    are_codes: Callable[[Dataset], Mask] | None = None
 
 
 @frozen(kw_only=True, eq=False)

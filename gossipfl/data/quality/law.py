@@ -7,7 +7,7 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
 
@@ -50,19 +50,21 @@ class Law:
     wrong_share: from this share of wrong rows on, labels are nearer to chance than to the law.
     """
 
-    centre: Exact
-    factors: Exact
-    means: Exact
-    inverse: Exact
-    weights: Exact
-    level: Exact
+    centre: Float64Array
+    factors: Float64Array
+    means: Float64Array
+    inverse: Float64Array
+    weights: Float64Array
+    level: Float64Array
     usual: float
     variance: float
     wrong_share: float
     has_classes: bool
 
     @classmethod
-    def fit(cls, inputs: Floats | Exact, labels: Exact, *, has_classes: bool) -> Self:
+    def fit(
+        cls, inputs: Float32Array | Float64Array, labels: Float64Array, *, has_classes: bool
+    ) -> Self:
         centre = inputs.mean(0, dtype=np.float64)
         factors = 1 / np.maximum(inputs.std(0, dtype=np.float64), 1e-4 * np.abs(centre) + 1e-9)
         basis = _expand((inputs - centre) * factors)
@@ -91,7 +93,7 @@ class Law:
         )
 
     @classmethod
-    def of(cls, rows: Dataset, is_sound: Flags, outputs: int) -> Self:
+    def of(cls, rows: Dataset, is_sound: Mask, outputs: int) -> Self:
         """The law of the sound rows.  outputs: the number of classes or values."""
         sound = rows.take(spread(np.flatnonzero(is_sound)))
         labels = sound.target_matrix(outputs)
@@ -102,7 +104,7 @@ class Law:
         """Whether it explains enough to call labels nonsense."""
         return self.usual < LAWFUL * self.variance
 
-    def answer(self, inputs: Floats) -> Exact:
+    def answer(self, inputs: Float32Array) -> Float64Array:
         """f64[n, k]: the expected labels."""
         expected = np.empty((len(inputs), len(self.level)))
         for piece in pieces(len(inputs), len(self.means)):
@@ -110,17 +112,17 @@ class Law:
             expected[piece] = basis @ self.weights + self.level
         return expected
 
-    def relies_on(self, inputs: Floats, place: int) -> bool:
+    def relies_on(self, inputs: Float32Array, place: int) -> bool:
         """Whether this input explains more of these rows' labels than stays unexplained."""
         shuffled = inputs.copy()
         np.random.default_rng(0).shuffle(shuffled[:, place])
         changes = self.answer(shuffled) - self.answer(inputs)
         return bool(np.square(changes).sum(1).mean() / 2 > self.usual)
 
-    def are_wrong(self, rows: Dataset) -> Flags:
+    def are_wrong(self, rows: Dataset) -> Mask:
         return self.check(rows.features, rows.target_matrix(len(self.level)))[1]
 
-    def leverage(self, inputs: Floats) -> Exact:
+    def leverage(self, inputs: Float32Array) -> Float64Array:
         """f64[n]: large for inputs unlike the fitted ones, so that no label is wrong there."""
         leverage = np.empty(len(inputs))
         for piece in pieces(len(inputs), len(self.means)):
@@ -130,7 +132,7 @@ class Law:
             leverage[piece][np.abs(standardised).max(1) > UNFAMILIAR] = np.inf
         return leverage
 
-    def check(self, inputs: Floats, labels: Exact) -> tuple[Exact, Flags, Flags]:
+    def check(self, inputs: Float32Array, labels: Float64Array) -> tuple[Float64Array, Mask, Mask]:
         """The expected labels, and which ones are wrong, and wild."""
         expected = self.answer(inputs)
         leverage = self.leverage(inputs)
@@ -143,18 +145,20 @@ class Law:
 
 
 @lru_cache(maxsize=8)
-def _random_weights(width: int) -> Exact:
+def _random_weights(width: int) -> Float64Array:
     return np.random.default_rng(0).normal(size=(width + 1, UNITS))
 
 
-def _expand(inputs: Exact) -> Exact:
+def _expand(inputs: Float64Array) -> Float64Array:
     width = inputs.shape[1]
     weights = _random_weights(width)
     units = np.maximum(inputs @ weights[1:] / np.sqrt(width) + weights[0] / 2, 0)
     return np.hstack([inputs, np.abs(inputs), units])
 
 
-def _ridge(basis: Exact, gram: Exact, labels: Exact, penalty: float) -> tuple[Exact, Exact, Exact]:
+def _ridge(
+    basis: Float64Array, gram: Float64Array, labels: Float64Array, penalty: float
+) -> tuple[Float64Array, Float64Array, Float64Array]:
     """The inverse of the Gram matrix, the weights, and the error of each row if it is left out."""
     inverse = np.asarray(np.linalg.inv(gram + penalty * np.eye(len(gram))), np.float64)
     weights = inverse @ (basis.T @ labels)
@@ -162,7 +166,7 @@ def _ridge(basis: Exact, gram: Exact, labels: Exact, penalty: float) -> tuple[Ex
     return inverse, weights, (labels - basis @ weights) / np.maximum(1 - leverage, 1e-3)
 
 
-def spread(places: Indices) -> Indices:
+def spread(places: IndexArray) -> IndexArray:
     return places[:: -(-len(places) // FITTED_MAX)]
 
 
@@ -189,10 +193,10 @@ class Band:
     """
 
     law: Law
-    width: Exact
-    lowest: Exact
-    highest: Exact
-    known: Exact
+    width: Float64Array
+    lowest: Float64Array
+    highest: Float64Array
+    known: Float64Array
 
     @classmethod
     def fit(cls, rows: Dataset) -> Self:
@@ -216,7 +220,7 @@ class Band:
         return evolve(band, width=np.where(band.width > 0, band.width, np.inf))
 
     @classmethod
-    def _taught_by(cls, inputs: Floats, values: Exact, rows: Dataset) -> Self:
+    def _taught_by(cls, inputs: Float32Array, values: Float64Array, rows: Dataset) -> Self:
         """The law of these inputs and values, with the width that it has on all rows."""
         law = Law.fit(inputs, values, has_classes=False)
         labels = rows.targets.astype(np.float64)
@@ -226,19 +230,19 @@ class Band:
         known = np.array([inputs.min(0) - margin, inputs.max(0) + margin])
         return cls(law, width, labels.min(0), labels.max(0), known)
 
-    def knows(self, inputs: Floats) -> Flags:
+    def knows(self, inputs: Float32Array) -> Mask:
         """Whether sound rows have such inputs. Elsewhere, the machine can follow any law."""
         lowest, highest = self.known
         return np.asarray(((lowest <= inputs) & (inputs <= highest)).all(1))
 
-    def errors(self, rows: Dataset) -> Exact:
+    def errors(self, rows: Dataset) -> Float64Array:
         """f64[n, k], in widths. Far ones shrink where the inputs are unlike the known ones."""
-        errors: Exact = (rows.targets - self.law.answer(rows.features)) / self.width
+        errors: Float64Array = (rows.targets - self.law.answer(rows.features)) / self.width
         is_far = (np.abs(errors) > FAR).any(1)
         errors[is_far] /= np.sqrt(1 + self.law.leverage(rows.features[is_far]))[:, None]
         return errors
 
-    def limit(self, rows: Dataset) -> Floats:
+    def limit(self, rows: Dataset) -> Float32Array:
         """f32[n, k]: the nearest values within the band."""
         # The regression can overshoot, such as below 0 for a power or a probability.
         expected = np.clip(self.law.answer(rows.features), self.lowest, self.highest)

@@ -15,7 +15,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.quality.law import FIRST_ROWS, Law, spread
 
 # The fewest rows whose steps are compared.
@@ -30,7 +30,7 @@ TOLERANCE: Final = 0.5
 WIDER: Final = 4
 
 # Returns the inputs f32[n, d] and the labels f64[n, k] of the rows at these places.
-Take = Callable[[Indices], tuple[Floats, Exact]]
+Take = Callable[[IndexArray], tuple[Float32Array, Float64Array]]
 
 
 def follows_target(take: Take, count: int, newest: int) -> bool:
@@ -61,7 +61,7 @@ def follows_target(take: Take, count: int, newest: int) -> bool:
     return wider < count / 2 and has_both_signs(wider)
 
 
-def _size(steps: Exact) -> float:
+def _size(steps: Float64Array) -> float:
     """The sum of the squares of f64[n, k], without the jumps."""
     squares = np.square(steps).sum(1)
     return float(np.sort(squares)[:-JUMPS].sum())

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Flags, Indices
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.checks.interludes import Interludes
@@ -29,10 +29,10 @@ class Screened:
     """
 
     rows: Dataset
-    skipped: Flags
-    limited: Flags
+    skipped: Mask
+    limited: Mask
     logged: Dataset
-    codes: Flags
+    codes: Mask
     findings: tuple[Finding, ...] = ()
 
     @classmethod
@@ -41,7 +41,7 @@ class Screened:
         return cls(rows, none, none, rows, none)
 
     @property
-    def places(self) -> Indices:
+    def places(self) -> IndexArray:
         """Those of the rows that teach."""
         return np.flatnonzero(~self.skipped)
 
@@ -64,7 +64,7 @@ class Screened:
         places = np.flatnonzero(~(self.skipped | self.codes))
         return self.logged.take(places) if places.size else None
 
-    def after(self, finding: Finding, flags: Flags) -> "Screened":
+    def after(self, finding: Finding, flags: Mask) -> "Screened":
         """With the policy applied to the rows that `flags` marks among the usable ones."""
         if not flags.any():
             return self
@@ -78,7 +78,7 @@ class Screened:
             return noted._with_limits(finding, marked)
         return noted
 
-    def _with_limits(self, finding: Finding, marked: Flags) -> "Screened":
+    def _with_limits(self, finding: Finding, marked: Mask) -> "Screened":
         assert finding.limited is not None
         assert finding.are_codes is not None
         rows = self.rows

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.dataset import Dataset
@@ -58,7 +58,7 @@ def lanes_of(schema: Schema, groups: int) -> tuple[Lane, ...]:
     )
 
 
-def sizes_of(lane: Lane, entries: Sequence[Moments]) -> Exact:
+def sizes_of(lane: Lane, entries: Sequence[Moments]) -> Float64Array:
     """f64[m, 2]: the mean and the deviation of a column in those entries in which it varies."""
     means = np.array([entry.mean[lane.place] for entry in entries], np.float64) + lane.offset
     deviations = np.sqrt([float(entry.variance[lane.place]) for entry in entries])

@@ -11,7 +11,7 @@ from pathlib import Path
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.cells.positions import position_names, width_in
 from gossipfl.data.cleaning.channels import CLOCK, CONSTANT, TIME, UNUSABLE, counting
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
@@ -139,7 +139,7 @@ def _open_capture(path: Path, given: FileFormat, schema: Schema | None, label: s
 
 def _samples(
     path: Path, table: Table, columns: Sequence[Column], names: Sequence[str], given: FileFormat
-) -> tuple[Floats, tuple[str, ...]]:
+) -> tuple[Float32Array, tuple[str, ...]]:
     """f32[rows, channels] in the units of these names, and notes. Raises DataError."""
     codes = given.codes(table.names)
     lanes = []
@@ -271,7 +271,7 @@ def _unnamed(path: Path) -> Table | None:
     return Table(source=str(path), columns=columns, lines=places, notes=notes, rate_hz=rate_hz)
 
 
-def _below_start(rows: Exact) -> tuple[Exact, float, tuple[str, ...]]:
+def _below_start(rows: Float64Array) -> tuple[Float64Array, float, tuple[str, ...]]:
     """The samples below a line with a Unix time and one with the rate, as Empatica writes them.
 
     Also returns that rate or 0, and a note.
@@ -291,16 +291,16 @@ def _counts_columns(line: bytes) -> bool:
     return line.lstrip(b",").strip().startswith(b"0,1,2") and b"." not in line
 
 
-def _columns(names: Sequence[str], lanes: Exact) -> tuple[Column, ...]:
+def _columns(names: Sequence[str], lanes: Float64Array) -> tuple[Column, ...]:
     pairs = zip(names, lanes, strict=True)
     return tuple(number_column(name, lane.astype(np.float64)) for name, lane in pairs)
 
 
-def _is_code(column: Column, codes: Sequence[float]) -> Flags:
+def _is_code(column: Column, codes: Sequence[float]) -> Mask:
     return np.isin(column.numbers().astype("f4"), np.array(codes, "f4"))
 
 
-def _without_gaps(path: Path, column: Column, codes: Sequence[float]) -> Exact:
+def _without_gaps(path: Path, column: Column, codes: Sequence[float]) -> Float64Array:
     """The readings, with straight lines in place of missing ones."""
     values = column.numbers()
     known = np.flatnonzero(np.isfinite(values) & ~_is_code(column, codes))

@@ -8,7 +8,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.listing import escaped, first_names
 from gossipfl.common.progress import PROGRESS
 from gossipfl.data.dataset import Dataset, Targets
@@ -43,13 +43,13 @@ class Windows:
     is_flat: whether all its samples are equal, as in the padding of a clip.
     """
 
-    features: Floats
-    clips: Indices
-    starts: Indices
-    starts_s: Exact
-    is_flat: Flags
+    features: Float32Array
+    clips: IndexArray
+    starts: IndexArray
+    starts_s: Float64Array
+    is_flat: Mask
 
-    def take(self, rows: Flags) -> "Windows":
+    def take(self, rows: Mask) -> "Windows":
         return Windows(*(each[rows] for each in attrs.astuple(self, recurse=False)))
 
 
@@ -213,7 +213,7 @@ def read_clips(collection: Collection, schema: Schema, *, needs_target: bool = T
     )
 
 
-def _has_sound(windows: Windows, reading: Reading, targets: Targets) -> Flags:
+def _has_sound(windows: Windows, reading: Reading, targets: Targets) -> Mask:
     """Which windows are learnt. A dead microphone would teach that silence has its class.
 
     Quiet pauses stay. They teach the model to be unsure about a pause.
@@ -230,7 +230,7 @@ def _has_sound(windows: Windows, reading: Reading, targets: Targets) -> Flags:
     return kept
 
 
-def targets_of(clips: Sequence[Clip], schema: Schema) -> tuple[Targets, Flags]:
+def targets_of(clips: Sequence[Clip], schema: Schema) -> tuple[Targets, Mask]:
     """The class i64[n] or the values f32[n, k] of each recording, and whether it has such."""
     if schema.classes:
         places = {label_key(name): place for place, name in enumerate(schema.classes)}

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 
 # A microphone whose samples span less is silent: about three steps of 16 bits, or -80 dB.
 SILENT_SPAN: Final = 1e-4
@@ -27,7 +27,7 @@ class Levels:
         self._step = np.full(1, np.inf)
         self._sums = np.zeros(1)
 
-    def add(self, block: Floats) -> None:
+    def add(self, block: Float32Array) -> None:
         """Takes the next rows f32[n, channels]."""
         if not len(block):
             return

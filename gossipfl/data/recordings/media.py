@@ -6,7 +6,7 @@ Code that handles both asks `medium_of(schema)`, so that it needs no case for pi
 from pathlib import Path
 from typing import ClassVar
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
@@ -39,7 +39,7 @@ class Medium:
         """Says what the model's inputs are made from."""
         return "readings"
 
-    def read_whole(self, path: Path) -> Floats | None:
+    def read_whole(self, path: Path) -> Float32Array | None:
         """The inputs of a file that is one example, or None if it has windows. Raises DataError."""
         return None
 
@@ -67,7 +67,7 @@ class Pictures(Medium):
     def describe(self) -> str:
         return self.inputs.describe()
 
-    def read_whole(self, path: Path) -> Floats:
+    def read_whole(self, path: Path) -> Float32Array:
         from gossipfl.data.pictures.inputs import read_picture  # needs the extra `pictures`
 
         return read_picture(path, self.inputs)

@@ -10,7 +10,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
@@ -170,7 +170,7 @@ def _with_blank_lines(path: Path) -> bytes:
     return text if re.search(rb"\n[ \t\r]*\n[ \t]*[-+]?\d", text) else b""
 
 
-def _after_blank_lines(text: bytes, table: Table) -> Indices:
+def _after_blank_lines(text: bytes, table: Table) -> IndexArray:
     """The rows that follow one."""
     blank = np.flatnonzero([not line.strip() for line in text.split(b"\n")])
     if len(table) and table.lines[0] == 0:  # these count rows, not lines

@@ -8,7 +8,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.readers.endings import OTHER_AUDIO
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.recordings.wav import (
@@ -46,15 +46,15 @@ class Recording:
     rate_hz: float
     channels: int
     rows: int
-    blocks: Callable[[], Iterator[Floats]]
+    blocks: Callable[[], Iterator[Float32Array]]
     names: tuple[str, ...] = ()
     columns: tuple[str, ...] = ()
     doubts: Mapping[str, str] = attrs.field(factory=dict)
     origin: str = ""
     is_audio: bool = True
     notes: tuple[str, ...] = ()
-    blocks_from: Callable[[int], Iterator[Floats]] | None = None
-    seek: Callable[[int], Iterator[Floats]] | None = None
+    blocks_from: Callable[[int], Iterator[Float32Array]] | None = None
+    seek: Callable[[int], Iterator[Float32Array]] | None = None
 
 
 def open_audio(path: Path) -> Recording:
@@ -111,7 +111,7 @@ def _has_chunk(path: Path, header: WavHeader) -> bool:
     return name.upper().startswith((b"LIST", b"ID3", b"TAG", b"CUE ", b"APET", b"GUAN", b"JUNK"))
 
 
-def _wav_blocks(path: Path, header: WavHeader, rows: int, start: int = 0) -> Iterator[Floats]:
+def _wav_blocks(path: Path, header: WavHeader, rows: int, start: int = 0) -> Iterator[Float32Array]:
     form = header.format
     step = BLOCK // form.channels
     with file_errors(path), path.open("rb") as file:
@@ -129,7 +129,7 @@ def _open_other(path: Path) -> Recording:
         remedy = remedy or "pip install 'gossipfl[audio]', or convert it to WAV"
         raise DataError(f"{path}: is no uncompressed WAV file; {remedy}") from None
 
-    def blocks(start: int = 0) -> Iterator[Floats]:
+    def blocks(start: int = 0) -> Iterator[Float32Array]:
         try:
             with soundfile.SoundFile(os.fsencode(path)) as file:
                 if start:

@@ -9,7 +9,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.recordings.recording import Recording
 from gossipfl.errors import DataError
@@ -50,7 +50,7 @@ class Span:
             raise DataError(f"{recording.path}: ends before its label begins; correct the times")
         read = recording.blocks_from or recording.seek
 
-        def blocks() -> Iterator[Floats]:
+        def blocks() -> Iterator[Float32Array]:
             place = first if read else 0
             for block in read(first) if read else recording.blocks():
                 if len(part := block[max(0, first - place) : end - place]):

@@ -7,7 +7,7 @@ from typing import Final, Literal
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.windows import RATE_MAX_HZ
 from gossipfl.errors import DataError
 
@@ -59,7 +59,7 @@ class SampleFormat:
     def row_bytes(self) -> int:
         return self.channels * self.sample_bytes
 
-    def decode(self, data: bytes) -> Floats:
+    def decode(self, data: bytes) -> Float32Array:
         """f32[rows, channels] of the whole rows in `data`. Integers are scaled to -1 .. 1.
 
         Floats stay as they are, so they can be NaN or infinite.
@@ -171,7 +171,7 @@ def _format(chunk: bytes, order: str) -> SampleFormat:
 
 
 @cache
-def _byte_values(encoding: Encoding) -> Floats:
+def _byte_values(encoding: Encoding) -> Float32Array:
     """f32[256]: what each byte stands for. ITU-T G.711 defines the two laws."""
     codes = np.arange(256)
     if encoding in ("signed", "unsigned"):

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.common.listing import first_names
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.readers.endings import is_audio
@@ -45,7 +45,7 @@ class WindowCutter:
         self._last = self._rows  # the newest window
         self.count = 0  # windows so far
 
-    def push(self, block: Floats) -> Floats:
+    def push(self, block: Float32Array) -> Float32Array:
         """The windows that are complete with f32[n, channels]. Raises DataError for NaN."""
         if not (np.abs(block) < SAMPLE_MAX).all():
             raise DataError("has samples that are no finite numbers")
@@ -53,7 +53,7 @@ class WindowCutter:
             block = block @ np.full((block.shape[1], 1), 1 / block.shape[1], np.float32)
         return self._cut(self._resampler.push(block))
 
-    def finish(self, *, pads: bool = True) -> Floats:
+    def finish(self, *, pads: bool = True) -> Float32Array:
         """The windows that the end of the signal completes. A short signal is padded to one."""
         last = self._resampler.finish()
         windows = self._cut(self._rows[:0] if last is None else last)
@@ -63,11 +63,11 @@ class WindowCutter:
         self._last = self._rows[:0]
         return padded(self._rows, self.length).reshape(1, -1)
 
-    def firsts(self, windows: Floats) -> Indices:
+    def firsts(self, windows: Float32Array) -> IndexArray:
         """i64[n]: the first row of each of the newest windows."""
         return self.stride * np.arange(self.count - len(windows), self.count)
 
-    def rest(self) -> Iterator[tuple[Indices, Floats]]:
+    def rest(self) -> Iterator[tuple[IndexArray, Float32Array]]:
         """After `finish`: a window that ends with the signal, and its first row, if a quarter of
         a window or more is not yet in any window.
         """
@@ -76,7 +76,7 @@ class WindowCutter:
             window = np.concatenate([self._last[unheard:], self._rows[-unheard:]])
             yield np.array([(self.count - 1) * self.stride + unheard]), window.reshape(1, -1)
 
-    def _cut(self, block: Floats) -> Floats:
+    def _cut(self, block: Float32Array) -> Float32Array:
         block = np.broadcast_to(block, (len(block), self.channels)) - self._offsets
         skipped = min(self._skipped, len(block))
         rows = np.concatenate([self._rows, block[skipped:]])
@@ -99,7 +99,7 @@ def window_shape(schema: Schema) -> tuple[int, int]:
     return schema.shape[0], schema.shape[1]
 
 
-def padded(rows: Floats, length: int) -> Floats:
+def padded(rows: Float32Array, length: int) -> Float32Array:
     """f32[length, channels] from fewer rows.
 
     Silence follows a sound that has faded, such as a word. A lasting one, such as a motor's, is
@@ -136,8 +136,8 @@ def _check_like_arrays(recording: Recording, schema: Schema) -> None:
 
 
 def timed_windows(
-    recording: Recording, schema: Schema, watch: Callable[[Floats], None] = lambda _: None
-) -> Iterator[tuple[Indices, Floats]]:
+    recording: Recording, schema: Schema, watch: Callable[[Float32Array], None] = lambda _: None
+) -> Iterator[tuple[IndexArray, Float32Array]]:
     """The first rows i64[n] and the windows f32[n, readings] of a recording, a few at a time.
 
     watch: is called with each block as it is in the file. Raises DataError.
@@ -150,7 +150,7 @@ def timed_windows(
         rate = cutter.rate_hz / recording.rate_hz if recording.rate_hz else 1
         step = max(1, int(4 * BLOCK * cutter.stride / (schema.readings * rate)))
 
-        def timed(windows: Floats) -> Iterator[tuple[Indices, Floats]]:
+        def timed(windows: Float32Array) -> Iterator[tuple[IndexArray, Float32Array]]:
             if len(windows):
                 yield cutter.firsts(windows), windows
 

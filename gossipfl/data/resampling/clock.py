@@ -13,7 +13,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import HOUR_S, elapsed
 from gossipfl.data.cells.words import name_words
@@ -40,13 +40,13 @@ class Clock:
     zone: of that clock; None for the system's.  utc: whether `seconds` are Unix times.
     """
 
-    seconds: Exact
-    offsets: Exact
+    seconds: Float64Array
+    offsets: Float64Array
     zone: tzinfo | None
     utc: bool
 
     @classmethod
-    def of(cls, times: Exact, zone: tzinfo | None, *, utc: bool) -> "Clock":
+    def of(cls, times: Float64Array, zone: tzinfo | None, *, utc: bool) -> "Clock":
         """times: as in the file, in the order of time."""
         if utc:
             return cls(times, utc_offsets(times, zone), zone, utc)
@@ -59,7 +59,7 @@ class Clock:
         seconds = np.maximum.accumulate(seconds - HOUR_S * np.cumsum(skipped))
         return cls(seconds, np.round((times - seconds) / HOUR_S) * HOUR_S, zone, utc)
 
-    def take(self, rows: Flags) -> "Clock":
+    def take(self, rows: Mask) -> "Clock":
         return Clock(self.seconds[rows], self.offsets[rows], self.zone, self.utc)
 
     @property
@@ -74,7 +74,7 @@ class Clock:
         offset = self.offsets[-1] - (shown - self.standard_s)
         return Clock(self.seconds, np.full(len(self.seconds), offset), self.zone, self.utc)
 
-    def slots(self, step_s: float, start: float, end: float) -> tuple[int, Exact]:
+    def slots(self, step_s: float, start: float, end: float) -> tuple[int, Float64Array]:
         """The number of the first slot since 1970, and the edges of all from `start` to `end`.
 
         Slots of an hour that clocks skip are empty. The slot before a repeated hour is longer.

@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cells.counts import DAY_S
 
 # No reading is valid for longer.
@@ -32,7 +32,7 @@ RESTS_MIN = 3
 RESTS_SHARE = 1 / 3
 
 
-def rhythm(times: Exact) -> Exact:
+def rhythm(times: Float64Array) -> Float64Array:
     """f64[n]: the seconds after each reading at which the next one is due, from ascending times.
 
     It is the real gap, unless that is much longer than those around it.
@@ -53,13 +53,13 @@ def rhythm(times: Exact) -> Exact:
     return due
 
 
-def _middle(gaps: Exact) -> Exact:
+def _middle(gaps: Float64Array) -> Float64Array:
     """f64[n]: the lower median of each row of f64[n, k] without its NaN. NaN if it has no other."""
     counts = np.isfinite(gaps).sum(1)
     return np.asarray(np.sort(gaps, 1)[np.arange(len(gaps)), np.maximum(counts - 1, 0) // 2])
 
 
-def is_periodic(times: Exact) -> bool:
+def is_periodic(times: Float64Array) -> bool:
     """Whether a timer writes the rows, and not events."""
     gaps = np.diff(times)
     alike = np.abs(np.diff(gaps)) <= 0.25 * np.maximum(gaps[1:], gaps[:-1])
@@ -67,8 +67,8 @@ def is_periodic(times: Exact) -> bool:
 
 
 def valid_until(
-    times: Exact, values: Exact, *, steps: float = 1.0, is_state: bool = False
-) -> Exact:
+    times: Float64Array, values: Float64Array, *, steps: float = 1.0, is_state: bool = False
+) -> Float64Array:
     """f64[n]: the time at which each reading expires, at the latest that of the next one.
 
     times: strictly ascending.
@@ -94,14 +94,16 @@ def valid_until(
     return np.asarray(np.minimum(following, times + np.minimum(valid, HOLD_S)))
 
 
-def _recurring(gaps: Exact) -> float:
+def _recurring(gaps: Float64Array) -> float:
     """The longest gap that occurs several times a day."""
     days = float(np.minimum(gaps, DAY_S).sum()) / DAY_S
     rank = min(int(RECURRING * days) + NEIGHBOURS, len(gaps) // 2 + 1)
     return float(np.partition(gaps, -rank)[-rank])
 
 
-def _stays(times: Exact, values: Exact, places: Indices, standby: float) -> Exact:
+def _stays(
+    times: Float64Array, values: Float64Array, places: IndexArray, standby: float
+) -> Float64Array:
     """Seconds for which the values at these places stay, in a log of changes.
 
     places: readings after which the logger was silent for long.

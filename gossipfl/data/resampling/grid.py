@@ -9,7 +9,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.wallclock import HOUR_S, PAUSE_STEPS, usual_step
 from gossipfl.data.cells.words import FLAGS, name_key
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
@@ -31,7 +31,7 @@ from gossipfl.data.table import Column
 QUARTER_S: Final = 900.0
 
 
-def local_edges(first_s: float, last_s: float, step_s: float, zone: tzinfo | None) -> Exact:
+def local_edges(first_s: float, last_s: float, step_s: float, zone: tzinfo | None) -> Float64Array:
     """The Unix times around these two at which local time is a multiple of the step."""
     offset_s = 0.0
     if QUARTER_S % step_s:
@@ -46,7 +46,9 @@ def local_edges(first_s: float, last_s: float, step_s: float, zone: tzinfo | Non
     return np.asarray(local_s - offset_s)
 
 
-def on_grid(column: Column, times: Exact, edges: Exact, hold_s: float, how: Resampling) -> Column:
+def on_grid(
+    column: Column, times: Float64Array, edges: Float64Array, hold_s: float, how: Resampling
+) -> Column:
     """The column with a row for each interval between these edges.
 
     column, times: the readings of a sensor, by time. A missing one says that it has failed.
@@ -90,7 +92,7 @@ def on_grid(column: Column, times: Exact, edges: Exact, hold_s: float, how: Resa
     return attrs.evolve(column, values=np.where(np.isnan(means), latest, means))
 
 
-def switch_numbers(column: Column, *, is_label: bool = False) -> Exact | None:
+def switch_numbers(column: Column, *, is_label: bool = False) -> Float64Array | None:
     """The readings, with 0 and 1 for the words of a switch. None for other words."""
     if column.kind != "words":
         return column.numbers()
@@ -98,11 +100,13 @@ def switch_numbers(column: Column, *, is_label: bool = False) -> Exact | None:
     if is_label or np.isnan(numbers).any():
         return None
     by_code = np.array([*numbers, np.nan])  # the code of a missing word is -1
-    readings: Exact = by_code[column.values]
+    readings: Float64Array = by_code[column.values]
     return readings
 
 
-def _held(times: Exact, values: Exact, kind: ColumnKind, hold_s: float, how: Resampling) -> Signal:
+def _held(
+    times: Float64Array, values: Float64Array, kind: ColumnKind, hold_s: float, how: Resampling
+) -> Signal:
     """Hold each reading until the next one comes, it expires, or the sensor reports a failure."""
     steps = 1.0 if how.for_forecast else PAUSE_STEPS
     signal = level_signal(times, values, steps=steps, is_state=kind in ("state", "total"))
@@ -117,7 +121,9 @@ def _held(times: Exact, values: Exact, kind: ColumnKind, hold_s: float, how: Res
     return attrs.evolve(signal, ends=ends)
 
 
-def _added(times: Exact, values: Exact, edges: Exact, hold_s: float, how: Resampling) -> Exact:
+def _added(
+    times: Float64Array, values: Float64Array, edges: Float64Array, hold_s: float, how: Resampling
+) -> Float64Array:
     """What a meter has added in each interval."""
     if how.for_forecast:
         rates = without_stairs(total_signal(times, values))

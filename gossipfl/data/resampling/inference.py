@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.unit_table import METERED
@@ -83,7 +83,7 @@ _FLOWS: Final = any_word(
 
 
 def infer_kinds(
-    table: Table, times: Exact | None, named: Mapping[str, ColumnKind]
+    table: Table, times: Float64Array | None, named: Mapping[str, ColumnKind]
 ) -> dict[str, ColumnKind]:
     """The kind of each column with readings.  named: those that the user has chosen."""
     return {
@@ -93,7 +93,7 @@ def infer_kinds(
     }
 
 
-def infer_kind(column: Column, times: Exact | None) -> ColumnKind:
+def infer_kind(column: Column, times: Float64Array | None) -> ColumnKind:
     """The kind of a column of numbers or words, whose rows are in the order of time.
 
     times: f64[n], seconds of its rows, if it has any.
@@ -177,7 +177,7 @@ def _is_angle(name: str, values: NDArray[np.floating], quantity: str) -> bool:
     return high - low > 270 or (bool(re.search(r"dir|richtung", name)) and high > 20)
 
 
-def _is_total(values: Exact, times: Exact | None, *, is_named: bool) -> bool:
+def _is_total(values: Float64Array, times: Float64Array | None, *, is_named: bool) -> bool:
     """Whether readings only rise, apart from restarts and faults.
 
     times: of the readings, if daily restarts show a meter.
@@ -210,7 +210,7 @@ def _runs_down(values: NDArray[np.floating]) -> bool:
     return bool((changes < 0).sum() >= max(RISES_UNNAMED, FALLS_APART * (changes > 0).sum()))
 
 
-def _are_daily(times: Exact) -> bool:
+def _are_daily(times: Float64Array) -> bool:
     days = np.diff(times) / DAY_S
     return bool(np.mean((days > 0.9) & (np.abs(days - np.round(days)) < 0.05)) >= 0.7)
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.wallclock import PAUSE_STEPS
 from gossipfl.data.cleaning.timeline import Timeline, find_starts, join_clock
 from gossipfl.data.format import FileFormat
@@ -18,7 +18,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 
 
-def main_step(times: Exact) -> float:
+def main_step(times: Float64Array) -> float:
     """The seconds between rows during most of the time, or 0. Bursts of rows do not count more."""
     due = np.sort(rhythm(np.unique(times)))
     covered = np.cumsum(due)
@@ -29,7 +29,7 @@ def main_step(times: Exact) -> float:
 
 def at_pace(
     timeline: Timeline, step_s: float, kinds: Mapping[str, ColumnKind]
-) -> tuple[Timeline, Flags]:
+) -> tuple[Timeline, Mask]:
     """The rows that a logger with this step would have written, and which rows these are.
 
     Of more frequent rows, the first one of each step remains. Amounts and the increases of totals
@@ -53,7 +53,7 @@ def at_pace(
 
 
 def _per_step(
-    column: Column, times: Exact, kept: Flags, step_s: float, kind: ColumnKind | None
+    column: Column, times: Float64Array, kept: Mask, step_s: float, kind: ColumnKind | None
 ) -> Column:
     """The column with what was added in the step before each row that is kept."""
     if kind not in ("amount", "total") or column.kind != "numbers" or column.added is not None:

@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cleaning.periods import are_sessions
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.kinds import ColumnKind
@@ -44,7 +44,7 @@ class Readings:
 
     name: str
     kind: ColumnKind
-    values: Exact
+    values: Float64Array
     stamps_end: bool = False
 
     @classmethod
@@ -61,10 +61,10 @@ class Readings:
     def is_summed(self) -> bool:
         return self.kind in ("amount", "total")
 
-    def take(self, rows: Flags) -> "Readings":
+    def take(self, rows: Mask) -> "Readings":
         return attrs.evolve(self, values=self.values[rows])
 
-    def signal(self, times: Exact, lengths: Exact | None) -> Signal:
+    def signal(self, times: Float64Array, lengths: Float64Array | None) -> Signal:
         """Levels, or rates per second.  lengths: of the period of each row, if rows name it."""
         if self.kind == "total":
             return without_stairs(total_signal(times, self.values))
@@ -78,7 +78,9 @@ class Readings:
             return _until_last(level_signal(-times[::-1], self.values[::-1])).mirrored()
         return _until_last(level_signal(times, self.values, is_state=self.kind == "state"))
 
-    def in_slots(self, signal: Signal, edges: Exact, step_s: float | Exact) -> Exact:
+    def in_slots(
+        self, signal: Signal, edges: Float64Array, step_s: float | Float64Array
+    ) -> Float64Array:
         means = signal.directions(edges) if self.kind == "angle" else signal.means(edges)
         return means * step_s if self.is_summed else means
 
@@ -90,7 +92,7 @@ def _until_last(signal: Signal) -> Signal:
     return signal
 
 
-def on_shared_times(timeline: Timeline, seconds: Exact, target: Readings) -> list[str]:
+def on_shared_times(timeline: Timeline, seconds: Float64Array, target: Readings) -> list[str]:
     """A note if many times have different readings. Raises DataError if most have, such as those of
     import and export.
     """
@@ -116,7 +118,7 @@ def on_shared_times(timeline: Timeline, seconds: Exact, target: Readings) -> lis
     return [Doubt(f"{len(pairs):,} {said}, unless later rows correct earlier ones")]
 
 
-def on_time(clock: Clock, step_s: float) -> Exact:
+def on_time(clock: Clock, step_s: float) -> Float64Array:
     """The times of the rows. Those that are nearly at the edge of a slot are moved there."""
     local = clock.seconds + clock.offsets
     late = local - np.round(local / step_s) * step_s

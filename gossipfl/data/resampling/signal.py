@@ -9,7 +9,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import PAUSE_STEPS, usual_step
 from gossipfl.data.cleaning.meters import follow, is_net, without_dips
@@ -29,14 +29,14 @@ STAIRS_MAX: Final = 0.2
 class Signal:
     """values: f64[n], each from its start to its end. The spans ascend, and do not overlap."""
 
-    starts: Exact
-    ends: Exact
-    values: Exact
+    starts: Float64Array
+    ends: Float64Array
+    values: Float64Array
 
     def __len__(self) -> int:
         return len(self.values)
 
-    def take(self, kept: Flags | slice) -> "Signal":
+    def take(self, kept: Mask | slice) -> "Signal":
         return Signal(self.starts[kept], self.ends[kept], self.values[kept])
 
     def beside(self, other: "Signal") -> "Signal":
@@ -50,7 +50,7 @@ class Signal:
         """The signal for times with the opposite sign."""
         return Signal(-self.ends[::-1], -self.starts[::-1], self.values[::-1])
 
-    def means(self, edges: Exact, covered: float = COVERED_MIN) -> Exact:
+    def means(self, edges: Float64Array, covered: float = COVERED_MIN) -> Float64Array:
         """f64[m - 1]: the means between successive edges f64[m], weighted by time.
 
         covered: a mean is NaN if less than this share of its interval has a value.
@@ -73,14 +73,16 @@ class Signal:
         enough = (known > 0) & (known >= covered * np.diff(edges))
         return np.where(enough, base + apart / np.where(enough, known, 1), np.nan)
 
-    def known_shares(self, edges: Exact) -> Exact:
+    def known_shares(self, edges: Float64Array) -> Float64Array:
         """f64[m - 1]: the share of each interval in which the signal has a value."""
         ends = np.cumsum(self.ends - self.starts)
         known = np.column_stack([ends - (self.ends - self.starts), ends]).ravel()
         times = np.column_stack([self.starts, self.ends]).ravel()
         return np.asarray(np.diff(np.interp(edges, times, known)) / np.diff(edges))
 
-    def directions(self, edges: Exact, covered: float = COVERED_MIN, turn: float = 360.0) -> Exact:
+    def directions(
+        self, edges: Float64Array, covered: float = COVERED_MIN, turn: float = 360.0
+    ) -> Float64Array:
         """The same for angles, as the direction of their mean vector.  turn: a full circle."""
         angles = 2 * np.pi / turn * self.values
         x, y = (
@@ -88,7 +90,7 @@ class Signal:
         )
         return np.asarray(np.round(np.arctan2(y, x) * turn / (2 * np.pi), 9) % turn)
 
-    def at(self, times: Exact) -> Exact:
+    def at(self, times: Float64Array) -> Float64Array:
         """f64[m]: the value at each time, or NaN."""
         if not len(self):
             return np.full(len(times), np.nan)
@@ -100,7 +102,7 @@ NO_SIGNAL: Final = Signal(*np.zeros((3, 0)))
 
 
 def level_signal(
-    times: Exact, values: Exact, *, steps: float = 1.0, is_state: bool = False
+    times: Float64Array, values: Float64Array, *, steps: float = 1.0, is_state: bool = False
 ) -> Signal:
     """Each reading holds from its time until the next one, unless it expires before.
 
@@ -110,7 +112,7 @@ def level_signal(
     return Signal(times, valid_until(times, values, steps=steps, is_state=is_state), values)
 
 
-def amount_signal(times: Exact, values: Exact, *, stamps_end: bool = False) -> Signal:
+def amount_signal(times: Float64Array, values: Float64Array, *, stamps_end: bool = False) -> Signal:
     """The rate of amounts, each for the interval that begins at its time.
 
     stamps_end: whether the interval ends at that time. Amounts that events write, such as the tips
@@ -127,7 +129,7 @@ def amount_signal(times: Exact, values: Exact, *, stamps_end: bool = False) -> S
     return Signal(times, times + spans, values / spans)
 
 
-def period_signal(starts: Exact, lengths: Exact, values: Exact) -> Signal:
+def period_signal(starts: Float64Array, lengths: Float64Array, values: Float64Array) -> Signal:
     """Values for the periods that their rows name. Of overlapping ones, the later one counts."""
     there = np.isfinite(values)
     starts, ends = starts[there], (starts + lengths)[there]
@@ -135,7 +137,7 @@ def period_signal(starts: Exact, lengths: Exact, values: Exact) -> Signal:
     return Signal(starts, ends, values[there]).take(ends > starts)
 
 
-def session_signal(starts: Exact, lengths: Exact, amounts: Exact) -> Signal:
+def session_signal(starts: Float64Array, lengths: Float64Array, amounts: Float64Array) -> Signal:
     """The rate of the amounts of sessions. These can overlap, and it is 0 between them."""
     there = np.isfinite(amounts)
     starts, ends, rates = starts[there], (starts + lengths)[there], (amounts / lengths)[there]
@@ -146,7 +148,7 @@ def session_signal(starts: Exact, lengths: Exact, amounts: Exact) -> Signal:
     return Signal(edges[:-1], edges[1:], np.where(running > 0, sums, 0.0))
 
 
-def total_signal(times: Exact, values: Exact, *, steps: float = 1.0) -> Signal:
+def total_signal(times: Float64Array, values: Float64Array, *, steps: float = 1.0) -> Signal:
     """The rate at which a meter rises between two readings.
 
     It is unknown in a pause in which much was added, because that can have happened at any time.
@@ -195,7 +197,7 @@ def without_stairs(rates: Signal) -> Signal:
     return Signal(starts, ends, added / (ends - starts)).beside(rest.take(until > rest.starts))
 
 
-def _with_restarts(rates: Exact, is_restart: Flags) -> Exact:
+def _with_restarts(rates: Float64Array, is_restart: Mask) -> Float64Array:
     """A meter that restarts hides what it has added since its last reading. The lower one of the
     rates before and after stands in for it.
     """
@@ -204,7 +206,9 @@ def _with_restarts(rates: Exact, is_restart: Flags) -> Exact:
     return np.where(is_restart & (rates < beside), beside, rates)
 
 
-def _readings(times: Exact, values: Exact, *, can_add: bool = False) -> tuple[Exact, Exact]:
+def _readings(
+    times: Float64Array, values: Float64Array, *, can_add: bool = False
+) -> tuple[Float64Array, Float64Array]:
     """The rows with a reading. Of several with the same time, the last one corrects the others.
 
     can_add: whether they are summed instead, if most rows share their time: the clock is coarse.

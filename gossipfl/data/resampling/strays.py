@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import HOUR_S, longest_step
 from gossipfl.data.known_format import Doubt
@@ -20,8 +20,8 @@ STRAY_GAP_S = 42 * HOUR_S
 
 
 def sound_rows(
-    seconds: Exact, measured: Flags, lines: Indices, *, for_forecast: bool = True
-) -> Flags:
+    seconds: Float64Array, measured: Mask, lines: IndexArray, *, for_forecast: bool = True
+) -> Mask:
     """Which rows have a credible time.
 
     seconds: ascending.  measured: rows with a reading of the target.  lines: of the rows.
@@ -30,7 +30,7 @@ def sound_rows(
     if len(seconds) < 2:
         return np.ones(len(seconds), np.bool_)
     stretch = np.concatenate([[0], np.cumsum(np.diff(seconds) > GAP_DAYS * DAY_S)])
-    sound: Flags = stretch == np.bincount(stretch, measured).argmax()
+    sound: Mask = stretch == np.bincount(stretch, measured).argmax()
     rows = np.flatnonzero(sound & measured)
     gaps = np.diff(seconds[rows])
     end = len(rows)
@@ -46,14 +46,14 @@ def sound_rows(
     return sound
 
 
-def _are_between(lines: Indices, earlier: Indices) -> bool:
+def _are_between(lines: IndexArray, earlier: IndexArray) -> bool:
     """Whether these lines were written between two lines with earlier times."""
     before = np.minimum(earlier[1:], earlier[:-1])
     after = np.maximum(earlier[1:], earlier[:-1])
     return bool(((before == lines.min() - 1) & (after == lines.max() + 1)).any())
 
 
-def on_wrong_times(seconds: Exact, lines: Indices, *, utc: bool) -> list[str]:
+def on_wrong_times(seconds: Float64Array, lines: IndexArray, *, utc: bool) -> list[str]:
     """A note on rows that are left out.  seconds: in UTC, or else as in the file."""
     if not seconds.size:
         return []

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.data.cleaning.timeline import filled, join_clock
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.table import Column, Table, count_rows
@@ -57,9 +57,9 @@ def fold_late_lines(table: Table, selection: Selection) -> tuple[Table, list["Re
     return folded.replaced(folded.columns, note), results
 
 
-def _find_bare(table: Table, targets: list[Column]) -> Flags:
+def _find_bare(table: Table, targets: list[Column]) -> Mask:
     """The rows with a target and no other number."""
-    is_bare: Flags = ~np.all([column.missing for column in targets], axis=0)
+    is_bare: Mask = ~np.all([column.missing for column in targets], axis=0)
     for column in table.columns:
         if column.kind == "numbers" and column not in targets and is_bare.any():
             is_bare &= column.missing

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.common.listing import first_names
 from gossipfl.common.patterns import regex
 from gossipfl.data.cells.machines import belongs, is_of_sibling
@@ -85,7 +85,7 @@ def machine_question(column: Column) -> DataError:
     )
 
 
-def lines_with(column: Column, words: Sequence[str]) -> Flags:
+def lines_with(column: Column, words: Sequence[str]) -> Mask:
     return np.isin(column.values, [column.words.index(word) for word in words])
 
 

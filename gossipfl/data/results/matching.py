@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.preprocessing.labels import label_text, labels_of
 from gossipfl.data.table import Column, Table, number_column
@@ -63,13 +63,13 @@ class Result(NamedTuple):
         return self.until_s
 
 
-def step_of(times: Exact) -> float:
+def step_of(times: Float64Array) -> float:
     """The usual seconds between ascending times, or 0 if there is only one."""
     steps = np.diff(times)
     return float(np.median(steps[steps > 0])) if steps.any() else 0.0
 
 
-def find_rows(times: Exact, results: Sequence[Result]) -> tuple[Indices, Indices]:
+def find_rows(times: Float64Array, results: Sequence[Result]) -> tuple[IndexArray, IndexArray]:
     """The first row of each result among ascending times, and the row after its last.
 
     A moment has the nearest row. In a pause, and beyond both ends, that reaches half a step.
@@ -89,7 +89,7 @@ def find_rows(times: Exact, results: Sequence[Result]) -> tuple[Indices, Indices
     return firsts.astype(np.int64), ends.astype(np.int64)
 
 
-def find_owners(times: Exact, results: Sequence[Result]) -> Indices:
+def find_owners(times: Float64Array, results: Sequence[Result]) -> IndexArray:
     """i64[n]: the place of the last result that is for each row, or -1."""
     owners = np.full(len(times), -1, np.int64)
     firsts, ends = find_rows(times, results)
@@ -99,7 +99,7 @@ def find_owners(times: Exact, results: Sequence[Result]) -> Indices:
 
 
 def with_results(
-    table: Table, targets: Sequence[str], results: Sequence[Result], owners: Indices
+    table: Table, targets: Sequence[str], results: Sequence[Result], owners: IndexArray
 ) -> Table:
     """The table with the values of each row's owner. Raises DataError for an unfit unit."""
     for place, name in enumerate(targets):
@@ -115,7 +115,7 @@ def with_results(
     return table
 
 
-def _with_words(column: Column, cells: Sequence[Cell], owners: Indices) -> Column:
+def _with_words(column: Column, cells: Sequence[Cell], owners: IndexArray) -> Column:
     labels, codes = labels_of(column)
     texts = [label_text(cell) if isinstance(cell, float) else cell for cell in cells]
     words = tuple(dict.fromkeys([*labels, *filter(None, texts)]))
@@ -127,7 +127,7 @@ def _with_words(column: Column, cells: Sequence[Cell], owners: Indices) -> Colum
 
 
 def _with_numbers(
-    column: Column, cells: Sequence[Cell], units: Sequence[str], owners: Indices
+    column: Column, cells: Sequence[Cell], units: Sequence[str], owners: IndexArray
 ) -> Column:
     unit = column.measured_in
     if not unit and column.missing.all() and len(set(units)) == 1:

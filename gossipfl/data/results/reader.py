@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.units import stated_unit
@@ -193,7 +193,7 @@ class ResultFile:
         reading = Reading(results, summary, questions, conflict, len(disputed), counts)
         return reading._replace(cancelled=[*cancelled.values()], withdrawn=withdrawn)
 
-    def _keep_valid(self, written: Table, is_own: Flags) -> tuple[Flags, str]:
+    def _keep_valid(self, written: Table, is_own: Mask) -> tuple[Mask, str]:
         """These lines without the invalid ones, and the clauses of the summary about those."""
         is_used = is_own.copy()
         counts = Counter[str]()
@@ -218,8 +218,8 @@ class ResultFile:
         return column.name not in ("", *self.names) and (column.kind == "words" or is_whole)
 
     def _choose_lines(
-        self, others: list[Column], times: Exact, machines: Sequence[str]
-    ) -> tuple[Flags, list[str]]:
+        self, others: list[Column], times: Float64Array, machines: Sequence[str]
+    ) -> tuple[Mask, list[str]]:
         """Those of the target and the machine, and the conditions in words."""
         target = self._targets[0]
         quantity = None
@@ -242,7 +242,7 @@ class ResultFile:
         more = f" and {len(rows) - 1:,} more" if len(rows) > 1 else ""
         return f"{self.path}, line {table.lines[rows[0]]}{more}"
 
-    def _span(self, times: Exact) -> str:
+    def _span(self, times: Float64Array) -> str:
         if not times.size:
             return ""
         first = local_time(float(times.min()), self._given.zone)
@@ -301,13 +301,13 @@ def _check_one_machine(others: list[Column], conflicts: list[list[int]], lines: 
             raise machine_question(column)
 
 
-def _are_classes(columns: list[Column], among: Flags) -> bool:
+def _are_classes(columns: list[Column], among: Mask) -> bool:
     """Whether a model would take these values for classes. Their mean would be a further one."""
     column = columns[0].take(among)
     return len(columns) == 1 and (column.kind == "words" or is_numbered(column))
 
 
-def _has_numbers(column: Column, among: Flags) -> bool:
+def _has_numbers(column: Column, among: Mask) -> bool:
     present = among & ~column.missing
     return bool(2 * np.isfinite(column.numbers()[present]).sum() > present.sum())
 
@@ -318,7 +318,7 @@ def _as_numbers(column: Column) -> Column:
     return Column(name=column.name, kind="numbers", values=column.numbers())
 
 
-def _find_inexact(numbers: Column, texts: Column) -> Flags:
+def _find_inexact(numbers: Column, texts: Column) -> Mask:
     """The reader of logs takes "<0.5" for 0.5, and skips "n.d." in silence."""
     if texts.kind != "words":
         return np.zeros(len(texts), np.bool_)
@@ -329,7 +329,7 @@ def _find_inexact(numbers: Column, texts: Column) -> Flags:
 
 
 def _make_results(
-    columns: list[Column], written: Table, times: Exact, is_used: Flags
+    columns: list[Column], written: Table, times: Float64Array, is_used: Mask
 ) -> dict[int, Result]:
     """By their rows. The column `result` can have its units in a column `unit`."""
     usual = tuple(column.measured_in for column in columns)

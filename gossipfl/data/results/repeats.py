@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.results.matching import Cell, Result
 
@@ -83,7 +83,7 @@ def _mean(cells: Sequence[Cell]) -> Cell:
     return cells[0] if cells else None
 
 
-def _find_agreeing(samples: Sequence[list[Cell]], *, has_classes: bool) -> Flags:
+def _find_agreeing(samples: Sequence[list[Cell]], *, has_classes: bool) -> Mask:
     """bool[n]: whether the values of each sample are equal, or as near as measurements are."""
     agrees = np.array([len(set(cells)) <= 1 for cells in samples])
     if has_classes or agrees.all():
@@ -95,7 +95,7 @@ def _find_agreeing(samples: Sequence[list[Cell]], *, has_classes: bool) -> Flags
     return agrees
 
 
-def _find_near(samples: Sequence[Exact]) -> Flags:
+def _find_near(samples: Sequence[Float64Array]) -> Mask:
     values = np.concatenate(samples)
     deviation = _NORMAL * np.median(np.abs(values - np.median(values)))
     scatters = np.array([sample.std(ddof=1) if len(sample) > 1 else 0.0 for sample in samples])

@@ -4,7 +4,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import join_names
 from gossipfl.common.local_time import local_time
 from gossipfl.common.patterns import regex
@@ -32,9 +32,9 @@ class SampleTimes(NamedTuple):
     ambiguous: each question, with its lines.
     """
 
-    unix: Exact
+    unix: Float64Array
     described: str
-    ambiguous: dict[str, Flags]
+    ambiguous: dict[str, Mask]
 
 
 def read_times(table: Table, written: Table, log: LogClock, given: FileFormat) -> SampleTimes:
@@ -105,9 +105,9 @@ def _choose_one(columns: list[Column]) -> list[Column]:
     return columns
 
 
-def _find_dates(clock: Column, written: Table) -> Flags:
+def _find_dates(clock: Column, written: Table) -> Mask:
     """The lines that have a date without a time of day."""
-    is_midnight: Flags = clock.values % DAY_S == 0
+    is_midnight: Mask = clock.values % DAY_S == 0
     texts = written.find(clock.name)
     if texts is None or texts.kind != "words" or not written.written:  # workbooks do not show it
         return is_midnight & (not clock.utc and bool((is_midnight | clock.missing).all()))

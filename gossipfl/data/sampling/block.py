@@ -10,7 +10,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Indices, distinct
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, distinct
 from gossipfl.data.dataset import Dataset, moments_of_rows, out_of_reach
 from gossipfl.data.quality.law import WIDTH_MAX
 from gossipfl.data.quality.order import follows_target
@@ -35,7 +35,7 @@ class Block:
 
     def draw(
         self, rows: Dataset, share: float, rng: np.random.Generator
-    ) -> tuple[Indices, Indices]:
+    ) -> tuple[IndexArray, IndexArray]:
         """Like `draw_validation`.  share: of this file. Each class keeps rows for training."""
         classes = _classes_of(rows)
         parts = []
@@ -77,7 +77,7 @@ def is_newest_block(train: Dataset | None, held: Dataset | None, *, later: int) 
     return bool(np.mean(moments_of_rows(held) >= newest[held_classes]) >= BLOCK_SHARE)
 
 
-def _classes_of(rows: Dataset) -> Indices:
+def _classes_of(rows: Dataset) -> IndexArray:
     """Values count as one class."""
     return rows.targets.astype(np.int64) if rows.classification else np.zeros(len(rows), np.int64)
 
@@ -102,7 +102,7 @@ def ends_with_extremes(rows: Dataset, share: float) -> bool:
     usual = np.median(values[-newest:])
     is_extreme = bool(usual < lowest or usual > highest)
 
-    def take(places: Indices) -> tuple[Floats, Exact]:
+    def take(places: IndexArray) -> tuple[Float32Array, Float64Array]:
         return rows.features[places], rows.targets[places].astype(np.float64)
 
     return is_extreme and follows_target(take, len(rows), newest)

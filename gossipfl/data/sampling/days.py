@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset, files_of, mixed_rows, moments_of_rows
 from gossipfl.data.sampling.origin import DATED_FROM_S
@@ -24,13 +24,13 @@ NEEDS_TIMES: Final = (
 )
 
 
-def days_of_times(times: Exact) -> Indices:
+def days_of_times(times: Float64Array) -> IndexArray:
     """i64[n]: days since 1970, or NO_DAY.  times: in seconds, as in their file."""
     is_dated = np.isfinite(times) & (times >= DATED_FROM_S)
     return np.floor(np.where(is_dated, times / DAY_S, NO_DAY)).astype(np.int64)
 
 
-def days_of_rows(rows: Dataset | None) -> Indices:
+def days_of_rows(rows: Dataset | None) -> IndexArray:
     """`days_of_times` for the rows of a `DaySamples`."""
     if rows is None:
         return np.zeros(0, np.int64)
@@ -62,7 +62,7 @@ class DaySamples:
             _, by_key = np.unique(example_keys(joined), return_index=True)
             self._days[day] = joined.take(by_key[:DAY_ROWS_MAX])
 
-    def _remove(self, find: Callable[[Dataset], Flags]) -> None:
+    def _remove(self, find: Callable[[Dataset], Mask]) -> None:
         """find: marks the rows to remove among those of one day."""
         for day, rows in list(self._days.items()):
             is_gone = find(rows)
@@ -75,7 +75,7 @@ class DaySamples:
         """Remove what a rewritten file had from this moment on. Earlier rows were rotated."""
         self._remove(lambda rows: (files_of(rows) == file) & (moments_of_rows(rows) >= since_s))
 
-    def remove_moments(self, moments: Exact) -> None:
+    def remove_moments(self, moments: Float64Array) -> None:
         self._remove(lambda rows: np.isin(moments_of_rows(rows), moments))
 
     def rename(self, former: float, file: float) -> None:

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import Times
 from gossipfl.data.cells.zones import local_offsets
@@ -44,7 +44,7 @@ class Origin:
     windowing: Windowing
     lines: Places
     keys: Keys | None
-    fresh: Flags
+    fresh: Mask
     start: int | None = None
     times: Times | None = None
     utc: bool = False
@@ -59,13 +59,13 @@ class Origin:
         """i64[n]: the last row of each example, including the row of a forecast's target."""
         return self.ends + self.windowing.horizon
 
-    def share(self, rows: Flags) -> NDArray[np.int64]:
+    def share(self, rows: Mask) -> NDArray[np.int64]:
         """i64[n]: how many of these rows each example contains."""
         before = np.concatenate([[0], np.cumsum(rows)])
         found: NDArray[np.int64] = before[self.lasts + 1] - before[self.firsts]
         return found
 
-    def cover(self, examples: Places) -> Flags:
+    def cover(self, examples: Places) -> Mask:
         """bool[m]: the rows that are part of any of these examples."""
         edges = np.zeros(len(self.lines) + 1, np.int64)
         np.add.at(edges, self.firsts[examples], 1)
@@ -112,7 +112,7 @@ class Arrival:
         return times if self.origin.utc else times - local_offsets(times, zone)
 
     @property
-    def spans(self) -> Exact:
+    def spans(self) -> Float64Array:
         """See `Dataset`."""
         origin = self.origin
         unknown = np.tile((-np.inf, np.inf), (len(self), 1))
@@ -154,12 +154,12 @@ class Arrival:
         )
 
 
-def _are_inside(times: Times, stretches: Sequence[tuple[float, float]]) -> Flags:
+def _are_inside(times: Times, stretches: Sequence[tuple[float, float]]) -> Mask:
     return np.asarray(np.searchsorted(np.ravel(stretches), times, side="right") % 2 == 1)
 
 
 def arrival_of(
-    examples: Examples, windowing: Windowing, fresh: Flags | None = None, start: int | None = None
+    examples: Examples, windowing: Windowing, fresh: Mask | None = None, start: int | None = None
 ) -> Arrival:
     """Examples with their origin.  fresh: default: all rows."""
     timeline = examples.timeline

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 
 # A class keeps this share of the sample, within these numbers of rows. It is small, because a
 # model overrates a class by the factor by which the quota exceeds its uniform share.
@@ -31,7 +31,7 @@ class ClassQuota:
         self._rng = rng
         self._seen = Counter[int]()
 
-    def correct(self, places: Indices, arrived: Indices, kept: Indices) -> Indices:
+    def correct(self, places: IndexArray, arrived: IndexArray, kept: IndexArray) -> IndexArray:
         """The place of each new row. One of `limit` or more drops the row.
 
         places: as the uniform sample has drawn them.  arrived: the classes of the new rows.
@@ -65,7 +65,7 @@ class ClassQuota:
             places[row] = place
         return places
 
-    def _rank(self, arrived: Indices) -> Indices:
+    def _rank(self, arrived: IndexArray) -> IndexArray:
         """Counts these rows. Returns the number of earlier rows of each one's class."""
         ranks = np.empty(len(arrived), np.int64)
         for label in set(arrived.tolist()):
@@ -74,14 +74,14 @@ class ClassQuota:
             self._seen[label] += len(rows)
         return ranks
 
-    def note_removed(self, before: Indices, after: Indices) -> None:
+    def note_removed(self, before: IndexArray, after: IndexArray) -> None:
         """Forget the dropped rows that removed ones stood for.  Both have the sample's classes."""
         left = count_classes(after)
         for label, count in count_classes(before).items():
             self._seen[label] = self._seen[label] * left[label] // count
 
 
-def count_classes(labels: Indices) -> Counter[int]:
+def count_classes(labels: IndexArray) -> Counter[int]:
     counts = np.bincount(labels.astype(np.intp) + 1)  # a blank row has -1
     return Counter({label: count for label, count in enumerate(counts.tolist(), -1) if count})
 

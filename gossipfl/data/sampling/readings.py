@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import (
     FIRST_NUMBER,
     LESSONS,
@@ -99,7 +99,7 @@ class Readings:
         self._draws_block = is_supervised and self._is_first_start and not has_former_split
         self._next_number = FIRST_NUMBER
         self._unanswered = Unanswered()
-        self._relabelled: Exact = np.zeros(0)  # moments for which the files do not count
+        self._relabelled: Float64Array = np.zeros(0)  # moments for which the files do not count
         self._unlabelled_splitter = Splitter(0.0, seed, KnownRows())
 
     @property
@@ -225,7 +225,7 @@ class Readings:
 
     def relabel(
         self,
-        moments: Exact,
+        moments: Float64Array,
         arrival: Arrival | None,
         *,
         zone: ZoneInfo | None = None,
@@ -284,7 +284,9 @@ class Readings:
         if self._is_supervised and not is_known:
             self._unanswered.add(row)
 
-    def _add_to_days(self, arrival: Arrival, rows: Dataset, without: Exact | None = None) -> None:
+    def _add_to_days(
+        self, arrival: Arrival, rows: Dataset, without: Float64Array | None = None
+    ) -> None:
         origin = arrival.origin
         if self.days is None or origin is None:
             return
@@ -308,13 +310,13 @@ class Readings:
         spans = arrival.spans if self._is_blind else None
         return attrs.evolve(arrival.dataset, stamps=stamps, spans=spans)
 
-    def _mark_relabelled(self, former: Exact, present: Exact) -> None:
+    def _mark_relabelled(self, former: Float64Array, present: Float64Array) -> None:
         """It keeps them in ascending order, without sorting all of them again."""
         kept = self._relabelled[~np.isin(self._relabelled, np.concatenate([former, present]))]
         present = np.unique(present)
         self._relabelled = np.insert(kept, np.searchsorted(kept, present), present)
 
-    def _remove(self, moments: Exact) -> list[Exact]:
+    def _remove(self, moments: Float64Array) -> list[Float64Array]:
         """Returns those of these moments that training rows had, and validation rows."""
         sides = []
         for reservoir in (self._train, self._held_back):
@@ -373,7 +375,7 @@ class Readings:
             self._unanswered.add(rows, new[is_later])
         return rows.take(new) if new.size else None
 
-    def _stamps(self, arrival: Arrival, file: float, zone: ZoneInfo | None) -> Exact:
+    def _stamps(self, arrival: Arrival, file: float, zone: ZoneInfo | None) -> Float64Array:
         moments = arrival.unix_times(zone)
         if moments is None:
             moments = np.arange(len(arrival), dtype=np.float64) + self._next_number

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Indices
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.quota import ClassQuota
 
@@ -32,7 +32,7 @@ class Reservoir:
         self._count = 0
         self._rng = rng
         self._held: Dataset | None = None  # its arrays are longer than the number of rows in use
-        self._order: Indices | None = None  # the places by age, while they are not in this order
+        self._order: IndexArray | None = None  # the places by age, while they are not in this order
         self._is_deferring = False
 
     def __len__(self) -> int:
@@ -113,7 +113,7 @@ class Reservoir:
                 cells[place * width : len(cells) - width] = cells[(place + 1) * width :]
             part[len(self) - 1] = getattr(row, name)[0]
 
-    def remove(self, is_gone: Flags) -> None:
+    def remove(self, is_gone: Mask) -> None:
         """Remove these of `rows`, and the dropped rows that they stand for.
 
         The next rows take their places.
@@ -137,19 +137,19 @@ class Reservoir:
                 for column in part.reshape(len(part), -1).T if part.size else ():
                     column[:] = column[order]  # without a copy of all rows
 
-    def _places(self, count: int) -> Indices:
+    def _places(self, count: int) -> IndexArray:
         """The place of each new row. Rows with a place of `limit` or more are dropped."""
         numbers = np.arange(self.seen, self.seen + count, dtype=np.int64)
         drawn = self._rng.integers(0, numbers + 1)
         free = len(self) + np.arange(count)
         return np.where(free < self.limit, free, drawn)
 
-    def _with_quota(self, places: Indices, arrived: Dataset) -> Indices:
+    def _with_quota(self, places: IndexArray, arrived: Dataset) -> IndexArray:
         if self._quota is None or not arrived.classification:
             return places
         return self._quota.correct(places, np.asarray(arrived.targets, np.int64), self._classes())
 
-    def _classes(self) -> Indices:
+    def _classes(self) -> IndexArray:
         """Those of the kept rows, in the order of arrival."""
         if self._held is None:
             return np.zeros(0, np.int64)

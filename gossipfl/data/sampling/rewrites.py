@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
@@ -27,9 +27,9 @@ class Changes:
     lost: the number of former examples that were corrected or deleted.
     """
 
-    is_gone: Flags
-    is_back: Flags
-    is_rotated: Flags
+    is_gone: Mask
+    is_back: Mask
+    is_rotated: Mask
     lost: int
 
 
@@ -59,7 +59,7 @@ def find_changes(
     return Changes(is_gone, is_back, is_rotated, int(is_gone.sum()))
 
 
-def are_among(rows: Dataset, parts: Iterable[Dataset]) -> Flags:
+def are_among(rows: Dataset, parts: Iterable[Dataset]) -> Mask:
     """bool[n]: the rows that these parts have too, with the same moment."""
     keys = example_keys(rows)
     found = np.zeros(len(rows), np.bool_)
@@ -112,7 +112,7 @@ def _shares_rows(former: Keys, present: Keys) -> bool:
     return bool(np.mean(steps > 0) >= IN_ORDER)
 
 
-def _targets(rows: Dataset) -> Floats:
+def _targets(rows: Dataset) -> Float32Array:
     return rows.targets.reshape(len(rows), -1).astype(np.float32)
 
 

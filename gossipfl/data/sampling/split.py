@@ -12,7 +12,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Indices
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import STRETCH, draw_validation
 from gossipfl.data.known_rows import ROWS_MAX, Keys, KnownRows, mixed
@@ -35,11 +35,11 @@ class Split:
     first_unknown: the first example after all those with a row that was read before.
     """
 
-    kept: Indices
-    held: Indices
-    new: Indices
+    kept: IndexArray
+    held: IndexArray
+    new: IndexArray
     keys: Keys
-    held_back: Flags
+    held_back: Mask
     first_unknown: int = 0
 
 
@@ -53,11 +53,11 @@ class Correction:
     was_blank: bool[n], those that take the place of a blank one.
     """
 
-    is_back: Flags
-    was_known: Flags
-    was_held: Flags
+    is_back: Mask
+    was_known: Mask
+    was_held: Mask
     is_whole: bool = False
-    was_blank: Flags | np.bool_ = np.False_
+    was_blank: Mask | np.bool_ = np.False_
 
 
 class Splitter:
@@ -110,7 +110,7 @@ class Splitter:
         is_drawn = bool(self._held_in_series(origin, name)[0])
         return self.known.note_row(origin.keys[0], is_held_back=is_drawn)
 
-    def _held_in_series(self, origin: Origin, name: str) -> Flags:
+    def _held_in_series(self, origin: Origin, name: str) -> Mask:
         assert origin.start is not None
         seed = int.from_bytes(self._digest(f"file {name}"), "little")
         places = origin.start + np.arange(len(origin.lines))
@@ -118,7 +118,7 @@ class Splitter:
 
     def _draw(
         self, arrival: Arrival, rng: np.random.Generator, block_share: float | None
-    ) -> tuple[Indices, Indices]:
+    ) -> tuple[IndexArray, IndexArray]:
         rows = arrival.dataset
         if self._blind:
             rows = attrs.evolve(rows, targets=np.zeros((len(rows), 1), np.float32))
@@ -161,7 +161,7 @@ class Splitter:
     def _by_rows(
         self,
         origin: Origin,
-        drawn: tuple[Indices, Indices] | None,
+        drawn: tuple[IndexArray, IndexArray] | None,
         name: str,
         correction: Correction | None,
     ) -> Split:
@@ -206,7 +206,7 @@ class Splitter:
         return hashlib.blake2b(self._seed + purpose.encode(), digest_size=SEED_BYTES).digest()
 
 
-def held_stretches(places: Places, windowing: Windowing, share: float, seed: int) -> Flags:
+def held_stretches(places: Places, windowing: Windowing, share: float, seed: int) -> Mask:
     """The rows of a series to hold back, by their positions only.
 
     So it does not matter how many rows arrive at a time.

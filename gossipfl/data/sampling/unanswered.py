@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.dataset import Dataset
 
 # Bytes of the rows that wait to be answered. Of more rows, an evenly spread sample waits.
@@ -23,7 +23,7 @@ class Unanswered:
         self._parts: list[Dataset] = []
         self._count = 0
 
-    def add(self, rows: Dataset, places: Indices | None = None) -> None:
+    def add(self, rows: Dataset, places: IndexArray | None = None) -> None:
         """places: those of the rows that wait. Without them, it keeps the object itself."""
         count = len(rows if places is None else places)
         if not count:
@@ -55,7 +55,7 @@ def _most(rows: Dataset) -> int:
     return max(UNANSWERED_MIN, UNANSWERED_BYTES // int(rows.features[0].nbytes))
 
 
-def _spread(places: Indices, most: int) -> Indices:
+def _spread(places: IndexArray, most: int) -> IndexArray:
     """At most this many, evenly spread, with the last one."""
     step = math.ceil(len(places) / most)
     return places[::-step][::-1]

@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.preprocessing.arrays import (
     Array,
     Arrays,
@@ -36,7 +36,7 @@ def array_schema(arrays: Arrays, windowing: Windowing, choices: Choices) -> Sche
     arrays = arrays.numbered() if schema.classes else arrays
     schema = _with_windows(schema, arrays, windowing, choices)
 
-    def sample() -> Floats:
+    def sample() -> Float32Array:
         windows = as_windows(arrays, schema).examples
         some = rows_first(windows[spread_over(len(windows))], schema)
         return flat_features(arrays.source, some, schema)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import attrs
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import Wanted, is_long
 from gossipfl.data.signals.extractor import CHANNELS_MAX, FeatureExtractor, Form
@@ -25,7 +25,7 @@ def form_for(schema: Schema, wanted: Wanted) -> Form | None:
     return "full" if wanted == "auto" else "small"
 
 
-def with_extractor(schema: Schema, wanted: Wanted, sample: Callable[[], Floats]) -> Schema:
+def with_extractor(schema: Schema, wanted: Wanted, sample: Callable[[], Float32Array]) -> Schema:
     """The schema with a feature extractor, if it gets one. Raises ConfigError.
 
     sample: makes some examples f32[n, readings] of the schema.

@@ -7,7 +7,7 @@ from typing import ClassVar, Final
 
 import attrs
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.positions import name_at, width_in
 from gossipfl.data.cells.wallclock import usual_step
@@ -378,7 +378,7 @@ class Proposer:
         return attrs.evolve(found, notes=tuple(notes))
 
     def _with_extractor(self, schema: Schema, timeline: Timeline) -> Schema:
-        def sample() -> Floats:
+        def sample() -> Float32Array:
             firsts = schema.windowing.firsts(len(timeline.table), timeline.starts)
             if not firsts.size:
                 raise TooFewRows(

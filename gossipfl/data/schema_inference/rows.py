@@ -8,7 +8,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.known_format import Doubt
@@ -41,7 +41,7 @@ def find_label(table: Table) -> str:
     return found[0]
 
 
-def likeness(examples: Floats) -> float:
+def likeness(examples: Float32Array) -> float:
     """The correlation of neighbours in rows f32[n, numbers], or 0 if these can be no signals.
 
     Neighbours in pictures are alike as well. But in those, each line also resembles the next.
@@ -147,7 +147,7 @@ def windows_in_rows(
     return with_extractor(schema, "small", lambda: samples.astype(np.float32)), note
 
 
-def _count_channels(samples: Exact) -> int:
+def _count_channels(samples: Float64Array) -> int:
     """The smallest period with which the columns repeat their mean and deviation, or 0."""
     count, width = samples.shape
     means = samples.mean(0)
@@ -161,13 +161,13 @@ def _count_channels(samples: Exact) -> int:
     return 0
 
 
-def _are_signals(samples: Exact, channels: int) -> bool:
+def _are_signals(samples: Float64Array, channels: int) -> bool:
     """Whether readings follow from those before them in their line more than from the line before.
 
     In the log of many similar sensors it is the other way round.
     """
 
-    def alike(one: Exact, other: Exact) -> float:
+    def alike(one: Float64Array, other: Float64Array) -> float:
         return float((one * other).mean() / max(1e-300, (one.std() * other.std())))
 
     varied = samples - samples.mean(0)

@@ -7,7 +7,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
@@ -202,14 +202,18 @@ def _groups(columns: Sequence[Column]) -> tuple[str, ...]:
     return tuple(sorted(counts, key=counts.__getitem__))
 
 
-def _usual_length(lengths: Indices) -> int:
+def _usual_length(lengths: IndexArray) -> int:
     """Three quarters of all rows are in stretches that are at least this long."""
     ordered = np.sort(lengths)
     return int(ordered[np.searchsorted(ordered.cumsum(), ordered.sum() / 4)]) if len(ordered) else 0
 
 
 def _count_signs(
-    columns: Sequence[Column], labels: Column | None, starts: Indices, lengths: Indices, run: int
+    columns: Sequence[Column],
+    labels: Column | None,
+    starts: IndexArray,
+    lengths: IndexArray,
+    run: int,
 ) -> int:
     """Evidence for a signal in long runs of one label: 0 for none, 1 for some, 2 or 3 for enough.
 
@@ -232,10 +236,10 @@ def _count_signs(
     return oscillates + (is_named and (oscillates or overlap)) + overlap
 
 
-def _lowest_correlation(pieces: Exact) -> Exact:
+def _lowest_correlation(pieces: Float64Array) -> Float64Array:
     """f64[...]: of signals f64[..., rows] with themselves, up to a quarter of the rows later."""
     rows = pieces.shape[-1]
     spectra = np.fft.rfft(pieces - pieces.mean(-1, keepdims=True), 2 * rows)
     products = np.fft.irfft(np.abs(spectra) ** 2)[..., : rows // 4]
-    found: Exact = products.min(-1) / np.maximum(products[..., 0], 1e-300)
+    found: Float64Array = products.min(-1) / np.maximum(products[..., 0], 1e-300)
     return found

@@ -5,7 +5,7 @@ from typing import Final, Literal
 
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.signals.extractor import ROWS_USUAL
 
 # "auto": the full form if the examples suit it. "auto small": the small one then.
@@ -33,6 +33,6 @@ def is_long(shape: tuple[int, ...]) -> bool:
     return len(shape) == 2 and shape[0] >= ROWS_USUAL and shape[1] <= CHANNELS_USUAL
 
 
-def spread_over(count: int, most: int = 256) -> Indices:
+def spread_over(count: int, most: int = 256) -> IndexArray:
     """The places of a sample of `count` things, at even distances."""
     return np.linspace(0, count - 1, min(count, most)).astype(np.int64)

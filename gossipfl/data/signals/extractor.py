@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, Literal
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
@@ -64,7 +64,7 @@ class FeatureExtractor:
         _ = self.plan
 
     @classmethod
-    def measure(cls, form: Form, windows: Floats) -> "FeatureExtractor":
+    def measure(cls, form: Form, windows: Float32Array) -> "FeatureExtractor":
         """The feature extractor for signals like f32[n, rows, channels]. Raises ConfigError."""
         from gossipfl.data.signals.plan import LIMITS, plan_for, uniform
         from gossipfl.kernels.reference.signals import convolved
@@ -147,7 +147,7 @@ class FeatureExtractor:
                 found += (f"{part} {i}" for i in range(first))
         return tuple(found)
 
-    def features(self, windows: Floats) -> Floats:
+    def features(self, windows: Float32Array) -> Float32Array:
         """f32[n, inputs] from finite readings f32[n, rows * channels]."""
         from gossipfl.kernels import engine
 

@@ -10,19 +10,19 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Indices
+from gossipfl.common.arrays import IndexArray, Mask
 
 # Largest share of a class that is held back for the sake of whole units. It allows one of two.
 SHARE_MAX: Final = 0.7
 
 
 def hold_whole(
-    classes: Indices,
+    classes: IndexArray,
     levels: Sequence[NDArray[Any]],
     share: float,
     reach: int,
     rng: np.random.Generator,
-) -> tuple[Indices, Indices]:
+) -> tuple[IndexArray, IndexArray]:
     """The row numbers for training and for validation, with each class in both if possible.
 
     classes: of each row.
@@ -43,7 +43,7 @@ def hold_whole(
 
 
 def _hold_units(
-    classes: Indices, units: Indices, is_held: Flags, share: float, rng: np.random.Generator
+    classes: IndexArray, units: IndexArray, is_held: Mask, share: float, rng: np.random.Generator
 ) -> None:
     """Adds units to `is_held`, for the classes that have no row in it yet."""
     totals = np.bincount(classes)

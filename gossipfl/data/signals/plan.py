@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.kernels.reference.philox import words
 from gossipfl.kernels.signal_plan import Patterns, SignalPlan, Spectrum, Timing
 
@@ -24,7 +24,7 @@ POSITIONS: Final = 512
 NEIGHBOURS: Final = 8
 
 
-def plan_for(rows: int, gains: Floats, *, is_full: bool) -> SignalPlan:
+def plan_for(rows: int, gains: Float32Array, *, is_full: bool) -> SignalPlan:
     """The plan for windows [rows, len(gains)]. Its patterns have no limits yet."""
     channels = len(gains)
     # A second of sound has frames of about 32 ms at all usual rates.
@@ -50,7 +50,7 @@ def plan_for(rows: int, gains: Floats, *, is_full: bool) -> SignalPlan:
     )
 
 
-def band_centres(spectrum: Spectrum) -> Exact:
+def band_centres(spectrum: Spectrum) -> Float64Array:
     """The middle of each band, f64[bands], in cycles per value of the segment."""
     bins = np.arange(len(spectrum.bands))
     return bins @ spectrum.bands.astype(np.float64) / spectrum.size
@@ -65,12 +65,12 @@ def band_range(spectrum: Spectrum, band: int) -> tuple[float, float]:
     return max(0.0, lowest), min(0.5, highest)
 
 
-def uniform(shape: tuple[int, ...], key: int, stream: int) -> Exact:
+def uniform(shape: tuple[int, ...], key: int, stream: int) -> Float64Array:
     """Numbers in [0, 1) that are the same on all devices and with all versions of NumPy."""
     counters = np.zeros((int(np.prod(shape)), 4), np.uint64)
     counters[:, 0] = np.arange(len(counters))
     first_words = words(counters, (key, stream))[:, 0]
-    numbers: Exact = first_words.reshape(shape) / 2.0**32
+    numbers: Float64Array = first_words.reshape(shape) / 2.0**32
     return numbers
 
 

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.errors import DataError
 
 # Zero crossings on each side of the filter, and the shape of its Kaiser window: 80 dB of damping.
@@ -38,10 +38,10 @@ class Resampler:
         self._down = times * ratio.denominator
         self._matrix = _filter(self._up, self._down)
         self._margin = (len(self._matrix) - self._down) // 2
-        self._rows: Floats | None = None
+        self._rows: Float32Array | None = None
         self._made = 0  # outputs of the first product that were returned before
 
-    def push(self, rows: Floats) -> Floats:
+    def push(self, rows: Float32Array) -> Float32Array:
         """The rows that are complete with f32[n, channels]."""
         if self._up == self._down or not len(rows):
             return rows
@@ -52,19 +52,19 @@ class Resampler:
         padded = np.zeros((rows.shape[1], products * self._down + 2 * self._margin), np.float32)
         padded[:, : len(rows)] = rows.T
         views = np.lib.stride_tricks.sliding_window_view(padded, len(self._matrix), axis=1)
-        found: Floats = np.ascontiguousarray(views[:, :: self._down]) @ self._matrix
+        found: Float32Array = np.ascontiguousarray(views[:, :: self._down]) @ self._matrix
         found = found.reshape(rows.shape[1], -1).T[self._made : count]
         self._rows = rows[count // self._up * self._down :]
         self._made = count % self._up
         return found
 
-    def finish(self) -> Floats | None:
+    def finish(self) -> Float32Array | None:
         """The last rows, after the end of the signal. None if there are none."""
         return None if self._rows is None else self.push(self._rows[-1:].repeat(self._margin, 0))
 
 
 @lru_cache(maxsize=4)
-def _filter(up: int, down: int) -> Floats:
+def _filter(up: int, down: int) -> Float32Array:
     """f32[margin + down + margin, up]: the weight of each input row in each output row."""
     cutoff = CUTOFF * min(1.0, up / down)
     margin = int(CROSSINGS / cutoff) + 1
@@ -74,5 +74,5 @@ def _filter(up: int, down: int) -> Floats:
     within = distances[near]
     window = np.i0(KAISER_BETA * np.sqrt(1 - (within / margin) ** 2))
     weights[near] = np.sinc(cutoff * within) * window
-    found: Floats = (weights / weights.sum(0)).astype(np.float32)
+    found: Float32Array = (weights / weights.sum(0)).astype(np.float32)
     return found

@@ -9,7 +9,7 @@ from typing import Final, NoReturn
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.zones import unix_time
@@ -297,7 +297,7 @@ class GrowingFile:
             self._context = self._before if self._before.is_continued_by(rows.table) else NO_CONTEXT
         return rows
 
-    def _fresh(self, timeline: Timeline, first_line: int) -> Flags:
+    def _fresh(self, timeline: Timeline, first_line: int) -> Mask:
         """Which rows are new, if the lines from this one on are."""
         if self._grid is not None and timeline.times is not None:
             # If a log of changes now begins later, its first rows lack earlier values.

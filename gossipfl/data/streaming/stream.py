@@ -8,7 +8,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.numbers import unsure_mark
@@ -55,8 +55,8 @@ def stream_rows(
     *,
     exact_increases: bool = False,
     on_empty: Callable[[Table], None] = lambda _: None,
-    on_gaps: Callable[[Mapping[str, Flags]], None] = lambda _: None,
-) -> Iterator[tuple[Table, Floats]]:
+    on_gaps: Callable[[Mapping[str, Mask]], None] = lambda _: None,
+) -> Iterator[tuple[Table, Float32Array]]:
     """Each row as soon as it arrives: a table that has only this row, and f32[width].
 
     name: of the stream, for messages.
@@ -91,7 +91,7 @@ def stream_windows(
     scale: Scale | None,
     ready: int = 0,
     report: Callable[[str], None] = lambda _: None,
-) -> Iterator[tuple[Table, Floats]]:
+) -> Iterator[tuple[Table, Float32Array]]:
     """The last row and the inputs f32[inputs] of each window of a fast signal, as in a file.
 
     Rows are parsed together when they complete a window. See `stream_rows`.

@@ -14,7 +14,7 @@ from typing import Protocol
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import (
     Apply,
@@ -54,7 +54,7 @@ class Basis(Protocol):
     def shape(self, raw: tuple[int, ...]) -> tuple[int, ...]:
         """Shape of a model input for an example of shape `raw`."""
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         """f32[n, inputs] from f32[n, raw], as a new writable array."""
 
     def steps(self, raw: int) -> Steps:
@@ -71,7 +71,7 @@ class Identity:
     def shape(self, raw: tuple[int, ...]) -> tuple[int, ...]:
         return raw
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         return features.copy()
 
     def steps(self, raw: int) -> Steps:
@@ -88,7 +88,7 @@ class Dct1:
     times: int
     channels: int
     kept: int
-    rows: Floats = attrs.field(init=False, eq=False, repr=False)
+    rows: Float32Array = attrs.field(init=False, eq=False, repr=False)
 
     def __attrs_post_init__(self) -> None:
         _check_sizes("dct1", self.times, self.channels, self.kept, self.times)
@@ -102,9 +102,9 @@ class Dct1:
     def shape(self, raw: tuple[int, ...]) -> tuple[int, ...]:
         return self.kept, self.channels
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         windows = features.reshape(len(features), self.times, self.channels)
-        spectrum: Floats = np.matmul(self.rows, windows)
+        spectrum: Float32Array = np.matmul(self.rows, windows)
         return spectrum.reshape(len(features), self.kept * self.channels)
 
     def steps(self, raw: int) -> Steps:
@@ -122,9 +122,9 @@ class Dct2:
     height: int
     width: int
     kept: int
-    down: Floats = attrs.field(init=False, eq=False, repr=False)
-    across: Floats = attrs.field(init=False, eq=False, repr=False)
-    chosen: Indices = attrs.field(init=False, eq=False, repr=False)
+    down: Float32Array = attrs.field(init=False, eq=False, repr=False)
+    across: Float32Array = attrs.field(init=False, eq=False, repr=False)
+    chosen: IndexArray = attrs.field(init=False, eq=False, repr=False)
 
     def __attrs_post_init__(self) -> None:
         _check_sizes("dct2", self.height, self.width, self.kept, self.height * self.width)
@@ -144,9 +144,9 @@ class Dct2:
     def shape(self, raw: tuple[int, ...]) -> tuple[int, ...]:
         return (self.kept,)
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         images = features.reshape(len(features), self.height, self.width)
-        spectrum: Floats = np.matmul(np.matmul(self.down, images), self.across)
+        spectrum: Float32Array = np.matmul(np.matmul(self.down, images), self.across)
         flat = spectrum.reshape(len(features), len(self.down) * self.across.shape[1])
         # `take` copies in C order. A fancy index would return columns of a transposed array.
         return flat.take(self.chosen, axis=1)
@@ -173,14 +173,14 @@ class UnitRows:
     def shape(self, raw: tuple[int, ...]) -> tuple[int, ...]:
         return self.basis.shape(raw)
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         """float64 until the end, because squares of large float32 numbers overflow."""
         rows = features.astype(np.float64)
         rows -= rows.mean(1, keepdims=True)
         rows /= np.maximum(np.abs(rows).max(1, keepdims=True), TINY)
         found = self.basis.transform(rows.astype(np.float32))
         length = np.linalg.norm(found.astype(np.float64), axis=1, keepdims=True)
-        scaled: Floats = (found * (ROW_LENGTH / np.maximum(length, TINY))).astype(np.float32)
+        scaled: Float32Array = (found * (ROW_LENGTH / np.maximum(length, TINY))).astype(np.float32)
         return scaled
 
     def steps(self, raw: int) -> Steps:
@@ -198,7 +198,7 @@ class ExampleScale:
 
     basis: Basis
     scale: tuple[tuple[float, float], ...]
-    _arrays: tuple[Exact, ...] = attrs.field(init=False, eq=False, repr=False)
+    _arrays: tuple[Float64Array, ...] = attrs.field(init=False, eq=False, repr=False)
 
     def __attrs_post_init__(self) -> None:
         object.__setattr__(self, "_arrays", tuple(np.array(self.scale).T))
@@ -214,7 +214,7 @@ class ExampleScale:
         """What standardised features are multiplied by."""
         return EXAMPLE_LENGTH / math.sqrt(features)
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         """The usual row gets the length `EXAMPLE_LENGTH`."""
         means, deviations = self._arrays
         rows = features.reshape(len(features), -1, len(means))
@@ -265,7 +265,7 @@ def _require(raw: int, first: int, second: int) -> None:
         )
 
 
-def _cosines(length: int, kept: int) -> Exact:
+def _cosines(length: int, kept: int) -> Float64Array:
     """The first rows of the orthonormal DCT-II matrix, f64[kept, length]."""
     frequency = np.arange(kept)[:, None]
     place = np.arange(length)

@@ -1,4 +1,4 @@
-"""What microcontrollers agree on to forecast their own sensor; see node/firmware/src/forecast.h."""
+"""What microcontrollers agree on to forecast their own sensor; see the firmware's forecast.h."""
 
 from typing import Final
 

@@ -15,12 +15,12 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.errors import RemoteProtocolError
 
-Integers = Indices
+Integers = IndexArray
 # Means and variances.
-Pair = tuple[Floats, Floats]
+Pair = tuple[Float32Array, Float32Array]
 
 # Spread below this share of the mean is rounding noise, and the feature counts as constant.
 RELATIVE_FLOOR: Final = 1e-6
@@ -45,12 +45,12 @@ MEAN_BYTES = 4
 CODE_BYTES = 2
 
 
-def noise_floor(mean: Exact) -> Exact:
+def noise_floor(mean: Float64Array) -> Float64Array:
     """The deviation that rounding can cause in constant readings."""
     return np.maximum(np.abs(mean) * RELATIVE_FLOOR, ABSOLUTE_FLOOR)
 
 
-def round_moments(mean: Floats, variance: Floats) -> Pair:
+def round_moments(mean: Float32Array, variance: Float32Array) -> Pair:
     """The numbers to publish instead of these."""
     centre = mean.astype(np.float64)
     deviation = np.sqrt(variance, dtype=np.float64)
@@ -60,7 +60,7 @@ def round_moments(mean: Floats, variance: Floats) -> Pair:
     return _numbers(*_codes(np.where(varies, centre, mean).astype(np.float32), rounded))
 
 
-def _join_similar(mean: Exact, deviation: Exact, left: Flags) -> None:
+def _join_similar(mean: Float64Array, deviation: Float64Array, left: Mask) -> None:
     """Replace the numbers of similar inputs by their average. `left` selects the inputs."""
     shift_max = SHIFT_MAX * deviation
     spread_max = SPREAD_MAX * deviation
@@ -86,7 +86,7 @@ def _join_similar(mean: Exact, deviation: Exact, left: Flags) -> None:
         left[members] = False
 
 
-def pack(mean: Floats, variance: Floats, reference: Pair | None = None) -> bytes | None:
+def pack(mean: Float32Array, variance: Float32Array, reference: Pair | None = None) -> bytes | None:
     """The packed form of numbers from `round_moments`; None for others.
 
     reference: means and variances that the reader has too. If they are similar, few bytes are left.
@@ -145,7 +145,7 @@ def _unfold(numbers: NDArray[np.unsignedinteger[Any]]) -> Integers:
     return np.where(wide & 1, -(wide + 1) // 2, wide // 2)
 
 
-def _codes(mean: Floats, variance: Floats) -> tuple[Integers, Integers]:
+def _codes(mean: Float32Array, variance: Float32Array) -> tuple[Integers, Integers]:
     """Each mean as a number of steps, and each variance as its first bits.
 
     The mean of a constant input is given by its own bits.
@@ -155,7 +155,7 @@ def _codes(mean: Floats, variance: Floats) -> tuple[Integers, Integers]:
     return _steps(mean, codes), codes
 
 
-def _steps(mean: Floats, codes: Integers) -> Integers:
+def _steps(mean: Float32Array, codes: Integers) -> Integers:
     step = _step(codes)
     most = np.minimum(np.floor(FLOAT32_MAX / step), STEPS_MAX)
     steps = np.clip(np.rint(mean / step), -most, most).astype(np.int64)
@@ -170,8 +170,8 @@ def _numbers(steps: Integers, codes: Integers) -> Pair:
     return np.where(codes == 0, steps.astype(np.int32).view(np.float32), mean), variance
 
 
-def _step(codes: Integers) -> Exact:
+def _step(codes: Integers) -> Float64Array:
     """The power of two that is an eighth to a quarter of the deviation with this code."""
     exponents = (codes >> KEPT_BITS) - EXPONENT_BIAS
-    found: Exact = np.ldexp(1.0, (exponents >> 1) - 2)
+    found: Float64Array = np.ldexp(1.0, (exponents >> 1) - 2)
     return found

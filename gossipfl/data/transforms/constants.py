@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.transforms.coarse import ABSOLUTE_FLOOR, FLOAT32_MAX
 
 # Significant bits of a rounded constant. Steps are 0.4 to 0.8 % of it: 28 km at the latitude 48.
@@ -18,17 +18,17 @@ KEPT_BITS: Final = 8
 JITTER: Final = 2.0**-16
 
 
-def is_constant(mean: Exact, deviation: Exact) -> Flags:
+def is_constant(mean: Float64Array, deviation: Float64Array) -> Mask:
     return deviation <= np.maximum(JITTER * np.abs(mean), ABSOLUTE_FLOOR)
 
 
-def rounding_step(readings: Exact) -> Exact:
+def rounding_step(readings: Float64Array) -> Float64Array:
     """The distance between two rounded constants of this size. It is 0 for the reading 0."""
     exponents = np.frexp(readings)[1]
     return np.where(readings == 0, 0.0, np.ldexp(1.0, exponents - KEPT_BITS))
 
 
-def round_constant(readings: Exact) -> Exact:
+def round_constant(readings: Float64Array) -> Float64Array:
     fractions, exponents = np.frexp(readings)
     rounded = np.ldexp(np.rint(np.ldexp(fractions, KEPT_BITS)), exponents - KEPT_BITS)
     return np.asarray(np.clip(rounded, -FLOAT32_MAX, FLOAT32_MAX))

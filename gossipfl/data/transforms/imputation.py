@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.records import frozen
 
 # The result is exact for this number of gaps in a row, and approximate for more.
@@ -27,14 +27,14 @@ class Imputer:
     estimated: 1 for the inputs that are estimated. Those with 0 keep their replacement.
     """
 
-    mean: Floats
-    unit: Floats
-    low: Floats
-    high: Floats
-    precision: Floats
-    estimated: Floats
+    mean: Float32Array
+    unit: Float32Array
+    low: Float32Array
+    high: Float32Array
+    precision: Float32Array
+    estimated: Float32Array
 
-    def fill(self, rows: Floats, gaps: Flags) -> None:
+    def fill(self, rows: Float32Array, gaps: Mask) -> None:
         """Overwrite the gaps bool[n, width] of finite rows f32[n, width]."""
         places = np.flatnonzero(gaps.any(1))
         mask = gaps[places] * self.estimated

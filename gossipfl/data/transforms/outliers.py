@@ -14,7 +14,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.dataset import pieces
 
 # At most one of this number of readings is a fault. More frequent numbers are normal for the
@@ -33,7 +33,7 @@ STUCK: Final = 50.0
 Numbers = NDArray[Any]
 
 
-def faulty_readings(values: Floats, code_width: float = CODE_WIDTH) -> dict[int, Flags]:
+def faulty_readings(values: Float32Array, code_width: float = CODE_WIDTH) -> dict[int, Mask]:
     """The faulty readings of f32[n, g]: column -> bool[n], for columns with faults."""
     most = len(values) // ONE_IN
     if not most:
@@ -57,7 +57,7 @@ def faulty_readings(values: Floats, code_width: float = CODE_WIDTH) -> dict[int,
     return found
 
 
-def faulty_nodes(means: Numbers, deviations: Numbers) -> dict[int, Flags]:
+def faulty_nodes(means: Numbers, deviations: Numbers) -> dict[int, Mask]:
     """Nodes whose statistics should be ignored: group -> bool[k], for groups with such nodes.
 
     means, deviations: f64[k, g]. A deviation of 0 means that a node's readings are constant.
@@ -86,14 +86,14 @@ def _is_apart(others: Numbers, distances: Numbers) -> bool:
     return not ((others >= distances[0]) & (others <= distances[-1])).any()
 
 
-def _jumps(ranked: Numbers, least: float) -> Flags:
+def _jumps(ranked: Numbers, least: float) -> Mask:
     """Whether each row, except the first, is at least `least` times the previous one.
 
     Columns are ascending.
     """
     before = ranked[:-1]
     after = ranked[1:]
-    found: Flags = (after / least >= before) & (before > 0)
+    found: Mask = (after / least >= before) & (before > 0)
     return found
 
 

@@ -23,7 +23,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.limits import PIECES_MAX
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import pieces
@@ -60,7 +60,7 @@ def usual_pieces(width: int) -> int:
     return min(max(ROW_PIECES // width, FEWEST), MOST)
 
 
-def measure_knots(features: Floats, pieces: int) -> Knots:
+def measure_knots(features: Float32Array, pieces: int) -> Knots:
     """The knots for features f32[n, width]. Columns with two values have none.
 
     Faults, such as one 3e9 among 21 °C, are ignored.
@@ -112,8 +112,8 @@ class Pieces:
 
     knots: Knots
     size: float = 1.0
-    columns: Indices = attrs.field(init=False, eq=False, repr=False)
-    table: Floats = attrs.field(init=False, eq=False, repr=False)
+    columns: IndexArray = attrs.field(init=False, eq=False, repr=False)
+    table: Float32Array = attrs.field(init=False, eq=False, repr=False)
 
     def __attrs_post_init__(self) -> None:
         columns, rows = [], []
@@ -136,7 +136,7 @@ class Pieces:
     def shape(self, raw: tuple[int, ...]) -> tuple[int, ...]:
         return (self.inputs(int(np.prod(raw))),)
 
-    def transform(self, features: Floats) -> Floats:
+    def transform(self, features: Float32Array) -> Float32Array:
         if len(features) == 1:  # NumPy is twice as quick for vectors that it need not broadcast
             row = features[0]
             shares = _shares(row.take(self.columns), self.table)
@@ -156,7 +156,7 @@ class Pieces:
         shares = Apply("subtract", low), Apply("multiply", slope), Clip(least, most)
         return *taken, *shares, Apply("subtract", mean)
 
-    def curves(self, column: int, values: Exact) -> Exact:
+    def curves(self, column: int, values: Float64Array) -> Float64Array:
         """f64[pieces of the column, n]: their inputs for these values of the feature."""
         table = self.table[:, self.columns == column].astype(np.float64)
         repeated = np.repeat(values[:, None], table.shape[1], axis=1)

@@ -3,7 +3,7 @@
 Nodes, evaluation and predictions all use these functions, so they see the same numbers.
 """
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset, pieces, room_for
 from gossipfl.data.transforms.basis import Basis, Identity
 from gossipfl.data.transforms.statistics import MomentSet, Scale, apply, groups_of, moments_of
@@ -12,7 +12,7 @@ from gossipfl.data.transforms.statistics import MomentSet, Scale, apply, groups_
 SINGLE_OWNER = bytes(8)
 
 
-def transform(basis: Basis, features: Floats, scale: Scale | None) -> Floats:
+def transform(basis: Basis, features: Float32Array, scale: Scale | None) -> Float32Array:
     """f32[n, inputs], a new array, from f32[n, raw].
 
     Without a scale, only the basis is applied.

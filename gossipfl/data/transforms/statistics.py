@@ -16,7 +16,7 @@ import attrs
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.limits import COUNT_MIN as COUNT_MIN
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
@@ -65,8 +65,8 @@ class Moments:
 
     owner: bytes
     count: int
-    mean: Floats
-    variance: Floats
+    mean: Float32Array
+    variance: Float32Array
     version: int = 0
 
     def encode(self) -> bytes:
@@ -88,7 +88,7 @@ class Moments:
                 packed = [change]
         return bytes(msgpack.packb([self.owner, self.version, self.count, packed]))
 
-    def rounded(self, offsets: Exact | float = 0.0) -> "Moments":
+    def rounded(self, offsets: Float64Array | float = 0.0) -> "Moments":
         """What to publish instead, see `coarse.py` and `constants.py`.
 
         offsets: f64[g], what was subtracted from the readings.
@@ -104,11 +104,11 @@ class Moments:
         )
         return attrs.evolve(self, mean=mean, variance=variance)
 
-    def shows_constant(self, offsets: Exact | float = 0.0) -> bool:
+    def shows_constant(self, offsets: Float64Array | float = 0.0) -> bool:
         """Whether it has a constant that `rounded` would change, as release 0.11 published it."""
         return bool((self.rounded(offsets).mean != self.mean)[self._constants()].any())
 
-    def _constants(self) -> Flags:
+    def _constants(self) -> Mask:
         return is_constant(self.mean.astype(np.float64), np.sqrt(self.variance, dtype=np.float64))
 
     def digest(self) -> bytes:
@@ -138,17 +138,17 @@ class Scale:
     imputer: estimates missing readings. Only the `row_scale` of a model has one.
     """
 
-    mean: Floats
-    inverse_deviation: Floats
+    mean: Float32Array
+    inverse_deviation: Float32Array
     imputer: Imputer | None = None
 
     def is_measured(self, place: int) -> bool:
         """Whether readings gave the scale of an input. Without any, it is the identity."""
         return bool(self.mean[place] != 0 or self.inverse_deviation[place] != 1)
 
-    def distances(self, values: Floats, place: int) -> Floats:
+    def distances(self, values: Float32Array, place: int) -> Float32Array:
         """f32[n]: of inputs at one place from their mean, in deviations."""
-        found: Floats = np.abs(values - self.mean[place]) * self.inverse_deviation[place]
+        found: Float32Array = np.abs(values - self.mean[place]) * self.inverse_deviation[place]
         return found
 
     def steps(self, raw: int) -> Steps:
@@ -228,7 +228,7 @@ def _outline(moments: Moments) -> _Outline:
     return _Outline(_blake2b(moments.owner), moments.version, varying, moments.digest())
 
 
-def _varies(moments: Moments) -> Flags:
+def _varies(moments: Moments) -> Mask:
     return np.sqrt(moments.variance) > noise_floor(moments.mean.astype(np.float64))
 
 
@@ -376,7 +376,7 @@ class MomentSet:
             mean, variance = np.where(is_sampled, (mean, variance), self._pool(sample + further))
         return _scale(mean, np.sqrt(variance))
 
-    def _pool(self, owners: Iterable[bytes]) -> tuple[Exact, Exact]:
+    def _pool(self, owners: Iterable[bytes]) -> tuple[Float64Array, Float64Array]:
         """Mean and variance f64[g] of these owners together."""
         entries = tuple(self._entries[owner] for owner in sorted(owners))
         shares = _shares(entries)
@@ -414,7 +414,9 @@ class MomentSet:
             raise RemoteProtocolError("statistics: not in the one legal encoding")
         return found
 
-    def _vectors(self, raw: list[object], reference: Moments | None) -> tuple[Floats, Floats]:
+    def _vectors(
+        self, raw: list[object], reference: Moments | None
+    ) -> tuple[Float32Array, Float32Array]:
         """Means and variances, which are packed together or not at all."""
         match raw:
             case [bytes(packed)]:
@@ -427,7 +429,7 @@ class MomentSet:
         raise RemoteProtocolError(f"statistics: {self.groups} means and variances are needed")
 
 
-def apply(scale: Scale, features: Floats) -> Floats:
+def apply(scale: Scale, features: Float32Array) -> Float32Array:
     """f32[n, f], a new array with mean 0 and deviation 1 in each group.
 
     Feature i is in group i % g.
@@ -447,7 +449,7 @@ def apply(scale: Scale, features: Floats) -> Floats:
     return found
 
 
-def _shares(entries: tuple[Moments, ...]) -> Exact:
+def _shares(entries: tuple[Moments, ...]) -> Float64Array:
     """f64[k, g]: weight of each entry in each group."""
     counts = np.array([[entry.count] for entry in entries], np.float64)
     means = np.array([entry.mean for entry in entries], np.float64)
@@ -457,11 +459,11 @@ def _shares(entries: tuple[Moments, ...]) -> Exact:
     counts = np.repeat(counts, means.shape[1] if faulty else 1, axis=1)
     for group, faults in faulty.items():
         counts[faults, group] = 0
-    shares: Exact = counts / counts.sum(0)
+    shares: Float64Array = counts / counts.sum(0)
     return shares
 
 
-def _scale(mean: Exact, deviation: Exact) -> Scale:
+def _scale(mean: Float64Array, deviation: Float64Array) -> Scale:
     floor = noise_floor(mean)
     # Constant features keep their unit, unless their rounding noise is large.
     inverse = 1 / np.where(deviation > floor, deviation, np.maximum(floor, 1.0))

@@ -9,7 +9,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.imputation import Imputer
 
@@ -28,7 +28,7 @@ class Reshape:
 
 @frozen(eq=False)
 class Apply:
-    """Applies one of `FUNCTIONS` in `standalone/formats/functions.py`.
+    """Applies one of `FUNCTIONS` in `exports/formats/functions.py`.
 
     operand: its second argument, if it has one. It is broadcast along the first axes.
     """
@@ -56,14 +56,14 @@ class Mirror:
 class Take:
     """Selects entries of a vector."""
 
-    places: Indices
+    places: IndexArray
 
 
 @frozen(eq=False)
 class Product:
     """x @ matrix, or matrix @ x if it `is_left`. Both have two axes."""
 
-    matrix: Floats
+    matrix: Float32Array
     is_left: bool = False
 
 
@@ -104,13 +104,13 @@ class Fill:
 
     rows: int
     is_held: bool
-    values: Floats
+    values: Float32Array
     sources: NDArray[np.int32]
     texts: tuple[range, ...] = ()
     imputer: Imputer | None = None
 
     @property
-    def neutral(self) -> Floats:
+    def neutral(self) -> Float32Array:
         """f32[width]: equal shares for the values of each text, otherwise 0."""
         shares = np.zeros(len(self.values), np.float32)
         marks = self.marks
@@ -135,7 +135,7 @@ class Fill:
         return steps
 
     @property
-    def marks(self) -> Floats:
+    def marks(self) -> Float32Array:
         """f32[width]: 1 for inputs that mark missing readings, otherwise 0."""
         return np.asarray(self.sources != np.arange(len(self.sources)), np.float32)
 

@@ -10,7 +10,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.transforms.coarse import RELATIVE_FLOOR
 from gossipfl.data.transforms.constants import round_constant
 from gossipfl.data.transforms.outliers import faulty_readings
@@ -28,7 +28,7 @@ VALUE_MAX: Final = 10.0
 CODE_WIDTH: Final = 0.0
 
 
-def measure_scale(targets: Floats) -> TargetScale:
+def measure_scale(targets: Float32Array) -> TargetScale:
     """The scale of values f32[n, k], n >= 1. Faults, such as one 3e9 among 21 °C, are ignored."""
     faults = faulty_readings(targets, CODE_WIDTH)
     return tuple(
@@ -37,7 +37,7 @@ def measure_scale(targets: Floats) -> TargetScale:
     )
 
 
-def _scale_of(values: Exact) -> tuple[float, float]:
+def _scale_of(values: Float64Array) -> tuple[float, float]:
     mean = float(values.mean())
     deviation = float(values.std())
     if deviation <= abs(mean) * RELATIVE_FLOOR:
@@ -49,8 +49,12 @@ def _scale_of(values: Exact) -> tuple[float, float]:
 
 
 def learnt_values(
-    scale: TargetScale, targets: Floats, *, independent: bool = False, reach: float = VALUE_MAX
-) -> Floats:
+    scale: TargetScale,
+    targets: Float32Array,
+    *,
+    independent: bool = False,
+    reach: float = VALUE_MAX,
+) -> Float32Array:
     """Values f32[n, k] at this scale. A fault becomes the nearest valid value.
 
     One target that is a million deviations away would otherwise dominate its whole batch.
@@ -58,7 +62,7 @@ def learnt_values(
     reach: that distance, in deviations.
     """
     means, deviations = _columns(scale)
-    found: Floats = ((targets - means.astype(np.float64)) / deviations).astype(np.float32)
+    found: Float32Array = ((targets - means.astype(np.float64)) / deviations).astype(np.float32)
     if independent:
         return np.clip(found, -reach, reach)
     for place, faults in faulty_readings(targets, CODE_WIDTH).items():
@@ -67,7 +71,7 @@ def learnt_values(
     return found
 
 
-def from_scale(scale: TargetScale, outputs: Floats) -> Floats:
+def from_scale(scale: TargetScale, outputs: Float32Array) -> Float32Array:
     """Model outputs in the unit of the values.
 
     Product and sum are rounded to float32 separately, as in exported C code.
@@ -75,7 +79,7 @@ def from_scale(scale: TargetScale, outputs: Floats) -> Floats:
     if not scale:
         return outputs
     means, deviations = _columns(scale)
-    found: Floats = outputs * deviations + means
+    found: Float32Array = outputs * deviations + means
     return found
 
 
@@ -84,13 +88,13 @@ def unit_steps(scale: TargetScale) -> Steps:
     return tuple(map(Apply, ("multiply", "add"), _columns(scale)[::-1])) if scale else ()
 
 
-def deviations_of(scale: TargetScale, values: int) -> Exact:
+def deviations_of(scale: TargetScale, values: int) -> Float64Array:
     """f64[k]: the difference, in the unit of each value, for a difference of 1 in the model's
     output.
     """
     return _columns(scale)[1].astype(np.float64) if scale else np.ones(values)
 
 
-def _columns(scale: TargetScale) -> tuple[Floats, Floats]:
+def _columns(scale: TargetScale) -> tuple[Float32Array, Float32Array]:
     columns = np.array(scale, np.float32).T
     return columns[0], columns[1]  # to unpack an array costs an exception

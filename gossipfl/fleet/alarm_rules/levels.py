@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, pack_floats, unpack_floats
+from gossipfl.common.arrays import Float64Array, pack_floats, unpack_floats
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import WEEK_S
 
@@ -44,7 +44,9 @@ class Levels:
         """Whether they span less than a day."""
         return not self._counts[: -PERIODS[0]].any()
 
-    def take(self, times: Exact, values: Exact, holds_until_s: float | None = None) -> None:
+    def take(
+        self, times: Float64Array, values: Float64Array, holds_until_s: float | None = None
+    ) -> None:
         """times: f64[n], ascending Unix times.  values: f64[n], NaN for missing readings.
 
         holds_until_s: for a sensor that reports only changes, the end of its last reading.
@@ -64,7 +66,7 @@ class Levels:
             array += np.bincount(places[counts], added, SLOTS)
         self.newest_s = end_s
 
-    def expected(self, seconds: float) -> tuple[Exact, Exact]:
+    def expected(self, seconds: float) -> tuple[Float64Array, Float64Array]:
         """Unix times and values: the newest level, and those of these seconds if it has a trend."""
         from gossipfl.tasks.forecasting.trend import Trend  # most nodes have no such rule
 
@@ -91,7 +93,7 @@ class Levels:
         return int(time_s // self._slot_s)
 
 
-def _acceleration(levels: Exact, period: int, rate: float) -> float:
+def _acceleration(levels: Float64Array, period: int, rate: float) -> float:
     """By how much each of the last two periods has outrun the rate, or 0.
 
     The rate is a mean of many periods, so it would lag behind a leak.

@@ -19,7 +19,7 @@ import numpy as np
 import trio
 
 from gossipfl.cluster.groups import Group
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.errors import RemoteProtocolError, TrainingFailed
@@ -46,7 +46,7 @@ from gossipfl.runtime.flags import Flag
 class GroupSummaries(Protocol):
     """The service that rehearses."""
 
-    async def add_up(self) -> Exact | None:
+    async def add_up(self) -> Float64Array | None:
         """The device's contribution to the summaries of its group; None if it withholds that."""
 
     async def choose(self) -> tuple[bytes, ...]:
@@ -380,7 +380,7 @@ class GroupRounds(Rounds):
             is_in_course,
         )
 
-    def _substitute(self, blank: Flags) -> Exact:
+    def _substitute(self, blank: Mask) -> Float64Array:
         """The scale that the cluster has already, or else that of the operator's example."""
         moments = self._sharing.moments
         example = self._manifest.schema.input_scale

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 import numpy as np
 
 from gossipfl.cluster.protection import Protection
-from gossipfl.common.arrays import Indices, Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import MomentSet
@@ -31,7 +31,7 @@ class Inputs:
 
     train: Dataset | None = None
     summed = weight = 0
-    readings: Indices | None = None
+    readings: IndexArray | None = None
 
     @property
     def seen(self) -> int | None:

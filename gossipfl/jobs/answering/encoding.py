@@ -5,10 +5,10 @@ from contextlib import suppress
 import msgpack
 import numpy as np
 
+from gossipfl.answers.measured.experience import Experience, decode_experience
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest, decode_manifest
-from gossipfl.cluster.measured.experience import Experience, decode_experience
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import pack_floats, unpack_floats
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError, Untrusted

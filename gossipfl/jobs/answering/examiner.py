@@ -7,9 +7,9 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.assessing.measuring import within_limits
+from gossipfl.answers.assessing.measuring import within_limits
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Floats, Vector
+from gossipfl.common.arrays import Float32Array, Vector
 from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
 from gossipfl.data.sampling.block import is_newest_block
 from gossipfl.data.schema import Schema
@@ -158,7 +158,9 @@ class RowExaminer:
         if twin is not None:
             self._record.weigh(own.twin_weights, targets, twin.candidate_outputs(rows))
 
-    def _limited(self, together: Floats, alone: Floats) -> tuple[Floats, Floats]:
+    def _limited(
+        self, together: Float32Array, alone: Float32Array
+    ) -> tuple[Float32Array, Float32Array]:
         """Both outputs f32[n, outputs] as `ask` would give them, such as no power below 0."""
         experience = self._answering.experience
         met = self._answering.own_met

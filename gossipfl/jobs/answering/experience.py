@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.assessing.measuring import Met, measure_rows, sample_of, with_errors
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.assessing.measuring import Met, measure_rows, sample_of, with_errors
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import Dataset, pieces
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.model import AnsweringModel

@@ -10,9 +10,9 @@ from typing import Final, Self
 
 import numpy as np
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.learning.own.training import FIRST_ROUND
@@ -110,7 +110,7 @@ def compare(successor: TrainedModel, former: TrainedModel, parts: Sequence[Datas
     return ratios
 
 
-def _errors(model: TrainedModel, rows: Dataset) -> Exact:
+def _errors(model: TrainedModel, rows: Dataset) -> Float64Array:
     """f64[n, targets]: 1 for a wrong class, or the distance. One outlier would decide squares."""
     outputs = model.outputs(rows.features).astype(np.float64)
     targets = rows.targets.reshape(len(rows), -1)

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from gossipfl.cluster.assessing.measuring import can_have_experience
+from gossipfl.answers.assessing.measuring import can_have_experience
 from gossipfl.common.arrays import Vector
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.examiner import RowExaminer

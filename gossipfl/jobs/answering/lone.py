@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gossipfl.cluster.assessing.measuring import Met, within_limits
+from gossipfl.answers.assessing.measuring import Met, within_limits
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import Scale
@@ -27,7 +27,7 @@ class LoneModel:
     scale: Scale | None
     met: Sequence[Met]
 
-    def outputs(self, readings: Floats) -> Floats:
+    def outputs(self, readings: Float32Array) -> Float32Array:
         """f32[n, outputs] logits, or values in their unit, for raw readings f32[n, columns]."""
         spec = self.manifest.model()
         features = transform(self.manifest.input_basis(), readings, self.scale)

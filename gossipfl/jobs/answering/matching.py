@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import is_time, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
@@ -24,7 +24,7 @@ def has_added_readings(inputs: TrainingData, schema: Schema, added: Collection[s
     return False
 
 
-def find_outdated(inputs: TrainingData, answers: Answers, *, is_start: bool) -> Flags:
+def find_outdated(inputs: TrainingData, answers: Answers, *, is_start: bool) -> Mask:
     """The answers whose rows were corrected or deleted, also while the node was stopped."""
     parts = inputs.kept()
     if not len(answers) or not parts:
@@ -44,7 +44,7 @@ def find_outdated(inputs: TrainingData, answers: Answers, *, is_start: bool) -> 
     return np.where(is_time(answers.moments), is_outdated, not is_start)
 
 
-def _were_removed(inputs: TrainingData, moments: Exact) -> Flags:
+def _were_removed(inputs: TrainingData, moments: Float64Array) -> Mask:
     """The moments that lie between rows which a file has lost."""
     spans = [rows.readings.removed_span for rows in inputs.machines.values()]
     within = [(first <= moments) & (moments <= last) for first, last in spans]
@@ -52,7 +52,7 @@ def _were_removed(inputs: TrainingData, moments: Exact) -> Flags:
 
 
 def count_recent(
-    inputs: TrainingData, record: Record, moments: Sequence[Exact], unanswered: int = 0
+    inputs: TrainingData, record: Record, moments: Sequence[Float64Array], unanswered: int = 0
 ) -> int:
     """`Change.rows` for rows with these moments, which can lack the newest held-out ones.
 
@@ -67,7 +67,7 @@ def count_recent(
     return min(count, sum(int((part >= first).sum()) for part in moments))
 
 
-def count_seen(inputs: TrainingData, moments: Sequence[Exact], recent: int) -> int:
+def count_seen(inputs: TrainingData, moments: Sequence[Float64Array], recent: int) -> int:
     """The reverse of `count_recent`: how many rows the newest `recent` of these stand for."""
     if not recent:
         return 0
@@ -76,13 +76,13 @@ def count_seen(inputs: TrainingData, moments: Sequence[Exact], recent: int) -> i
     return bisect_left(range(2**31 - 1), kept, key=inputs.count_kept)
 
 
-def learner_moments(inputs: TrainingData) -> list[Exact]:
+def learner_moments(inputs: TrainingData) -> list[Float64Array]:
     """The moments of the training rows, and those of the held-out ones."""
     parts = inputs.train, inputs.held_back
     return [moments_of_rows(rows) for rows in parts if rows]
 
 
-def learner_order(inputs: TrainingData) -> Indices | None:
+def learner_order(inputs: TrainingData) -> IndexArray | None:
     """See `History.order`."""
     moments = learner_moments(inputs)
     return np.argsort(np.concatenate(moments), kind="stable") if moments else None

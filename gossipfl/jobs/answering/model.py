@@ -17,12 +17,12 @@ import numpy as np
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.assessing.measuring import Met
-from gossipfl.cluster.local.definition import is_separate
+from gossipfl.answers.assessing.measuring import Met
+from gossipfl.answers.local.definition import is_separate
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.own_models import open_own_training
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.own_models import open_own_training
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import find_name
@@ -73,7 +73,7 @@ class AnsweringModel:
     local: the rows that teach it now, unless these are the cluster's.
     lone: what the device would answer alone. None without a twin.
     own_met: what the device's own rows have held, which limits the values of the twin.
-    teachers: the former shared models, see cluster/local/teachers.py.
+    teachers: the former shared models, see answers/local/teachers.py.
     experience: goes with each of these models; see experience.py.
     quick: corrects the one that answers.
     switching: `use` waits while this is held.  on_switch: `use` calls it.

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.assessing.measuring import ASSUMED_DEVIATIONS, Met
+from gossipfl.answers.assessing.measuring import ASSUMED_DEVIATIONS, Met
 from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext

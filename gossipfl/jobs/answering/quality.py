@@ -6,8 +6,8 @@ from typing import Final
 
 import trio
 
-from gossipfl.cluster.local.definition import is_table
-from gossipfl.cluster.own_models import cluster_decay
+from gossipfl.answers.local.definition import is_table
+from gossipfl.answers.own_models import cluster_decay
 from gossipfl.common.arrays import Vector
 from gossipfl.common.recycling import copy_vector
 from gossipfl.common.systems.memory import return_freed

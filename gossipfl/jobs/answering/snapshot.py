@@ -6,11 +6,11 @@ Live predictions, commands, Python and exports all call `Snapshot.answering`.
 import numpy as np
 from attrs import evolve
 
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats, Vector
+from gossipfl.common.arrays import Float32Array, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
@@ -47,14 +47,14 @@ class FixedModel:
             return evolve(self.base, parameters=self.own.parameters())
         return self.base.with_own(self.own.parameters())
 
-    def outputs(self, features: Floats) -> Floats:
+    def outputs(self, features: Float32Array) -> Float32Array:
         """As `TrainedModel.outputs`, but before the temperature."""
         vector = self.base.parameters if self.own is None else self.own.vector
         return self.base.with_own(vector).outputs(features)
 
     def translated(self, new: Manifest) -> "FixedModel | None":
         """See `translate`."""
-        from gossipfl.cluster.translating import translate  # most nodes never switch
+        from gossipfl.answers.translating import translate  # most nodes never switch
 
         base = translate(self.base, new)
         if base is None:

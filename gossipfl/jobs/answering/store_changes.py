@@ -5,9 +5,9 @@ from typing import Any, Final
 
 from attrs import astuple
 
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.jobs.answering import stored, stored_local
 from gossipfl.jobs.answering.handover import Handover
 from gossipfl.jobs.answering.snapshot import FixedModel

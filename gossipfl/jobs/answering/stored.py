@@ -7,9 +7,9 @@ from typing import Any, Final
 import numpy as np
 from attrs import astuple, evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector, pack_floats
 from gossipfl.data.transforms.statistics import MomentSet, Scale
 from gossipfl.errors import StateError, Untrusted
@@ -123,7 +123,7 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
 
 
 def read_teachers(manifest: Manifest, kept: Mapping[str, Any]) -> list[TrainedModel]:
-    """The former shared models, see cluster/local/teachers.py."""
+    """The former shared models, see answers/local/teachers.py."""
     with suppress(StateError, TypeError):
         return [decode_base(packed, manifest) for packed in kept.get(TEACHERS) or ()]
     return []
@@ -132,7 +132,7 @@ def read_teachers(manifest: Manifest, kept: Mapping[str, Any]) -> list[TrainedMo
 def _encode_teachers(teachers: Sequence[TrainedModel], new: Manifest) -> list[bytes]:
     if not teachers:
         return []
-    from gossipfl.cluster.local.teachers import can_teach  # only protected clusters have any
+    from gossipfl.answers.local.teachers import can_teach  # only protected clusters have any
 
     translated = filter(None, (FixedModel(teacher).translated(new) for teacher in teachers))
     models = [fixed.base for fixed in translated]

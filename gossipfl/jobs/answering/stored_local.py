@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from gossipfl.answers.measured.experience import Experience
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.measured.experience import Experience
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.jobs.answering.encoding import decode_base, encode_base, read_experience
 from gossipfl.jobs.answering.snapshot import FixedModel
@@ -46,8 +46,8 @@ def read(
 
 def continued(local: FixedModel, new: Manifest) -> FixedModel | None:
     """The model whose columns and classes begin with those of a later definition, if it suits."""
-    from gossipfl.cluster.local.columns import extend  # most nodes never switch
-    from gossipfl.cluster.local.definition import is_table, local_manifest
+    from gossipfl.answers.local.columns import extend  # most nodes never switch
+    from gossipfl.answers.local.definition import is_table, local_manifest
 
     own = local.base.manifest.schema
     if not is_table(new):

@@ -9,17 +9,17 @@ from http import HTTPStatus
 
 import numpy as np
 
-from gossipfl.cluster.assessing.assessment import (
+from gossipfl.answers.assessing.assessment import (
     Assessment,
     Reasons,
     RowAssessment,
     assess,
     importance,
 )
-from gossipfl.cluster.assessing.columns import Columns
-from gossipfl.cluster.assessing.one_row import RowAssessor, Units
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.assessing.columns import Columns
+from gossipfl.answers.assessing.one_row import RowAssessor, Units
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.opaque_texts import spelled_out
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
@@ -201,7 +201,7 @@ class Answerer:
             "inputs": inputs,
         }
 
-    def _describe_input(self, name: str, usual: Floats) -> Document:
+    def _describe_input(self, name: str, usual: Float32Array) -> Document:
         rule = self.reader.schema.named_rules[name]
         own = self.reader.written_names[name]
         factor, shift = self.reader.change_of(own, name)

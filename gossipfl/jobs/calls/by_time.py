@@ -7,12 +7,12 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.results.matching import Result
 from gossipfl.jobs.calls.limits import Refusal
 from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Truth, read_truth
-from gossipfl.sources.results.store import NAMELESS, ResultStore
+from gossipfl.sources.lessons.results.store import NAMELESS, ResultStore
 
 # Begins the ids that the page makes for its Undo. The owner never sees them.
 OF_PAGE: Final = "gossipfl-page-"
@@ -65,7 +65,7 @@ def read_stretches(requests: Iterable[Any], zone: tzinfo | None) -> set[Stretch]
     return stretches
 
 
-def _are_within(times: Exact, stretch: Stretch) -> Flags:
+def _are_within(times: Float64Array, stretch: Stretch) -> Mask:
     since_s, until_s = stretch
     return np.asarray((times >= since_s - ROUNDING_S) & (times <= until_s + ROUNDING_S))
 

@@ -40,10 +40,10 @@ from gossipfl.jobs.calls.requests import Question, Truth, is_withdrawal, read_qu
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.running import RunningJob
-from gossipfl.sources.calls.copies import remove_from_copies
-from gossipfl.sources.calls.places import UNNAMED, lessons_path
-from gossipfl.sources.calls.spelling import write_spelling
-from gossipfl.sources.results.store import Overflow, open_lessons
+from gossipfl.sources.lessons.calls.copies import remove_from_copies
+from gossipfl.sources.lessons.calls.places import UNNAMED, lessons_path
+from gossipfl.sources.lessons.calls.spelling import write_spelling
+from gossipfl.sources.lessons.results.store import Overflow, open_lessons
 
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 NO_MODEL: Final = "this device has no model yet: `gossipfl status` says why"

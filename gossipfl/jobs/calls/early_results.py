@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from math import inf, nextafter
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.results.matching import Cell, Result, find_rows
 from gossipfl.jobs.calls.lessons import check_ended, refuse_unmatched
 from gossipfl.jobs.calls.requests import Truth
 from gossipfl.jobs.context import JobContext
-from gossipfl.sources.results.store import open_timed_only
+from gossipfl.sources.lessons.results.store import open_timed_only
 
 
 class EarlyResults:
@@ -26,7 +26,7 @@ class EarlyResults:
         """It blocks, and raises StateError."""
         self.labels = self.store.read_first_labels()
 
-    async def read_times(self, truths: Sequence[Truth]) -> Sequence[Exact]:
+    async def read_times(self, truths: Sequence[Truth]) -> Sequence[Float64Array]:
         """Those of the rows that these can be for. Raises StateError."""
         context = self._context
         if not truths or context.config.has_only_calls:
@@ -36,11 +36,13 @@ class EarlyResults:
         if (recorder := context.job.recorder) is not None:
             await recorder.save_until(until_s)
         read = self._data.read_times
-        times: Sequence[Exact] = await context.run_blocking(read, context.machine, since_s, until_s)
+        times: Sequence[Float64Array] = await context.run_blocking(
+            read, context.machine, since_s, until_s
+        )
         return times
 
     def match(
-        self, truth: Truth, values: tuple[Cell, ...], times: Sequence[Exact]
+        self, truth: Truth, values: tuple[Cell, ...], times: Sequence[Float64Array]
     ) -> tuple[Result, int]:
         """The result, and the number of its rows.  times: from `read_times`. Raises Refusal."""
         now_s = self._context.environment.wall_clock()

@@ -56,9 +56,9 @@ from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.running import RunningJob
 from gossipfl.jobs.training.late_results import LateResults
-from gossipfl.sources.calls.examples import readings_needed
-from gossipfl.sources.calls.spelling import write_spelling
-from gossipfl.sources.result_values import check_value
+from gossipfl.sources.lessons.calls.examples import readings_needed
+from gossipfl.sources.lessons.calls.spelling import write_spelling
+from gossipfl.sources.lessons.result_values import check_value
 from gossipfl.sources.source import Source
 
 # A first answer waits for this many rounds, if they take at most these seconds.

@@ -25,8 +25,8 @@ from gossipfl.jobs.calls.requests import (
     read_time,
     read_written_time,
 )
-from gossipfl.sources.calls.rows import is_date
-from gossipfl.sources.results.store import Overflow
+from gossipfl.sources.lessons.calls.rows import is_date
+from gossipfl.sources.lessons.results.store import Overflow
 
 # Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0

@@ -7,7 +7,7 @@ from gossipfl.data.records.keys import SECRET, TIME, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity
 from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.jobs.calls.limits import READINGS_MAX, Document
-from gossipfl.sources.calls.rows import heading_of
+from gossipfl.sources.lessons.calls.rows import heading_of
 
 _NESTED: Final = frozenset({dict, list})
 

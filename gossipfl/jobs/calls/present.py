@@ -5,9 +5,9 @@ from http import HTTPStatus
 
 from attrs import evolve
 
-from gossipfl.cluster.assessing.assessment import assess_like
-from gossipfl.cluster.assessing.one_row import Units
-from gossipfl.cluster.trained import TrainedModel, UsableModel
+from gossipfl.answers.assessing.assessment import assess_like
+from gossipfl.answers.assessing.one_row import Units
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.quick.folding import Folding

@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, quantiles
+from gossipfl.common.arrays import Float32Array, Float64Array, quantiles
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX
 from gossipfl.data.results.matching import Cell, Result
@@ -17,7 +17,7 @@ from gossipfl.jobs.calls.requests import Question
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quick.layer import CLASSES_MAX, WINDOW, QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
-from gossipfl.sources.results.store import ResultStore
+from gossipfl.sources.lessons.results.store import ResultStore
 
 # A number or a switch is one column, and so is each text of a reading.
 COLUMNS_MAX: Final = 256
@@ -90,14 +90,14 @@ class _Guesser:
             return [self._classes[code] for code in outputs.argmax(1)]
         return [float(f"{max(value, self._floor):.7g}") for value in outputs[:, 0]]
 
-    def _constants(self, readings: Floats) -> Exact:
+    def _constants(self, readings: Float32Array) -> Float64Array:
         return np.tile(self._constant, (len(readings), 1))
 
-    def _read_cells(self, rows: Sequence[Mapping[str, object]]) -> Exact:
+    def _read_cells(self, rows: Sequence[Mapping[str, object]]) -> Float64Array:
         cells = [[_input(row.get(name), text) for name, text in self._columns] for row in rows]
         return np.array(cells, np.float64).reshape(len(rows), len(self._columns))
 
-    def _filled(self, cells: Exact) -> Floats:
+    def _filled(self, cells: Float64Array) -> Float32Array:
         return np.where(np.isnan(cells), self._means, cells).astype(np.float32)
 
 

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import FLAGS, Names, is_missing, name_key
 from gossipfl.data.cleaning.measures import with_units
@@ -29,7 +29,7 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
 from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
 from gossipfl.jobs.calls.requests import Question, read_time
-from gossipfl.sources.calls.spelling import write_spelling
+from gossipfl.sources.lessons.calls.spelling import write_spelling
 from gossipfl.tasks.registry import task_of
 
 # Sets of names whose meaning is remembered, and further names that a row can have.
@@ -58,7 +58,7 @@ class Example(NamedTuple):
     """
 
     rows: list[Row]
-    inputs: Floats
+    inputs: Float32Array
     gaps: list[str]
     ignored: list[str]
     is_plain: bool = False

@@ -13,7 +13,7 @@ from gossipfl.jobs.calls.by_time import TimedLessons, read_stretches
 from gossipfl.jobs.calls.limits import Document, Refusal, is_id
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.context import JobContext
-from gossipfl.sources.results.store import ResultStore
+from gossipfl.sources.lessons.results.store import ResultStore
 
 NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "

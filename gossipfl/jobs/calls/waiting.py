@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.results.matching import Key, Result
 from gossipfl.jobs.calls.limits import WAITING_MAX, WAITING_READINGS_MAX, Refusal
-from gossipfl.sources.results.lot_index import LotIndex
-from gossipfl.sources.results.store import NAMELESS
+from gossipfl.sources.lessons.results.lot_index import LotIndex
+from gossipfl.sources.lessons.results.store import NAMELESS
 
 # Training rows are told apart by their times, so those of requests differ at least by this.
 APART_S: Final = 1e-5

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 from attrs import evolve
 
-from gossipfl.cluster.local.definition import is_table
+from gossipfl.answers.local.definition import is_table
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.preprocessing.labels import label_key

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.assessing.measuring import Met, met_before
-from gossipfl.cluster.local.columns import widen
-from gossipfl.cluster.local.training import Knowledge, LocalTraining
-from gossipfl.cluster.own_models import Rehearses
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.assessing.measuring import Met, met_before
+from gossipfl.answers.local.columns import widen
+from gossipfl.answers.local.training import Knowledge, LocalTraining
+from gossipfl.answers.own_models import Rehearses
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.model import AnsweringModel

@@ -7,8 +7,8 @@ from typing import Final
 
 import trio
 
-from gossipfl.cluster.local.columns import as_read, extend
-from gossipfl.cluster.local.definition import is_table, local_manifest
+from gossipfl.answers.local.columns import as_read, extend
+from gossipfl.answers.local.definition import is_table, local_manifest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CLASS_ROWS_MIN

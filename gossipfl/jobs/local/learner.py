@@ -6,7 +6,7 @@ import numpy as np
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
+from gossipfl.answers.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
 from gossipfl.common.arrays import Vector
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.learner import OwnLearner, note_quality

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.local.columns import extend, with_optional
+from gossipfl.answers.local.columns import extend, with_optional
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.machines import match_columns
@@ -25,7 +25,7 @@ from gossipfl.data.table import Table
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.jobs.context import OwnTable
-from gossipfl.sources.calls.examples import readings_needed
+from gossipfl.sources.lessons.calls.examples import readings_needed
 from gossipfl.tasks.registry import task_of
 
 TOO_FEW: Final = f"a first model needs {LESSONS_MIN} rows with a target that changes"

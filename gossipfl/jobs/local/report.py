@@ -1,6 +1,6 @@
 """Tells the owner what a local definition has beyond the cluster's."""
 
-from gossipfl.cluster.local.columns import additions_of
+from gossipfl.answers.local.columns import additions_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import NAMES_MAX, first_names
 

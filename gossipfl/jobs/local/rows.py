@@ -11,8 +11,8 @@ import numpy as np
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.local.definition import MEASURED_ROWS, Encoding, measure
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.local.definition import MEASURED_ROWS, Encoding, measure
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.results.matching import Result
 from gossipfl.data.transforms.statistics import Moments, MomentSet
@@ -159,10 +159,10 @@ class LocalReader:
         self._sharing.use(encoding)
         self.inputs.use_basis(encoding.manifest.input_basis())
 
-    async def read_usual(self) -> Floats:
+    async def read_usual(self) -> Float32Array:
         """Some raw rows f32[n, features]."""
 
-        def read() -> Floats:
+        def read() -> Float32Array:
             rows = _sample(self.job, USUAL_ROWS)
             assert self.encoding.scale is not None
             return self.encoding.scale.mean[None] if rows is None else rows.features

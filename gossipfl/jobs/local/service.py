@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from gossipfl.cluster.local.definition import is_table
+from gossipfl.answers.local.definition import is_table
 from gossipfl.errors import GossipFLError
 from gossipfl.gossip.links.mesh import Mesh
 from gossipfl.gossip.mixing.model import NodeModel

@@ -20,7 +20,7 @@ from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.cluster.privacy.learner import OwnNoise
 from gossipfl.cluster.privacy.ledger import ALWAYS, LINES_MAX, REPORTS, ROUNDING
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.preprocessing.blanks import blanked
 from gossipfl.data.transforms.pipeline import prepare
@@ -385,7 +385,7 @@ class RowBatches(Batches):
         )
 
 
-def _stack(twins: list[Exact]) -> Exact:
+def _stack(twins: list[Float64Array]) -> Float64Array:
     """Machines can have different numbers of other stores."""
     width = max(part.shape[1] for part in twins)
     padding = (((0, 0), (0, width - part.shape[1])) for part in twins)
@@ -393,7 +393,7 @@ def _stack(twins: list[Exact]) -> Exact:
     return np.concatenate([np.pad(part, more, constant_values=np.nan) for part, more in pairs])
 
 
-def _chosen_rows(machines: dict[str, Dataset], chosen: Flags) -> Dataset | None:
+def _chosen_rows(machines: dict[str, Dataset], chosen: Mask) -> Dataset | None:
     ends = np.cumsum([len(rows) for rows in machines.values()])
     places = [np.flatnonzero(part) for part in np.split(chosen, ends[:-1])]
     return mixed_rows([*machines.values()], places)

@@ -17,7 +17,7 @@ from gossipfl.cluster.privacy.batches.days import (
 from gossipfl.cluster.privacy.ledger import ROUNDING
 from gossipfl.cluster.privacy.spending import reader_of
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.data.dataset import Dataset, file_number, mixed_rows
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.sampling.days import days_of_rows
@@ -197,7 +197,7 @@ def _date(day: int) -> str:
     return str(np.datetime64(day, "D"))
 
 
-def _take(rows: Dataset | None, chosen: Flags) -> Dataset | None:
+def _take(rows: Dataset | None, chosen: Mask) -> Dataset | None:
     return rows.take(np.flatnonzero(chosen)) if rows and chosen.any() else None
 
 

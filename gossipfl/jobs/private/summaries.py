@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 
-from gossipfl.cluster.batch_rehearsal import rehearse_batch
-from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import share_of_sums
 from gossipfl.cluster.privacy.units import Units
+from gossipfl.cluster.summaries.batch_rehearsal import rehearse_batch
+from gossipfl.cluster.summaries.noised_memory import NoisedMemory
 from gossipfl.data.dataset import Dataset
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing

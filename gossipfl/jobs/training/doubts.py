@@ -5,8 +5,8 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.sizes import lanes_of
@@ -38,7 +38,7 @@ def missed_inputs(
             yield name
 
 
-def _is_missed(model: TrainedModel, column: str, sample: Floats) -> bool:
+def _is_missed(model: TrainedModel, column: str, sample: Float32Array) -> bool:
     """Whether the rows lack this input, and its usual readings would change the answers."""
     schema = model.manifest.schema
     scale = model.row_scale
@@ -91,7 +91,7 @@ def contradicts(model: TrainedModel, rows: Dataset, *, are_slow: bool) -> bool:
     return bool(answers.var(0).sum() > least) and explained(answers, labels) < EXPLAINED_MAX
 
 
-def explained(answers: Exact, labels: Exact) -> float:
+def explained(answers: Float64Array, labels: Float64Array) -> float:
     """The squared correlation of two arrays [n, k]. It ignores levels and factors."""
     answers = answers - answers.mean(0)
     centred = labels - labels.mean(0)
@@ -99,7 +99,7 @@ def explained(answers: Exact, labels: Exact) -> float:
     return float((answers * centred).sum() ** 2 / squares) if squares > 0 else 0.0
 
 
-def answers_of(model: TrainedModel, features: Floats) -> Exact:
+def answers_of(model: TrainedModel, features: Float32Array) -> Float64Array:
     """f64[n, outputs]: probabilities, or values in deviations from the mean of the target."""
     outputs = model.outputs(features).astype(np.float64)
     schema = model.manifest.schema
@@ -111,12 +111,12 @@ def answers_of(model: TrainedModel, features: Floats) -> Exact:
     return np.asarray((outputs - means) / deviations)
 
 
-def _scale_of(model: TrainedModel) -> Exact:
+def _scale_of(model: TrainedModel) -> Float64Array:
     """f64[2, outputs]: the means and the deviations of the targets."""
     return np.array(model.manifest.schema.target_scale or [(0.0, 1.0)]).T
 
 
-def _change(before: Exact, after: Exact) -> float:
+def _change(before: Float64Array, after: Float64Array) -> float:
     variance = max(before.var(0).sum(), DEVIATION_MIN**2)
     return float(np.sqrt(np.square(after - before).sum(1).mean() / variance))
 

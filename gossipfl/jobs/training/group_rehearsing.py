@@ -1,4 +1,4 @@
-"""Rehearsal in a group of secure aggregation, see cluster/summed.py."""
+"""Rehearsal in a group of secure aggregation, see cluster/summaries/summed.py."""
 
 from collections.abc import Mapping, Sequence
 from itertools import chain
@@ -7,9 +7,9 @@ from typing import Final
 import numpy as np
 
 from gossipfl.cluster.groups import Group
-from gossipfl.cluster.rehearsal import prepare_rehearsal
-from gossipfl.cluster.summed import summed_summaries
-from gossipfl.common.arrays import Exact
+from gossipfl.cluster.summaries.rehearsal import prepare_rehearsal
+from gossipfl.cluster.summaries.summed import summed_summaries
+from gossipfl.common.arrays import Float64Array
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing
 from gossipfl.gossip.mixing.training import LocalTraining
@@ -58,7 +58,7 @@ class GroupRehearsing(Rehearsing):
         self._agreed: tuple[bytes, ...] = ()
         self._choice: tuple[object, tuple[bytes, ...]] = None, ()
 
-    async def add_up(self) -> Exact | None:
+    async def add_up(self) -> Float64Array | None:
         """See `GroupSummaries`."""
         summed = self._summed
         if summed is None or not self._context.config.share_summaries:

@@ -9,18 +9,18 @@ import trio
 
 from gossipfl.data.table import count_rows
 from gossipfl.errors import DataError, StateError
+from gossipfl.exports.local_zone import local_zone
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.runtime.locks import QuickLock
 from gossipfl.sources.source import Source
-from gossipfl.standalone.local_zone import local_zone
 
 if TYPE_CHECKING:
     from gossipfl.data.results.matching import Result
+    from gossipfl.sources.lessons.results.joining import Joined
+    from gossipfl.sources.lessons.results.results import Results
+    from gossipfl.sources.lessons.results.store import ResultStore
     from gossipfl.sources.live.needed_rows import Needs
-    from gossipfl.sources.results.joining import Joined
-    from gossipfl.sources.results.results import Results
-    from gossipfl.sources.results.store import ResultStore
 
 
 class LateResults:
@@ -142,7 +142,7 @@ class LateResults:
         self, messages: Sequence[tuple[str, float, float | str | None]], known: "Results"
     ) -> "Joined":
         from gossipfl.data.results.matching import Key, Result
-        from gossipfl.sources.result_values import check_value
+        from gossipfl.sources.lessons.result_values import check_value
 
         targets = self.source.own_targets
         now_s = self._context.environment.wall_clock()

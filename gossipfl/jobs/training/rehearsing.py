@@ -6,8 +6,8 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.assessing.measuring import Met, met_in_summaries
-from gossipfl.cluster.rehearsal import prepare_rehearsal
+from gossipfl.answers.assessing.measuring import Met, met_in_summaries
+from gossipfl.cluster.summaries.rehearsal import prepare_rehearsal
 from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing

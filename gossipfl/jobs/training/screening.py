@@ -9,8 +9,8 @@ from typing import Final
 
 from attrs import Factory, evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.common.records import define
 from gossipfl.data.dataset import Dataset, moments_of_rows

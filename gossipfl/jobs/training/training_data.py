@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import keys_of
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, Vector
 from gossipfl.common.backlog import Backlog
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
@@ -153,14 +153,14 @@ class TrainingData(Inputs):
         has_usable = any(each.can_train for each in readings)
         return sum(each.places for each in readings) if has_usable else 0
 
-    def find_repeated(self, rows: Dataset | None) -> Flags | None:
+    def find_repeated(self, rows: Dataset | None) -> Mask | None:
         """See `LessonHistory.are_repeated`, for rows of any machines."""
         if rows is None:
             return None
         flags = [self.lesson_history(name).are_repeated(rows) for name in self.machines]
         return np.asarray(np.any(flags, axis=0))
 
-    def find_twins(self, rows: Dataset | None, reader: str) -> Exact | None:
+    def find_twins(self, rows: Dataset | None, reader: str) -> Float64Array | None:
         """See `LessonHistory.find_twins`, for rows of any machines."""
         if rows is None:
             return None
@@ -209,7 +209,7 @@ class TrainingData(Inputs):
         seen = sum(each.seen_training for each in self._readings.values()) + self._seen_held_back
         return min(rows, seen) * sum(map(len, self.kept_once())) // max(seen, 1)
 
-    def features_of(self, raw: Dataset, scale: Scale | None) -> Floats:
+    def features_of(self, raw: Dataset, scale: Scale | None) -> Float32Array:
         """f32[n, inputs]: these rows as a model with this scale sees them."""
         return transform(self._basis, raw.features, scale)
 
@@ -225,7 +225,7 @@ class TrainingData(Inputs):
         half = sum(len(self._summed_places(each)) for each in parts)
         return half + (seen - sum(map(len, parts))) // 2, max(1, 2 * half)
 
-    def _count_readings(self) -> Indices | None:
+    def _count_readings(self) -> IndexArray | None:
         if not self._summed_inputs:
             return None
         from gossipfl.protocol.groups.columns import count_readings  # few clusters need it
@@ -237,7 +237,7 @@ class TrainingData(Inputs):
                 found += held * each.seen_training // len(rows)
         return found
 
-    def _summed_places(self, rows: Dataset) -> Indices:
+    def _summed_places(self, rows: Dataset) -> IndexArray:
         if self._half_for is None:
             return np.arange(len(rows))
         from gossipfl.protocol.groups.promise import half_for  # few clusters need it
@@ -538,7 +538,7 @@ class TrainingData(Inputs):
         found = {name: each.train for name, each in self._readings.items()}
         return self._allowed("training", found, former)
 
-    def _find_logged_values(self) -> Floats | None:
+    def _find_logged_values(self) -> Float32Array | None:
         """The targets of `held_back` for a shown error. None unless screening has limited some."""
         if self.held_back is None or not self.screening.limits:
             return None

@@ -1,4 +1,4 @@
-"""The answer to one row in NumPy. `cluster/assessing/assessment.py` has the method."""
+"""The answer to one row in NumPy. `answers/assessing/assessment.py` has the method."""
 
 import itertools
 import math

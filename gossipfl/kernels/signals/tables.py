@@ -11,7 +11,7 @@ import attrs
 import numpy as np
 from numpy.typing import ArrayLike
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels.signal_plan import Patterns, SignalPlan, Spectrum
 
@@ -51,8 +51,8 @@ NUMBER, USED, READ = range(3)
 class Tables:
     """scratch: the number of floats that the kernel needs as scratch memory."""
 
-    integers: Indices
-    floats: Floats
+    integers: IndexArray
+    floats: Float32Array
     scratch: int
 
 

@@ -9,10 +9,10 @@ from typing import Any, Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.cluster.assessing.measuring import Met, within_limits
-from gossipfl.cluster.local.definition import is_table
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact
+from gossipfl.answers.assessing.measuring import Met, within_limits
+from gossipfl.answers.local.definition import is_table
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.listing import join
 from gossipfl.fleet.gain import write_error
 from gossipfl.lab.gains.fleet import Fleet
@@ -123,7 +123,7 @@ class Findings:
         return math.exp(fmean(np.log(ratios), self._weights[has_error]))
 
     @property
-    def _weights(self) -> Exact:
+    def _weights(self) -> Float64Array:
         """f64[devices], for means. A few test rows must not decide the conclusion."""
         return np.array([min(each.gain.rows / ROWS_MIN, 1.0) for each in self.devices])
 

@@ -28,7 +28,7 @@ from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
 from gossipfl.lab.studies.screening import DEVICES_MIN, FleetScreen
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.holdout import Holdout
 from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.sound_rows import describe

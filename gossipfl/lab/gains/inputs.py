@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.holdout import Holdout
@@ -66,7 +66,7 @@ def _add_up(holdouts: Sequence[Holdout], places: list[int]) -> bool:
     return bool(shares) and bool(np.median(shares) <= SUM_LEAVES)
 
 
-def _with_ones(rows: Dataset, places: list[int]) -> Exact:
+def _with_ones(rows: Dataset, places: list[int]) -> Float64Array:
     return np.column_stack([rows.features[:, places], np.ones(len(rows))])
 
 
@@ -105,17 +105,17 @@ def _variance_left(holdout: Holdout, places: range) -> Iterator[float]:
     yield float((errors[:, varies] / truth.var(axis=0)[varies]).min())
 
 
-def _look_up(holdout: Holdout, places: range, targets: Exact) -> Exact:
+def _look_up(holdout: Holdout, places: range, targets: Float64Array) -> Float64Array:
     """For each later row, the mean of the earlier targets f64[n, k] at the nearest reading."""
     values, rows = np.unique(_readings(holdout.earlier, places), return_inverse=True)
     sums = np.zeros((len(values), targets.shape[1]))
     np.add.at(sums, rows, targets)
-    means: Exact = sums / np.bincount(rows)[:, None]
+    means: Float64Array = sums / np.bincount(rows)[:, None]
     borders = (values[1:] + values[:-1]) / 2
     return means[borders.searchsorted(_readings(holdout.later, places))]
 
 
-def _readings(rows: Dataset, places: range) -> Exact:
+def _readings(rows: Dataset, places: range) -> Float64Array:
     """f64[n]: a column's numbers, or the places of its texts."""
     features = rows.features[:, places]
     return np.asarray(features[:, 0] if len(places) == 1 else features.argmax(axis=1), np.float64)

@@ -6,11 +6,11 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.local.definition import is_separate
-from gossipfl.cluster.local.training import Knowledge
-from gossipfl.cluster.own_models import recipe_of, twin_outputs
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.local.definition import is_separate
+from gossipfl.answers.local.training import Knowledge
+from gossipfl.answers.own_models import recipe_of, twin_outputs
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import joined_devices
 from gossipfl.data.transforms.pipeline import prepare
@@ -24,7 +24,7 @@ from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.twin import fit_twin, twin_steps
 from gossipfl.learning.trainer.model_rows import model_rows
 from gossipfl.learning.trainer.training import class_weights
-from gossipfl.standalone.baseline import train_examples
+from gossipfl.offline_training.run import train_examples
 from gossipfl.tasks.holdout import Holdout
 from gossipfl.tasks.manifests import rescaled
 from gossipfl.tasks.registry import task_of
@@ -59,8 +59,8 @@ def train_pooled(fleet: Fleet, holdouts: Sequence[Holdout]) -> list[TrainedModel
 
 
 def answer_alone(
-    shared: TrainedModel, rows: Dataset, readings: Floats, rounds: int = 0
-) -> Floats | None:
+    shared: TrainedModel, rows: Dataset, readings: Float32Array, rounds: int = 0
+) -> Float32Array | None:
     """The outputs of the lone twin of a device with these rows. None if its node has none.
 
     shared: the cluster's model. The twin takes its layers, and undoes its scales.

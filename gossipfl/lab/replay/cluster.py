@@ -11,8 +11,8 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import mixed_rows
 from gossipfl.data.schema_inference.proposal import Proposal

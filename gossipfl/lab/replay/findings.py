@@ -5,7 +5,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import asdict, frozen
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.lab.replay.zones import Zone
@@ -98,7 +98,7 @@ class MachineFindings:
     """
 
     name: str
-    judged: Exact
+    judged: Float64Array
     events: tuple[ReplayedEvent, ...]
     notes: tuple[str, ...]
     curves: Curves

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.config import NodeConfig
 from gossipfl.data.builder import CONTEXT_ROWS
 from gossipfl.data.cells.counts import DAY_S
@@ -43,7 +43,7 @@ class LogFile:
     history_days: float
     format: FileFormat = PLAIN
 
-    def start_s(self, times: Exact) -> float:
+    def start_s(self, times: Float64Array) -> float:
         """Unix time at which the node starts.  times: of all rows, ascending. Raises DataError."""
         start_s = float(times[0]) + max(self.history_days * DAY_S, 1.0)  # with its first row
         if start_s > times[-1]:
@@ -141,7 +141,7 @@ class GrowingLog:
         start = first if self.count else None
         return arrival_of(examples, self._builder.schema.windowing, is_new, start).fresh()
 
-    def times_of(self, arrival: Arrival) -> Exact:
+    def times_of(self, arrival: Arrival) -> Float64Array:
         """f64[n]: Unix time of the row that each of these examples forecasts."""
         assert arrival.origin is not None
         lines = arrival.origin.lines[arrival.origin.lasts]
@@ -184,7 +184,7 @@ class GrowingLog:
         return examples_of(table, self._builder, self.format, scale)
 
 
-def _by_time(table: Table, given: FileFormat) -> tuple[Table, Exact]:
+def _by_time(table: Table, given: FileFormat) -> tuple[Table, Float64Array]:
     """The dated rows as a logger would have written them, and their Unix times."""
     times = row_times(table, given)
     places = np.argsort(times, kind="stable")[: np.count_nonzero(~np.isnan(times))]

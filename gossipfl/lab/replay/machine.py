@@ -9,8 +9,8 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.readings import Readings
@@ -43,9 +43,9 @@ LEARNING: Final = f"still learning, which takes {LEARNING_TAKES}"
 class Outlook:
     """The Unix times and the scores of coming rows.  restless: `Together.own` after them."""
 
-    times: Exact
+    times: Float64Array
     scores: Scores
-    restless: Floats
+    restless: Float32Array
 
     def excused(self, others: Sequence["Outlook"]) -> list[float]:
         """Unix time of the first anomaly in each hour that most other machines have, too."""
@@ -112,7 +112,7 @@ class ReplayedMachine:
         log.count = log.rows_before(until_s)
         return True
 
-    def _are_anomalous(self, examples: Dataset) -> Flags:
+    def _are_anomalous(self, examples: Dataset) -> Mask:
         assert self._predictor.find_excluded is not None
         return self._predictor.find_excluded(examples)
 
@@ -166,7 +166,7 @@ class ReplayedMachine:
             self.name, judged, tuple(events), notes, log.curves(), unjudged, log.zone
         )
 
-    def _unjudged(self, judged: Exact) -> Iterator[Unjudged]:
+    def _unjudged(self, judged: Float64Array) -> Iterator[Unjudged]:
         log = self.log
         started = log.rows_before(log.start_s)
         ready = log.rows_before(self._ready_s)

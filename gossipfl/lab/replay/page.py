@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.lab.plots.svg import element, title
@@ -55,7 +55,7 @@ class _Axis:
     since_s: float
     until_s: float
 
-    def place(self, times: Exact) -> Exact:
+    def place(self, times: Float64Array) -> Float64Array:
         return WIDTH * (times - self.since_s) / max(self.until_s - self.since_s, 1.0)
 
     def band(self, since_s: float, until_s: float, style: str) -> str:
@@ -151,7 +151,7 @@ def _column(curves: Curves, name: str, axis: _Axis, band: str, expected: float |
     return _ends(name, f"{limits} {curves.units[place]}") + _chart(f"Readings of {name}", marks)
 
 
-def _trace(times: Exact, heights: Exact, axis: _Axis) -> str:
+def _trace(times: Float64Array, heights: Float64Array, axis: _Axis) -> str:
     """The path of a curve. It is interrupted where readings pause."""
     lefts = axis.place(times)
     starts = times.searchsorted([first_s for first_s, _ in runs_of(times)]).tolist()

@@ -7,7 +7,7 @@ from attrs import frozen
 from gossipfl.common.local_time import local_time
 from gossipfl.data.format import FileFormat
 from gossipfl.data.table import Table
-from gossipfl.standalone.local_zone import local_zone
+from gossipfl.exports.local_zone import local_zone
 
 
 @frozen

@@ -23,9 +23,9 @@ from gossipfl.lab.simulation.baselines.sign import SignCodec
 from gossipfl.lab.simulation.baselines.sparse_loco import SparseLoCo
 from gossipfl.lab.simulation.baselines.teleportation import Teleportation
 from gossipfl.lab.simulation.baselines.tokens import TokenAccounts
+from gossipfl.lab.simulation.caching_codec import CachingCodec
 from gossipfl.lab.simulation.checks import number_of
 from gossipfl.lab.simulation.coordinated import Coordinated
-from gossipfl.lab.simulation.remembering import RememberingCodec
 from gossipfl.lab.simulation.world import Algorithm
 from gossipfl.protocol.compression import Codec
 
@@ -93,8 +93,8 @@ def make_baseline(text: str, manifest: Manifest) -> Algorithm:
 
 
 def _codec(manifest: Manifest) -> Codec:
-    return RememberingCodec(manifest.make_codec())
+    return CachingCodec(manifest.make_codec())
 
 
 def _signs(manifest: Manifest) -> Codec:
-    return RememberingCodec(SignCodec(manifest.parameters, manifest.ranges))
+    return CachingCodec(SignCodec(manifest.parameters, manifest.ranges))

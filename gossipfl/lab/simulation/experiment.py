@@ -11,11 +11,11 @@ from attrs.validators import instance_of, optional
 from cattrs import Converter
 from cattrs.gen import make_dict_unstructure_fn, override
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import WRITER
 from gossipfl.cluster.groups import divide
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import ROUNDS_A_STEP, STEPS
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.options import Within
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import DataError, StateError

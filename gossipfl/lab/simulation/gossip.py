@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.lab.simulation.caching_codec import CachingCodec
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.lying import LyingScheme
-from gossipfl.lab.simulation.remembering import RememberingCodec
 from gossipfl.lab.simulation.world import World
 from gossipfl.protocol.gossip.allowance import Allowance, Limits
 from gossipfl.protocol.gossip.choice import choose_neighbour
@@ -129,7 +129,7 @@ class Gossip:
     def __init__(self, manifest: Manifest, resend_s: float, limits: Limits) -> None:
         self.nodes: list[SimulatedNode] = []
         self._manifest = manifest
-        self._codec = RememberingCodec(manifest.make_codec())
+        self._codec = CachingCodec(manifest.make_codec())
         self._scheme = manifest.make_scheme(self._codec)
         self._resend_s = resend_s
         self._limits = limits

@@ -14,10 +14,10 @@ from gossipfl.cluster.groups import neighbours_of, step_size_of, terms_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.errors import TrainingFailed
+from gossipfl.lab.simulation.caching_codec import CachingCodec
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.coordinated import Client, Seed
 from gossipfl.lab.simulation.gossip import SimulatedNode
-from gossipfl.lab.simulation.remembering import RememberingCodec
 from gossipfl.lab.simulation.world import World
 from gossipfl.protocol.gossip.allowance import Allowance, Limits
 from gossipfl.protocol.gossip.exchange import ExchangeMessage
@@ -59,7 +59,7 @@ class Grouped:
     def start(self, world: World) -> None:
         manifest = self.manifest
         terms = terms_of(manifest)
-        scheme = manifest.make_scheme(RememberingCodec(manifest.make_codec()))
+        scheme = manifest.make_scheme(CachingCodec(manifest.make_codec()))
         seed = None if self.quorum is None else Seed(manifest, self.quorum, world)
         for place, group in enumerate(self.groups):
             keys = [DeviceKey(stream(world.seed, "key", node).bytes(KEY_BYTES)) for node in group]

@@ -2,10 +2,10 @@
 
 from attrs import evolve
 
-from gossipfl.cluster.local.definition import local_manifest, measure
-from gossipfl.cluster.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
+from gossipfl.answers.local.definition import local_manifest, measure
+from gossipfl.answers.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.learning.own.training import Moment

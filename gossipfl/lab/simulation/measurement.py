@@ -7,8 +7,8 @@ from typing import Final, Protocol
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import transform
@@ -72,10 +72,10 @@ class Owner(Protocol):
     @property
     def rows(self) -> Dataset: ...
 
-    def complete(self, parameters: Floats) -> Floats:
+    def complete(self, parameters: Float32Array) -> Float32Array:
         """The whole model, from the part that is gossiped."""
 
-    def adapt(self, parameters: Floats) -> Floats:
+    def adapt(self, parameters: Float32Array) -> Float32Array:
         """The same, with the offsets for the node's own rows."""
 
     def own_model(self, shared: TrainedModel, rounds: int) -> TrainedModel:
@@ -89,10 +89,10 @@ class Owner(Protocol):
 class Vectors:
     """A node's vectors, without the other parts of a `Replica`, which take long to create."""
 
-    parameters: Floats
-    control: Floats
-    anchored: Floats
-    average: Floats
+    parameters: Float32Array
+    control: Float32Array
+    anchored: Float32Array
+    average: Float32Array
 
 
 @frozen(eq=False)
@@ -126,7 +126,7 @@ class Measurement:
         self._rng = rng
         self._most = most
         self._chosen: list[int] | None = None
-        self._prepared: tuple[Scale | None, Floats] | None = None
+        self._prepared: tuple[Scale | None, Float32Array] | None = None
         # Scores of this evaluation by model. At the start all models are equal, and the last ones
         # are evaluated twice.
         self._known: dict[tuple[int, bytes], tuple[float, float]] = {}
@@ -172,32 +172,32 @@ class Measurement:
             self._chosen = sorted(order.tolist())
         return [candidates[node] for node in self._chosen]
 
-    def _look(self, models: Sequence[tuple[Owner, Floats]]) -> Look:
+    def _look(self, models: Sequence[tuple[Owner, Float32Array]]) -> Look:
         scores = [self._score(member, model) for member, model in models]
         validation, test = ([pair[part] for pair in scores] for part in (0, 1))
         return Look(validation=_summary(validation), test=_summary(test))
 
-    def _score(self, member: Owner, parameters: Floats) -> tuple[float, float]:
+    def _score(self, member: Owner, parameters: Float32Array) -> tuple[float, float]:
         whole = member.complete(parameters)
         model = id(member.scale), blake2b(whole.data, digest_size=DIGEST_BYTES).digest()
         if model not in self._known:
             self._known[model] = self._judge(whole, member.scale)
         return self._known[model]
 
-    def _judge(self, whole: Floats, scale: Scale | None) -> tuple[float, float]:
+    def _judge(self, whole: Float32Array, scale: Scale | None) -> tuple[float, float]:
         outputs = predict(self._spec, whole, self._features(scale))
         first = outputs[: self._border]
         second = outputs[self._border :]
         validation, test = self._targets
         return self._part(first, validation), self._part(second, test)
 
-    def _features(self, scale: Scale | None) -> Floats:
+    def _features(self, scale: Scale | None) -> Float32Array:
         """The prepared features. They are computed again only if the node uses another scale."""
         if self._prepared is None or self._prepared[0] is not scale:
             self._prepared = scale, transform(self._basis, self._raw, scale)
         return self._prepared[1]
 
-    def _part(self, outputs: Floats, targets: Floats) -> float:
+    def _part(self, outputs: Float32Array, targets: Float32Array) -> float:
         if self._spec.loss in VALUE_LOSSES:
             return judge_values(outputs, targets).score
         if self._spec.loss == "cross-entropy":  # the loss would take most of the time
@@ -211,5 +211,5 @@ def _summary(values: Sequence[float]) -> Score:
     return Score(sum(values) / len(values), min(values))
 
 
-def _targets(dataset: Dataset) -> Floats:
+def _targets(dataset: Dataset) -> Float32Array:
     return dataset.targets.reshape(len(dataset), -1).astype(np.float32)

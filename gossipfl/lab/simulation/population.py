@@ -9,11 +9,11 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.local.definition import is_separate
+from gossipfl.answers.local.definition import is_separate
+from gossipfl.answers.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.privacy.learner import PrivateLearner
-from gossipfl.common.arrays import Places
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.dataset import Dataset, draw_validation, split_validation
 from gossipfl.data.datasets.partition import Parts, share_rows
 from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
@@ -100,8 +100,8 @@ def split_rows(
 
 
 def _reserve(
-    data: Dataset, places: Places, share: float, rng: np.random.Generator
-) -> tuple[Places, Places]:
+    data: Dataset, places: IndexArray, share: float, rng: np.random.Generator
+) -> tuple[IndexArray, IndexArray]:
     """Divide the rows with these indices: (the remaining ones, the reserved ones)."""
     # A copy of all features takes long.
     light = data.with_features(np.empty((len(data), 1), np.float32), ("",)).take(places)

@@ -6,16 +6,16 @@ from functools import partial
 import numpy as np
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.batch_rehearsal import rehearse_batch
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch, share_of_sums
 from gossipfl.cluster.privacy.batches.days import DAYS_MIN
 from gossipfl.cluster.privacy.course import MEMBERS_MIN, SALT_BYTES, plan_course
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.cluster.privacy.ledger import ALWAYS, Account, Book
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.cluster.rehearsal import prepare_rehearsal
+from gossipfl.cluster.summaries.batch_rehearsal import rehearse_batch
+from gossipfl.cluster.summaries.noised_memory import NoisedMemory
+from gossipfl.cluster.summaries.rehearsal import prepare_rehearsal
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.pipeline import prepare

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gossipfl.cluster.rehearsal import prepare_rehearsal
-from gossipfl.cluster.summed import summed_summaries
+from gossipfl.cluster.summaries.rehearsal import prepare_rehearsal
+from gossipfl.cluster.summaries.summed import summed_summaries
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
 from gossipfl.lab.simulation.population import Population

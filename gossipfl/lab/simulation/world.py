@@ -5,10 +5,10 @@ from typing import Protocol
 
 from attrs import evolve, frozen
 
-from gossipfl.cluster.local.training import Knowledge
+from gossipfl.answers.local.training import Knowledge
+from gossipfl.answers.own_models import Rehearses, open_own_training
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.own_models import Rehearses, open_own_training
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import Scale

@@ -22,6 +22,7 @@ from gossipfl.data.recordings.folder import has_examples, testing_part
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.lab.simulation.churn import Churn, OnOff
 from gossipfl.lab.simulation.experiment import Experiment, MakeAlgorithm
 from gossipfl.lab.simulation.faults import notes_on_events
@@ -34,7 +35,6 @@ from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
 from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
 from gossipfl.protocol.gossip.allowance import Limits
-from gossipfl.standalone.model_files import read_model_file
 from gossipfl.tasks.conflicts import features_of, refuse
 from gossipfl.tasks.manifests import continued_manifest, rescaled
 from gossipfl.tasks.options import Interaction

@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemainingColumn
 
-from gossipfl.cluster.assessing.measuring import Met, with_experience
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.assessing.measuring import Met, with_experience
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.lab.simulation.experiment import Result, Watch, needs_arrays, run
 from gossipfl.lab.simulation.measurement import Candidate, Owner, Point
 from gossipfl.lab.studies.engine import Engine

@@ -7,7 +7,7 @@ import numpy as np
 from attrs import Factory, define, evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.groups import Groups
 from gossipfl.data.format import FileFormat
@@ -96,11 +96,11 @@ def screen_groups(
     logged = rows.targets.copy()
     skipped = np.zeros(len(rows), np.bool_)
     screen = FleetScreen(schema)
-    devices: dict[str, Indices] = {}
+    devices: dict[str, IndexArray] = {}
     owners = np.zeros(len(rows)) if groups is None else groups
     order = np.argsort(owners, kind="stable")
     labels, starts = np.unique(owners[order], return_index=True)
-    senseless: dict[str, Indices] = {}
+    senseless: dict[str, IndexArray] = {}
     for name, places in zip(names or labels, np.split(order, starts[1:]), strict=True):
         log = rows if groups is None else evolve(rows.take(places), stuck=())
         screened = screen.join("" if groups is None else str(name), log, given)

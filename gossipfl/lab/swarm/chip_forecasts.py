@@ -13,9 +13,9 @@ import numpy as np
 import trio
 from attrs import frozen
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.selection import Selection
@@ -106,7 +106,7 @@ def read_replay(data: Path, column: str) -> Replay:
     )
 
 
-def _warn_of_kind(column: Column, times_s: Exact) -> str | None:
+def _warn_of_kind(column: Column, times_s: Float64Array) -> str | None:
     """Only the range shows whether an angle wraps round. The readings show the other kinds."""
     readings = column.numbers()[np.isfinite(column.numbers())]
     if not readings.size:
@@ -118,7 +118,7 @@ def _warn_of_kind(column: Column, times_s: Exact) -> str | None:
     return None if kind == "angle" else unsuited_warning(column.name, kind)
 
 
-def _warn_of_gaps(times_s: Exact, readings: Exact) -> str | None:
+def _warn_of_gaps(times_s: Float64Array, readings: Float64Array) -> str | None:
     pauses_s = np.diff([times_s[0], *times_s[np.isfinite(readings)], times_s[-1]])
     gaps_s = pauses_s[pauses_s > BRIDGED_S]
     if not gaps_s.size:

@@ -16,12 +16,13 @@ import numpy as np
 import trio
 from attrs import asdict, field, frozen
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data import datasets
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import ConfigError, GossipFLError, PeerError
+from gossipfl.exports.sizes import exported_bytes
 from gossipfl.fleet.status import EngineStatus
 from gossipfl.lab.gains.training import answer_alone
 from gossipfl.lab.swarm.evaluation import Evaluator, Scores, percent
@@ -29,11 +30,10 @@ from gossipfl.lab.swarm.page import SwarmPage
 from gossipfl.lab.swarm.run import Convergence, run_swarm
 from gossipfl.lab.swarm.swarm import Swarm, from_files
 from gossipfl.node.model_loading import answered_model
+from gossipfl.offline_training.run import train_examples
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.protocol.security.noise import LINK_PROTOCOL
 from gossipfl.runtime.kernels import prepare_window_classifier
-from gossipfl.standalone.baseline import train_examples
-from gossipfl.standalone.export_sizes import exported_bytes
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks import manifests
 from gossipfl.tasks.reading import read
 from gossipfl.tasks.spec import ModelSpec
@@ -139,7 +139,7 @@ def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> Repor
     run, models = run_proven(swarm, judge, convergence, INTERVAL_S, seed, title, page)
     course = attrs.evolve(TrainSpec(seed=seed).plan(manifest), is_shown=False)
 
-    def share_right(outputs: Floats | None) -> float:
+    def share_right(outputs: Float32Array | None) -> float:
         assert outputs is not None
         return float(np.mean(outputs.argmax(1) == test.targets.ravel()))
 

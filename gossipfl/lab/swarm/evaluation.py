@@ -8,9 +8,9 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats, decode_vector
+from gossipfl.common.arrays import Float32Array, decode_vector
 from gossipfl.data.dataset import Dataset, split_validation
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.data.transforms.statistics import Scale
@@ -121,7 +121,7 @@ class Evaluator:
         self.measure = R_SQUARED if self._spec.loss in VALUE_LOSSES else ACCURACY
         self._basis = manifest.input_basis()
         self._test = test
-        self._prepared: dict[bytes, Floats] = {}
+        self._prepared: dict[bytes, Float32Array] = {}
 
     def score_view(self, view: View) -> float:
         """The score of a node's averaged model, with the node's own input statistics."""
@@ -136,11 +136,11 @@ class Evaluator:
             return {}
         return dict(zip(self.manifest.schema.value_names, report.rmse, strict=True))
 
-    def score(self, parameters: Floats, scale: Scale | None) -> float:
+    def score(self, parameters: Float32Array, scale: Scale | None) -> float:
         """The score of the model float32[d] on the test rows."""
         return self._judge(parameters, scale).score
 
-    def _judge(self, parameters: Floats, scale: Scale | None) -> Report:
+    def _judge(self, parameters: Float32Array, scale: Scale | None) -> Report:
         outputs = predict(self._spec, parameters, self._inputs(scale))
         return judge_outputs(self._spec.loss, outputs, self._test)
 
@@ -149,7 +149,7 @@ class Evaluator:
         model = train_alone(self.manifest, readings, rounds, seed, validation)
         return self.score(model.parameters, model.scale)
 
-    def _inputs(self, scale: Scale | None) -> Floats:
+    def _inputs(self, scale: Scale | None) -> Float32Array:
         key = b"" if scale is None else scale.mean.tobytes() + scale.inverse_deviation.tobytes()
         if key not in self._prepared:
             self._prepared = {key: prepare(self._basis, self._test, scale).features}

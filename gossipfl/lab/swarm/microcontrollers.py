@@ -22,8 +22,8 @@ import numpy as np
 import trio
 from attrs import define, evolve, frozen
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pipeline import own_scale

@@ -18,9 +18,11 @@ from pathlib import Path
 from types import CodeType
 from typing import Any, Final
 
-import gossipfl.node
+import gossipfl.microcontrollers
 
-PROCESS: Final = Path(gossipfl.node.__path__[0]) / "firmware" / "micropython" / "process.py"
+PROCESS: Final = (
+    Path(gossipfl.microcontrollers.__path__[0]) / "firmware" / "micropython" / "process.py"
+)
 
 
 class _Socket(socket.socket):

@@ -13,9 +13,9 @@ import attrs
 import numpy as np
 from attrs import frozen
 
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel, UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.homes import Home, make_homes, write_history
 from gossipfl.data.datasets.homes.history import CLIMATE, OUTDOOR, PEOPLE
@@ -122,7 +122,7 @@ class LaterWeeks:
         return _rms(rows.features[:, latest, None] - rows.targets)
 
 
-def _rms(errors: Floats) -> float:
+def _rms(errors: Float32Array) -> float:
     return math.sqrt(np.square(errors, dtype=np.float64).mean())
 
 

@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 
 # Values: a squared error counts for the growth above this multiple of the usual one, and at most
 # as the second multiple.
@@ -26,14 +26,14 @@ REGAINED: Final = 0.5
 CLASS_ROWS: Final = 10
 
 
-def excesses(losses: Exact, usual: float, *, is_share: bool) -> Exact:
+def excesses(losses: Float64Array, usual: float, *, is_share: bool) -> Float64Array:
     """f64[n] from -1 to 1: how far each loss is above what is tolerated, for this usual mean."""
     if is_share:
         return losses - usual - float(np.clip(usual, RISE_MIN, RISE_MAX))
     return np.minimum(losses / usual, CAPPED) / CAPPED - TOLERATED / CAPPED
 
 
-def find_onset(scores: Exact, period: int) -> tuple[int, bool]:
+def find_onset(scores: Float64Array, period: int) -> tuple[int, bool]:
     """The place from which the last scores have the largest sum, and whether that decides.
 
     It is their number if no such sum is positive.  period: the rows of about a day.
@@ -44,7 +44,7 @@ def find_onset(scores: Exact, period: int) -> tuple[int, bool]:
 
 
 def find_lost_class(
-    losses: Exact, classes: Indices, known: Indices, period: int, share: float
+    losses: Float64Array, classes: IndexArray, known: IndexArray, period: int, share: float
 ) -> tuple[int, bool]:
     """Like `find_onset`, for each known class. A small one hardly moves the mean of all losses.
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.records import define, frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.transforms.targets import deviations_of
@@ -115,7 +115,7 @@ class Record:
         variance = np.square(deviations_of(spec.target_scale, spec.outputs)).mean()
         return Change(number, rows, float(loss / variance))
 
-    def weigh(self, weights: Weights, targets: Floats, candidates: Floats) -> None:
+    def weigh(self, weights: Weights, targets: Float32Array, candidates: Float32Array) -> None:
         """Update weights by the rows of the last `add`.
 
         candidates: f32[kinds, n, outputs] of the kernels.
@@ -151,10 +151,10 @@ class Record:
 
     def add(
         self,
-        moments: Exact,
-        targets: Floats,
-        together: Floats,
-        alone: Floats,
+        moments: Float64Array,
+        targets: Float32Array,
+        together: Float32Array,
+        alone: Float32Array,
         count: int,
         *,
         is_lone: bool = False,
@@ -180,7 +180,7 @@ class Record:
             self._edition_count = state.count
             self._edition_moment = moment
 
-    def forget(self, is_outdated: Flags) -> None:
+    def forget(self, is_outdated: Mask) -> None:
         """Drop the answers whose rows were corrected or deleted, and what followed from them."""
         if not is_outdated.any():
             return
@@ -290,10 +290,10 @@ class Record:
             losses = self._losses(answers)
             self._state.usual = float(np.average(losses, weights=recency_weights(len(losses))))
 
-    def _losses(self, answers: Answers) -> Exact:
+    def _losses(self, answers: Answers) -> Float64Array:
         return self.scorer.losses(answers, answers.together)
 
-    def _excesses(self, losses: Exact) -> Exact:
+    def _excesses(self, losses: Float64Array) -> Float64Array:
         scorer = self.scorer
         usual = self._state.usual
         if not scorer.is_share:

@@ -7,7 +7,7 @@ import numpy as np
 from attrs import Factory
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import is_time
@@ -38,11 +38,11 @@ class Answers:
     """
 
     numbers: NDArray[np.int64]
-    moments: Exact
-    targets: Floats
-    together: Floats
-    alone: Floats
-    is_lone: Flags = Factory(lambda self: np.zeros(len(self), np.bool_), takes_self=True)
+    moments: Float64Array
+    targets: Float32Array
+    together: Float32Array
+    alone: Float32Array
+    is_lone: Mask = Factory(lambda self: np.zeros(len(self), np.bool_), takes_self=True)
 
     @classmethod
     def empty(cls, target_columns: int, outputs: int) -> Self:
@@ -67,10 +67,10 @@ class Answers:
         return not len(self) or int(self.numbers[-1] - self.numbers[0]) + 1 == len(self)
 
     @property
-    def has_twin(self) -> Flags:
+    def has_twin(self) -> Mask:
         return np.asarray(np.isfinite(self.alone).all(1))
 
-    def take(self, places: Indices | Flags | slice) -> Self:
+    def take(self, places: IndexArray | Mask | slice) -> Self:
         return type(self)(*(column[places] for column in self._columns))
 
     def joined(self, later: Self) -> Self:
@@ -85,8 +85,8 @@ class Answers:
         if not np.isin(self.targets, range(len(codes))).all():
             raise ValueError("these are no classes")
 
-        def widened(logits: Floats) -> Floats:
-            wide: Floats = np.repeat(logits.min(1, keepdims=True) - EXCLUDED, classes, axis=1)
+        def widened(logits: Float32Array) -> Float32Array:
+            wide: Float32Array = np.repeat(logits.min(1, keepdims=True) - EXCLUDED, classes, axis=1)
             wide[:, list(codes)] = logits
             return wide
 
@@ -111,7 +111,7 @@ class Answers:
         rest = self.take(np.delete(np.arange(len(self)), old))
         return rest.take(np.sort(rest._by_rarity()[:room]))
 
-    def _by_rarity(self) -> Indices:
+    def _by_rarity(self) -> IndexArray:
         """All places: first one of each slot, then a second one of each, and so on."""
         slots = self.moments // SLOT_S
         # A fixed random order, because every tenth row can have the same phase of a cycle.

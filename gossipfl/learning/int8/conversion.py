@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.kernels import layout
 from gossipfl.kernels.reference.fake_quantisation import step_of, weight_codes
 from gossipfl.learning.int8.float_runtimes import exact_in_floats
@@ -16,7 +16,7 @@ from gossipfl.learning.models.layers import FakeQuantise
 from gossipfl.learning.models.sequential import Sequential
 
 
-def to_int8(spec: Sequential, parameters: Floats) -> Int8Model:
+def to_int8(spec: Sequential, parameters: Float32Array) -> Int8Model:
     """The 8-bit model for finite parameters f32[d].
 
     Raises ConfigError if the model was not trained for int8.
@@ -48,19 +48,23 @@ def to_int8(spec: Sequential, parameters: Floats) -> Int8Model:
 
 
 def _sums(
-    arrays: dict[str, NDArray[Any]], number: int, stage: Stage, step: float, own: tuple[Floats, ...]
-) -> Exact:
+    arrays: dict[str, NDArray[Any]],
+    number: int,
+    stage: Stage,
+    step: float,
+    own: tuple[Float32Array, ...],
+) -> Float64Array:
     """Add the arrays of a stage. Returns the value of one unit of its sums, f64[steps]."""
     if stage.kind == layout.AVERAGE_POOL:
         return np.array([step / math.prod(stage.kernel)])
     weights, biases, steps = weight_codes(own[0].reshape(-1, stage.taps), own[1], np.float32(step))
     arrays[f"weights{number}"] = weights.astype("i1")
     arrays[f"biases{number}"] = biases.astype("<i4")
-    worth: Exact = step * steps.astype(np.float64)
+    worth: Float64Array = step * steps.astype(np.float64)
     return worth
 
 
-def rescaling(factors: Exact) -> tuple[NDArray[np.int32], NDArray[np.uint8]]:
+def rescaling(factors: Float64Array) -> tuple[NDArray[np.int32], NDArray[np.uint8]]:
     """(multipliers, shifts) such that multiplier / 2**shift equals the factor to 2**-31 of it.
 
     factors: f64, above 0. Extreme factors, which give only 0 or only the largest code, are

@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.learning.int8.stages import Pair
 
 # With smaller factors, many sums lie between two codes. No adjacent factor separates all of them.
@@ -20,7 +20,7 @@ FACTOR_MIN: Final = 2.0**-13
 CHANGE_MAX: Final = 800
 
 
-def exact_in_floats(factors: Exact, codes: Pair) -> Exact:
+def exact_in_floats(factors: Float64Array, codes: Pair) -> Float64Array:
     """The nearest factors for which float32 gives all codes, f64[k].
 
     Factors without such a neighbour stay as they are. Most of them are below 0.0001.
@@ -37,7 +37,7 @@ def exact_in_floats(factors: Exact, codes: Pair) -> Exact:
     return found
 
 
-def float_factors(exact: Exact, codes: Pair) -> Floats:
+def float_factors(exact: Float64Array, codes: Pair) -> Float32Array:
     """f32[k], the factors whose codes in float32 differ from those of exact factors for the fewest
     sums.
     """
@@ -59,12 +59,12 @@ def _changes(most: int) -> list[int]:
     return [0, *(sign * size for size in range(1, most + 1) for sign in (1, -1))]
 
 
-def _moved(factors: Exact, change: int) -> Floats:
+def _moved(factors: Float64Array, change: int) -> Float32Array:
     """The factors in float32, moved by this many units of the last bit."""
     return (factors.astype(np.float32).view(np.int32) + np.int32(change)).view(np.float32)
 
 
-def _differing(exact: Exact, factors: Floats, codes: Pair) -> NDArray[np.int64]:
+def _differing(exact: Float64Array, factors: Float32Array, codes: Pair) -> NDArray[np.int64]:
     """Number of sums with another code in float32, i64[k]. Products of float64 are exact here."""
     middles = np.arange(*codes) + 0.5
     nearest = np.ceil(middles / exact[:, None])

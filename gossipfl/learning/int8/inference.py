@@ -30,7 +30,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.errors import StateError
@@ -109,7 +109,7 @@ class Int8Model:
         name = f"steps{len(self.stages.stages) - 1}"
         return attrs.evolve(self, arrays={**self.arrays, name: self.arrays[name] / by})
 
-    def outputs(self, features: Floats) -> Floats:
+    def outputs(self, features: Float32Array) -> Float32Array:
         """f32[n, outputs] of features f32[n, inputs]."""
         found = np.empty((len(features), self.spec.outputs), np.float32)
         most = max(
@@ -121,7 +121,7 @@ class Int8Model:
             found[start : start + rows] = self._run(features[start : start + rows])
         return from_scale(self.spec.target_scale, found)
 
-    def _run(self, features: Floats) -> Floats:
+    def _run(self, features: Float32Array) -> Float32Array:
         codes = quantise(features, self.arrays["step"][0], self.stages.codes)
         for number, stage in enumerate(self.stages.stages):
             parts = patches(codes, stage.image, stage.kernel, stage.stride, stage.padding)
@@ -130,7 +130,7 @@ class Int8Model:
                 continue
             sums = self._sums(parts, number, stage)
             if stage.codes is None:
-                numbers: Floats = sums.astype(np.float32) * self.arrays[f"steps{number}"]
+                numbers: Float32Array = sums.astype(np.float32) * self.arrays[f"steps{number}"]
                 return numbers.reshape(len(features), -1)
             arrays = self.arrays[f"multipliers{number}"], self.arrays[f"shifts{number}"]
             codes = requantise(sums, *arrays, stage.codes)
@@ -164,7 +164,7 @@ def decode_int8(spec: Sequential, content: bytes) -> Int8Model:
     return Int8Model(spec, arrays)
 
 
-def quantise(numbers: Floats, step: np.float32, codes: Pair) -> Codes:
+def quantise(numbers: Float32Array, step: np.float32, codes: Pair) -> Codes:
     """The codes of numbers."""
     with np.errstate(over="ignore", invalid="ignore"):
         scaled = np.nan_to_num(numbers * (np.float32(1) / step), nan=0.0)

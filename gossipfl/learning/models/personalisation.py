@@ -11,7 +11,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Indices, Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
@@ -64,11 +64,11 @@ class Split:
     frequencies: form in which the first layer is exchanged, or None for weights.
     """
 
-    shared: Indices
-    private: Indices
+    shared: IndexArray
+    private: IndexArray
     ranges: tuple[tuple[int, int], ...]
     names: tuple[str, ...]
-    fixed: Indices = attrs.field(factory=lambda: np.zeros(0, np.int64))
+    fixed: IndexArray = attrs.field(factory=lambda: np.zeros(0, np.int64))
     fixed_names: tuple[str, ...] = ()
     frequencies: Frequencies | None = None
 

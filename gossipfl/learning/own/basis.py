@@ -4,7 +4,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.learning.own.lone import CONSTANT, DEVIATION_MIN
 from gossipfl.learning.own.own_model import Term
@@ -22,12 +22,17 @@ RELEVANCE_MIN: Final = 0.1
 class Basis:
     """means: f32[inputs] of the device.  gains: f32[inputs], the slope of each input's line."""
 
-    means: Floats
-    gains: Floats
+    means: Float32Array
+    gains: Float32Array
 
     @classmethod
     def measure(
-        cls, features: Floats, wanted: Exact, recipe: Recipe, *, extrapolates: bool = False
+        cls,
+        features: Float32Array,
+        wanted: Float64Array,
+        recipe: Recipe,
+        *,
+        extrapolates: bool = False,
     ) -> Self:
         """The basis that prefers the columns that correlate with `wanted` f64[n, outputs].
 
@@ -52,17 +57,19 @@ class Basis:
         gains = factors * (sizes / np.maximum(lengths, DEVIATION_MIN * recipe.size))[columns]
         return cls(means=means, gains=gains.astype(np.float32))
 
-    def values(self, features: Floats) -> Floats:
+    def values(self, features: Float32Array) -> Float32Array:
         """f32[n, inputs] of the lines."""
         return (features - self.means) * self.gains
 
-    def term(self, coefficients: Exact) -> Term:
+    def term(self, coefficients: Float64Array) -> Term:
         """The function `values(x) @ coefficients`, for f64[inputs, outputs]."""
         slopes = coefficients.T * self.gains
         return Term.linear(slopes, -slopes @ self.means)
 
 
-def _sum_by_column(features: Floats, means: Floats, factors: Floats, columns: Indices) -> Floats:
+def _sum_by_column(
+    features: Float32Array, means: Float32Array, factors: Float32Array, columns: IndexArray
+) -> Float32Array:
     """f32[n, columns]: the sum of each column's inputs, less their means and times the factors."""
     readings = columns.max() + 1
     sums = (features[:, :readings] - means[:readings]) * factors[:readings]
@@ -72,7 +79,7 @@ def _sum_by_column(features: Floats, means: Floats, factors: Floats, columns: In
     return sums
 
 
-def _relevance(ranks: Floats, wanted: Exact) -> Exact:
+def _relevance(ranks: Float32Array, wanted: Float64Array) -> Float64Array:
     """f64[columns]: the variance of each that the targets explain, divided by the rest."""
     centred = wanted - wanted.mean(0)
     products = centred.T @ centred
@@ -80,5 +87,5 @@ def _relevance(ranks: Floats, wanted: Exact) -> Exact:
     np.fill_diagonal(products, products.diagonal() * (1 + 1e-6) + 1e-20)
     moments = centred.T @ ranks
     explained = (moments * np.linalg.solve(products, moments)).sum(0) / len(ranks)
-    relevance: Exact = RELEVANCE_MIN + explained / (1 + RELEVANCE_MIN / 2 - explained)
+    relevance: Float64Array = RELEVANCE_MIN + explained / (1 + RELEVANCE_MIN / 2 - explained)
     return relevance

@@ -11,7 +11,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.own.own_model import is_linear
@@ -61,16 +61,16 @@ class Candidates:
         return attrs.evolve(self, mixes=tuple(mix for mix in mixes if mix.prior))
 
     @property
-    def factors(self) -> Exact:
+    def factors(self) -> Float64Array:
         """f64[mixes, 4]: of the shared model, the lone networks, the line and the correction."""
         return np.array([(mix.shared, mix.lone, mix.line, mix.correction) for mix in self.mixes])
 
-    def reliance(self, probabilities: Exact) -> float:
+    def reliance(self, probabilities: Float64Array) -> float:
         """How much of its usual factor the shared model keeps, from 0 to 1. See `weigh`."""
         shares = np.minimum(self.factors[:, 0] / (self.mixes[0].shared or 1), 1)
         return float(probabilities.sum(0) @ shares)
 
-    def weigh(self, losses: Exact, least: float, rows: float, is_held: Flags) -> Exact:
+    def weigh(self, losses: Float64Array, least: float, rows: float, is_held: Mask) -> Float64Array:
         """The probabilities f64[penalties, mixes].
 
         losses: f64[penalties, mixes, n] of the cross-validation.
@@ -91,7 +91,7 @@ class Candidates:
         likelihoods = np.exp(scores - scores.max())
         of_mixes = likelihoods.sum(0)
         likelihoods[:, of_mixes < UNLIKELY * of_mixes.max()] = 0
-        probabilities: Exact = likelihoods / likelihoods.sum()
+        probabilities: Float64Array = likelihoods / likelihoods.sum()
         return probabilities
 
     def _weight_of(self, rows: float) -> float:
@@ -202,7 +202,7 @@ def candidates_for(
     return candidates
 
 
-def wrong_classes(rows: ModelRows, outputs: Exact | Floats) -> Indices:
+def wrong_classes(rows: ModelRows, outputs: Float64Array | Float32Array) -> IndexArray:
     """i64[..., n]: their number in each row, for the outputs [..., n, outputs]."""
     if rows.spec.loss == "binary":
         return np.asarray(((outputs > 0) != (rows.targets > 0)).sum(-1))

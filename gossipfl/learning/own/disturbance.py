@@ -6,7 +6,7 @@ such a stretch, and is none.
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.dataset import pieces
 from gossipfl.data.quality.law import EXCESS_MIN, FIRST_ROWS, WIDTH_MAX, Law, spread, stretches
 from gossipfl.data.quality.order import follows_target
@@ -45,7 +45,7 @@ def is_sorted_last(history: History, recipe: Recipe, newest: int) -> bool:
     if spec.loss not in VALUE_LOSSES and has_all_classes(history, newest):
         return False
 
-    def take(places: Indices) -> tuple[Floats, Exact]:
+    def take(places: IndexArray) -> tuple[Float32Array, Float64Array]:
         rows = history.take(places)
         labels = rows.targets.astype(np.float64)
         if spec.loss == "cross-entropy":

@@ -23,7 +23,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
@@ -75,7 +75,7 @@ class Ensemble:
     def lone(self) -> LoneNetworks:
         return {kind: model.lone for kind, model in self.models.items()}
 
-    def outputs(self, rows: ModelRows) -> Floats:
+    def outputs(self, rows: ModelRows) -> Float32Array:
         """f32[kinds, n, outputs], see `OwnModel.outputs`."""
         outputs = {kind: model.outputs(rows) for kind, model in self.models.items()}
         return np.stack([outputs.get(kind, outputs[Kind.OWN]) for kind in Kind])
@@ -89,7 +89,7 @@ class Ensemble:
                 shares[present] = shares.get(present, 0.0) + share
         return shares
 
-    def effective(self, shares: Exact) -> Exact:
+    def effective(self, shares: Float64Array) -> Float64Array:
         """f64[n, kinds]: what `mix` makes of each of these `Weights.of_kinds`."""
         kinds = np.eye(len(Kind))
         present = shares @ kinds[[kind if kind in self.models else Kind.OWN for kind in Kind]]
@@ -211,7 +211,7 @@ def _try_out(models: Mapping[Kind, OwnModel], history: History, loss: float) -> 
     has_values = new.spec.loss in VALUE_LOSSES
     least = 1e-12 if has_values else WRONG_ANSWERS_MIN / len(new)
 
-    def mean_loss(outputs: Exact | Floats) -> float:
+    def mean_loss(outputs: Float64Array | Float32Array) -> float:
         if has_values:
             return float(np.square(outputs - new.targets, dtype=np.float64).mean())
         return float(wrong_classes(new, outputs).mean())

@@ -19,7 +19,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
 from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
@@ -120,7 +120,7 @@ def _fine_tune(history: History, shared: Vector, recipe: Recipe, operations: flo
     return OwnModel(spec, network.parameters, operations=network.operations)
 
 
-def _change_of_level(history: History, shared: Term, recipe: Recipe) -> Floats:
+def _change_of_level(history: History, shared: Term, recipe: Recipe) -> Float32Array:
     """f32[outputs]: how much higher the values lie since the change, at the same readings.
 
     The shared model has learnt a part of the change by heart, so its mean errors show too little.
@@ -137,7 +137,7 @@ def _change_of_level(history: History, shared: Term, recipe: Recipe) -> Floats:
     values = np.hstack(functions, dtype=np.float32)
     regression = regress(values, errors, np.ones(len(places)), is_old, [LEVEL_PENALTY])
     (at_new_level,) = regression.outputs(values[is_old])
-    change: Floats = (at_new_level - errors[is_old]).mean(0).astype(np.float32)
+    change: Float32Array = (at_new_level - errors[is_old]).mean(0).astype(np.float32)
     return change
 
 
@@ -164,10 +164,10 @@ class _Fit:
         self.sample = history.take(places)
         self.claims: Claims | None = None
         self.uses_shared = True
-        self.validated: Floats | None = None
-        self._parts: Indices = history.parts[places]
+        self.validated: Float32Array | None = None
+        self._parts: IndexArray = history.parts[places]
         self._is_old = history.is_old[places]
-        self.new_errors: Indices = np.zeros((~self._is_old).sum(), np.int64)
+        self.new_errors: IndexArray = np.zeros((~self._is_old).sum(), np.int64)
         self._sampled_weights = weights
         self._is_held = history.is_held[places]
         self._weights = weights * self.sample.targets[:, 1] if self.sample.weighted else weights
@@ -220,7 +220,7 @@ class _Fit:
         return fit_lines(self.sample, self._parts, self._weights, self._is_old, self._recipe)
 
     @cached_property
-    def _choice(self) -> tuple[Exact, Exact]:
+    def _choice(self) -> tuple[Float64Array, Float64Array]:
         """The probabilities of the candidates, and their mean `_outputs` f64[n, outputs].
 
         A tied model that is nearly always right needs neither.
@@ -231,7 +231,7 @@ class _Fit:
         probabilities = self._weigh(outputs)
         return probabilities, np.tensordot(probabilities, outputs, 2)
 
-    def _sum(self, probabilities: Exact, lone: Term) -> Term:
+    def _sum(self, probabilities: Float64Array, lone: Term) -> Term:
         """The sum of the terms, with the mean factors of the candidates."""
         line = Term.sum(self._lines).times(1 / PARTS)
         corrections = self._correct(self._mixed(lone, line), self._weights)
@@ -243,7 +243,7 @@ class _Fit:
         terms = self._shared.times(of_shared), lone.times(of_lone), line.times(of_line)
         return Term.sum([*terms, correction.plus(offsets)])
 
-    def _tie(self) -> tuple[Term, Exact] | None:
+    def _tie(self) -> tuple[Term, Float64Array] | None:
         """The model of tied.py and its cross-validated outputs. None if it is better alone."""
         table = self._recipe.table
         if table is None or not (self._can_tie and self.trusts_shared):
@@ -262,7 +262,7 @@ class _Fit:
         is_misled = can_lose and misleads(wrong, self._count_wrong(self._choice[1]))
         return None if is_misled else (own, validated)
 
-    def _record(self, validated: Floats) -> None:
+    def _record(self, validated: Float32Array) -> None:
         """Keep what the cross-validated outputs f32[n, outputs] of the result show."""
         if self._is_old.any():
             self.validated = validated[~self._is_old]
@@ -277,7 +277,7 @@ class _Fit:
         is_known = is_rare & (self.sample.class_counts() > 0)
         return keep_rare(own, lone, self.sample, is_rare, is_known) if is_known.any() else own
 
-    def _robust_weights(self, *, has_habits: bool) -> Exact:
+    def _robust_weights(self, *, has_habits: bool) -> Float64Array:
         """Beside rows that the shared model knows by heart, all others would look like outliers."""
         weigh = partial(
             robust_weights,
@@ -293,7 +293,7 @@ class _Fit:
         return weights
 
     @cached_property
-    def _outputs(self) -> Exact:
+    def _outputs(self) -> Float64Array:
         """f64[penalties, mixes, n, outputs], by terms that have left the row's part out.
 
         The shared model is the exception: it has learnt all rows but the held-out ones.
@@ -310,7 +310,7 @@ class _Fit:
             outputs[:, :, is_judged] = mixed[:, is_judged] + added
         return outputs
 
-    def _drop_if_incredible(self, outputs: Exact) -> Exact:
+    def _drop_if_incredible(self, outputs: Float64Array) -> Float64Array:
         """The `_outputs` of the candidates for values that remain."""
         of_lone = outputs[:, self._candidates.factors[:, 0] == 0]
         # It can still teach, because rows in calm conditions cannot judge it.
@@ -319,17 +319,17 @@ class _Fit:
         self._candidates = self._candidates.with_odds(0.0)
         return of_lone
 
-    def _count_wrong(self, outputs: Exact) -> float:
+    def _count_wrong(self, outputs: Float64Array) -> float:
         return float(wrong_classes(self.sample, outputs) @ self._weights)
 
-    def _mixed(self, lone: Term, line: Term) -> Exact:
+    def _mixed(self, lone: Term, line: Term) -> Float64Array:
         """f64[mixes, n, outputs]: each mix without its correction."""
         features = self.sample.features
         outputs = np.stack([self._of_shared, lone.outputs(features), line.outputs(features)])
-        mixed: Exact = np.tensordot(self._candidates.factors[:, :-1], outputs, 1)
+        mixed: Float64Array = np.tensordot(self._candidates.factors[:, :-1], outputs, 1)
         return mixed
 
-    def _correct(self, mixed: Exact, weights: Exact) -> Regression:
+    def _correct(self, mixed: Float64Array, weights: Float64Array) -> Regression:
         """The corrections of all mixes. Their outputs stand side by side."""
         factors = self._candidates.factors[:, -1, None, None]
         targets = factors * self._wanted
@@ -346,13 +346,13 @@ class _Fit:
         self.operations += size * (rows * functions + len(penalties) * size**2) + CALL_OPERATIONS
         return regress(self._values, np.hstack(list(targets)), weights, self._is_old, penalties)
 
-    def _mean_of_new(self, errors: Exact, weights: Exact) -> Exact:
+    def _mean_of_new(self, errors: Float64Array, weights: Float64Array) -> Float64Array:
         """f64[mixes, 1, outputs] of f64[mixes, n, outputs], without rows from before a change."""
         counted = weights * ~self._is_old
         shares = counted / (counted.sum() or 1)
         return np.asarray(shares[None] @ errors)
 
-    def _weigh(self, outputs: Exact) -> Exact:
+    def _weigh(self, outputs: Float64Array) -> Float64Array:
         """The probabilities f64[penalties, mixes] for `_outputs`."""
         if self._has_values:
             errors = outputs - self._wanted
@@ -365,7 +365,7 @@ class _Fit:
         return self._candidates.weigh(losses, WRONG_ANSWERS_MIN, 1, self._is_held)
 
 
-def _wanted(rows: ModelRows) -> Exact:
+def _wanted(rows: ModelRows) -> Float64Array:
     """f64[n, outputs]: the values, or the votes for the right answers."""
     spec = rows.spec
     if spec.loss == "cross-entropy":

@@ -18,7 +18,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.learning.quality import ROWS_MIN, Basis
 from gossipfl.learning.verdicts import NEGLIGIBLE, Gain, Helped, Verdict
@@ -81,13 +81,13 @@ def without_shared(gain: Gain) -> Gain:
 
 
 def node_gain(
-    together: Exact,
-    alone: Exact,
+    together: Float64Array,
+    alone: Float64Array,
     *,
     is_share: bool,
     unit: str,
     basis: Basis,
-    weights: Exact | None = None,
+    weights: Float64Array | None = None,
     window: float = 1,
 ) -> Gain:
     """The `measure_gain` that a node shows.  window: see `sequence_width`."""
@@ -112,13 +112,13 @@ def sequence_width(rows: int, window: float) -> float:
 
 
 def measure_gain(
-    together: Exact,
-    alone: Exact,
+    together: Float64Array,
+    alone: Float64Array,
     *,
     is_share: bool,
     unit: str = "",
     basis: Basis = "validation",
-    weights: Exact | None = None,
+    weights: Float64Array | None = None,
     width: float = STANDARD_ERRORS,
     deviation: float = 0.0,
     margin: float = NEGLIGIBLE,
@@ -161,12 +161,12 @@ def measure_gain(
     return attrs.evolve(gain, verdict="no gain") if is_small else gain
 
 
-def _variances_of_sums(centred: Exact) -> Exact:
+def _variances_of_sums(centred: Float64Array) -> Float64Array:
     """f64[k] for the series f64[k, blocks], each taken as an autoregression of order 1."""
     squares = np.square(centred).sum(1)
     products = (centred[:, 1:] * centred[:, :-1]).sum(1)
     correlations = np.clip(products / np.maximum(squares, np.finfo(float).tiny), 0, CORRELATION_MAX)
-    variances: Exact = squares * (1 + correlations) / (1 - correlations)
+    variances: Float64Array = squares * (1 + correlations) / (1 - correlations)
     return variances
 
 
@@ -177,14 +177,16 @@ class _Blocks:
     rows: i64[blocks].  together, alone: f64[blocks], the error of each block times its rows.
     """
 
-    rows: Indices
-    together: Exact
-    alone: Exact
+    rows: IndexArray
+    together: Float64Array
+    alone: Float64Array
     deviation: float
     is_share: bool
 
     @classmethod
-    def of(cls, together: Exact, alone: Exact, deviation: float, *, is_share: bool) -> Self:
+    def of(
+        cls, together: Float64Array, alone: Float64Array, deviation: float, *, is_share: bool
+    ) -> Self:
         """For the losses f64[n]."""
         count = len(alone)
         blocks = min(count, max(BLOCKS_MIN, int(BLOCKS_FACTOR * math.sqrt(count))))
@@ -194,7 +196,7 @@ class _Blocks:
         errors = means if is_share else np.sqrt(means)
         return cls(rows, rows * errors[0], rows * errors[1], deviation, is_share)
 
-    def scores(self, ratios: Exact) -> Exact:
+    def scores(self, ratios: Float64Array) -> Float64Array:
         """For each ratio: the standard errors by which together exceeds ratio times alone."""
         blocks = len(self.rows)
         count = self.rows.sum()
@@ -207,7 +209,7 @@ class _Blocks:
         one_alone = 1.0 if self.is_share else self.alone.sum() / count
         variances += one_together**2 + np.square(ratios * one_alone)
         variances += (self.deviation * self.together.sum()) ** 2
-        scores: Exact = totals / np.sqrt(np.maximum(variances, np.finfo(float).tiny))
+        scores: Float64Array = totals / np.sqrt(np.maximum(variances, np.finfo(float).tiny))
         return scores
 
     def range_around(self, saving: float, width: float) -> tuple[float, float]:

@@ -16,7 +16,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.logistic import STEPS, fit_logistic
 from gossipfl.learning.own.own_model import Term
@@ -47,7 +47,7 @@ class Head:
 
     def __init__(self, shared: Term, sample: ModelRows, table: Pieces) -> None:
         repeats = max(1, COPIES // (2 * len(sample)) * 2)
-        self._places: Indices = np.arange(len(sample)).repeat(repeats)
+        self._places: IndexArray = np.arange(len(sample)).repeat(repeats)
         self._shared = shared
         self._copies = _noisy_copies(sample, self._places, table)
         self._unknown = np.flatnonzero(~shared.weights.any(0))[:UNKNOWN_INPUTS_MAX]
@@ -55,7 +55,7 @@ class Head:
         self._repeats = repeats
         self.operations = STEPS * STEP_OPERATIONS * len(self._places) * sample.spec.outputs
 
-    def fit(self, votes: Sequence[Term], weights: Exact) -> list[Term]:
+    def fit(self, votes: Sequence[Term], weights: Float64Array) -> list[Term]:
         """For each of the votes, the shared model with the head that suits their sum.
 
         weights: f64[votes, n] of the sample. Rows with 0 are left out.
@@ -79,7 +79,7 @@ class Head:
         fits = fit_logistic(values, copies, of_copies, precision, base=logits, is_fitted=is_fitted)
         return [self._corrected(fit[:-1].T, fit[-1] - middle @ fit[:-1]) for fit in fits]
 
-    def _corrected(self, coefficients: Exact, offsets: Exact) -> Term:
+    def _corrected(self, coefficients: Float64Array, offsets: Float64Array) -> Term:
         """coefficients: f64[outputs, units + unknown inputs]."""
         shared = self._shared
         heads, of_unknown = np.hsplit(coefficients, [len(shared.biases)])
@@ -88,7 +88,7 @@ class Head:
         return attrs.evolve(shared, heads=shared.heads + heads, slopes=slopes).plus(offsets)
 
 
-def _precision(values: Floats, is_used: Flags) -> Exact:
+def _precision(values: Float32Array, is_used: Mask) -> Float64Array:
     """See `fit_logistic`. The prior of the offsets holds at the mean of the used values."""
     shares = is_used / max(1, is_used.sum())
     middle = np.append(shares.astype(np.float32) @ values, 1.0)
@@ -96,7 +96,7 @@ def _precision(values: Floats, is_used: Flags) -> Exact:
     return np.asarray(of_weights + OFFSET_PENALTY * np.outer(middle, middle))
 
 
-def _noisy_copies(sample: ModelRows, places: Indices, table: Pieces) -> ModelRows:
+def _noisy_copies(sample: ModelRows, places: IndexArray, table: Pieces) -> ModelRows:
     """Successive copies get opposite noise (antithetic sampling), so no row moves by chance."""
     readings = sample.features[places, : len(table.knots)]
     noise = np.random.default_rng(0).standard_normal(readings.shape, np.float32)

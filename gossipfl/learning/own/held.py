@@ -10,7 +10,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
@@ -38,12 +38,14 @@ class Judgement:
     teaches_twin: see `Evidence`.
     """
 
-    outputs: Floats
+    outputs: Float32Array
     weights: Weights = attrs.Factory(Weights)
     teaches_twin: bool = True
 
 
-def answer_in_turn(ensemble: Ensemble, alone: Floats, held: ModelRows, order: Indices) -> Judgement:
+def answer_in_turn(
+    ensemble: Ensemble, alone: Float32Array, held: ModelRows, order: IndexArray
+) -> Judgement:
     """ensemble: has not learnt these rows.
 
     alone: f32[n, outputs] of its twin, before `keep_unmet`.
@@ -66,7 +68,7 @@ def answer_in_turn(ensemble: Ensemble, alone: Floats, held: ModelRows, order: In
     return Judgement(np.einsum("nk,kno->no", factors, outputs), weights, teaches_twin)
 
 
-def _weigh(outputs: Floats, rows: ModelRows) -> tuple[Exact, Weights]:
+def _weigh(outputs: Float32Array, rows: ModelRows) -> tuple[Float64Array, Weights]:
     """For f32[kinds, n, outputs]: the shares f64[n, kinds] before each row, and the result."""
     experts = (np.tensordot(shares, outputs, 1) for shares in EXPERTS.astype(np.float32))
     losses = np.array([_losses(rows, expert) for expert in experts])
@@ -78,7 +80,7 @@ def _weigh(outputs: Floats, rows: ModelRows) -> tuple[Exact, Weights]:
     return shares_of_kinds(earlier), weights
 
 
-def _find_turns(held: ModelRows, order: Indices) -> tuple[Indices, Indices]:
+def _find_turns(held: ModelRows, order: IndexArray) -> tuple[IndexArray, IndexArray]:
     """The places of the rows that count, and for each row its index among these.
 
     A sample can have a row twice. Its copy must not get a weight that the first has chosen.
@@ -92,7 +94,7 @@ def _find_turns(held: ModelRows, order: Indices) -> tuple[Indices, Indices]:
     return order[firsts], turns
 
 
-def _losses(rows: ModelRows, outputs: Floats) -> Exact:
+def _losses(rows: ModelRows, outputs: Float32Array) -> Float64Array:
     """f64[n]: the mean squared error of each row, or the share of its wrong answers."""
     if rows.spec.loss in VALUE_LOSSES:
         return np.asarray(np.square(outputs - rows.targets, dtype=np.float64).mean(1))

@@ -12,7 +12,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices, distinct
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, distinct
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -29,7 +29,7 @@ SAMPLE_BYTES: Final = 2**19
 # A class has at least an equal share of such a sample, divided by this.
 CLASS_PARTS: Final = 2
 
-Encode = Callable[[ModelRows, Flags], ModelRows]
+Encode = Callable[[ModelRows, Mask], ModelRows]
 
 
 @frozen(eq=False, slots=False)
@@ -46,7 +46,7 @@ class History:
 
     rows: ModelRows
     held: ModelRows | None = None
-    order: Indices | None = None
+    order: IndexArray | None = None
     recent: int = 0
     encode: tuple[Encode, ...] = ()
     is_learnt: bool = False
@@ -61,37 +61,37 @@ class History:
         return self.take(np.zeros(0, np.int64)).spec
 
     @cached_property
-    def _sources(self) -> Indices:
+    def _sources(self) -> IndexArray:
         return np.arange(len(self)) if self.order is None else self.order
 
     @property
-    def is_held(self) -> Flags:
+    def is_held(self) -> Mask:
         """bool[n]: the rows that the shared model has not learnt."""
         return (self._sources >= len(self.rows)) & (not self.is_learnt)
 
     @property
-    def held_order(self) -> Indices:
+    def held_order(self) -> IndexArray:
         """The indices into `held`, in the order of time."""
         return self._sources[self._sources >= len(self.rows)] - len(self.rows)
 
     @cached_property
-    def is_old(self) -> Flags:
+    def is_old(self) -> Mask:
         """bool[n]: the rows from before a change."""
         return np.arange(len(self)) < (len(self) - self.recent if self.recent else 0)
 
     @cached_property
-    def weights(self) -> Exact:
+    def weights(self) -> Float64Array:
         """f64[n]: what each row counts, from 0 to 1."""
         return np.where(self.is_old, min(1.0, self.old_rows / max(1, self.is_old.sum())), 1.0)
 
     @cached_property
-    def targets(self) -> Floats:
+    def targets(self) -> Float32Array:
         """f32[n, target columns], before `encode`."""
         both = [self.rows.targets, *([self.held.targets] if self.held else [])]
         return np.concatenate(both)[self._sources]
 
     @cached_property
-    def parts(self) -> Indices:
+    def parts(self) -> IndexArray:
         """The part of each row for a cross-validation, from 0 to below PARTS.
 
         A part is one stretch of each class's rows. Successive rows are alike, so scattered ones
@@ -109,7 +109,7 @@ class History:
             first += stretches
         return parts
 
-    def take(self, places: Indices) -> ModelRows:
+    def take(self, places: IndexArray) -> ModelRows:
         """A copy of these rows."""
         sources = self._sources[places]
         count = len(self.rows)
@@ -123,7 +123,7 @@ class History:
             rows = encode(rows, self.is_old[places])
         return rows
 
-    def sample(self) -> tuple[Indices, Exact]:
+    def sample(self) -> tuple[IndexArray, Float64Array]:
         """The places of evenly spread rows for one regression, and their weights."""
         most = SAMPLE_BYTES // (4 * self.spec.inputs)
         most = min(max(most, SAMPLE_ROWS_MIN), SAMPLE_ROWS_MAX)
@@ -132,7 +132,7 @@ class History:
         old_weight = min(1.0, self.old_rows / max(1, len(old)))
         return np.concatenate([old, new]), np.r_[np.full(len(old), old_weight), new_weights]
 
-    def _spread_by_class(self, places: Indices, most: int) -> tuple[Indices, Exact]:
+    def _spread_by_class(self, places: IndexArray, most: int) -> tuple[IndexArray, Float64Array]:
         """A stratified sample. A small class has more than its share, with smaller weights."""
         chosen = _spread(places, most)
         if len(places) <= most or self.rows.spec.loss != "cross-entropy":
@@ -152,10 +152,10 @@ class History:
         """The same rows after one more function, which may change its argument."""
         return attrs.evolve(self, encode=(*self.encode, lambda rows, _: encode(rows)))
 
-    def shifted(self, shift: Floats) -> Self:
+    def shifted(self, shift: Float32Array) -> Self:
         """The same rows, with f32[outputs] added to the old values."""
 
-        def add(rows: ModelRows, is_old: Flags) -> ModelRows:
+        def add(rows: ModelRows, is_old: Mask) -> ModelRows:
             rows.targets[is_old] += shift
             return rows
 
@@ -176,12 +176,12 @@ class History:
         return History(self.rows, None, self._sources[is_trained], recent, self.encode)
 
 
-def _spread(places: Indices, most: int) -> Indices:
+def _spread(places: IndexArray, most: int) -> IndexArray:
     """At most this number of them. A fixed distance could meet the same hour of each day."""
     if len(places) <= most:
         return places
     width = len(places) / most
     starts = np.ceil(np.arange(most) * width).astype(np.int64)
     steps = np.random.default_rng(0).integers(math.floor(width), size=most)
-    chosen: Indices = places[starts + steps]
+    chosen: IndexArray = places[starts + steps]
     return chosen

@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.basis import Basis
 from gossipfl.learning.own.history import PARTS
@@ -23,7 +23,7 @@ LOGISTIC_PENALTY: Final = 1.0
 
 
 def fit_lines(
-    sample: ModelRows, parts: Indices, weights: Exact, is_old: Flags, recipe: Recipe
+    sample: ModelRows, parts: IndexArray, weights: Float64Array, is_old: Mask, recipe: Recipe
 ) -> list[Term]:
     """A regression on the columns for each part of the rows, which leaves that part out.
 
@@ -47,7 +47,7 @@ def fit_lines(
 
 
 def _fit_straight(
-    sample: ModelRows, parts: Indices, weights: Exact, is_old: Flags, recipe: Recipe
+    sample: ModelRows, parts: IndexArray, weights: Float64Array, is_old: Mask, recipe: Recipe
 ) -> list[Term]:
     """Ridge regressions, all with the penalty that suits the left-out rows best."""
     readings = sample.features

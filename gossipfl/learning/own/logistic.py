@@ -4,21 +4,21 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 STEPS: Final = 20
 
 
 def fit_logistic(
-    values: Floats,
+    values: Float32Array,
     rows: ModelRows,
-    weights: Exact,
-    precision: Exact,
+    weights: Float64Array,
+    precision: Float64Array,
     *,
-    base: Floats | None = None,
-    is_fitted: Flags | None = None,
-) -> Exact:
+    base: Float32Array | None = None,
+    is_fitted: Mask | None = None,
+) -> Float64Array:
     """The coefficients f64[fits, k + 1, outputs] for the values f32[n, k], the offsets last.
 
     It takes Newton steps with Böhning's fixed bound of the Hessian, and Nesterov's momentum.
@@ -54,13 +54,13 @@ def fit_logistic(
     return result
 
 
-def softmax(logits: Floats, axis: int) -> Floats:
+def softmax(logits: Float32Array, axis: int) -> Float32Array:
     powers = np.exp(logits - logits.max(axis, keepdims=True))
     powers /= powers.sum(axis, keepdims=True)
     return np.asarray(powers)
 
 
-def _multiply(stack: Floats, matrix: Floats) -> Floats:
+def _multiply(stack: Float32Array, matrix: Float32Array) -> Float32Array:
     """`stack @ matrix` as one product. NumPy would read the matrix again for each fit."""
-    product: Floats = stack.reshape(-1, len(matrix)) @ matrix
+    product: Float32Array = stack.reshape(-1, len(matrix)) @ matrix
     return product.reshape(*stack.shape[:-1], -1)

@@ -12,7 +12,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.history import PARTS, History
@@ -96,7 +96,7 @@ def _less(line: Term, rows: ModelRows) -> ModelRows:
     return attrs.evolve(rows, targets=errors.astype(np.float32))
 
 
-def translate_inputs(term: Term, inputs: Floats, rows: ModelRows, recipe: Recipe) -> Term:
+def translate_inputs(term: Term, inputs: Float32Array, rows: ModelRows, recipe: Recipe) -> Term:
     """A term that answers these rows as `term` answers their other encoding f32[n, k].
 
     Pieces with other knots are nearly linear in each other. So a regression gives the first layer.
@@ -130,10 +130,10 @@ class Frame:
     """
 
     spec: Sequential
-    means: Floats
-    factors: Floats
-    levels: Exact
-    deviations: Exact
+    means: Float32Array
+    factors: Float32Array
+    levels: Float64Array
+    deviations: Float64Array
 
     @classmethod
     def measure(cls, rows: ModelRows, recipe: Recipe) -> Self:

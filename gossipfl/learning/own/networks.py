@@ -7,7 +7,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Indices, Vector
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.learner import NO_OFFSETS
 from gossipfl.learning.own.history import History
@@ -69,7 +69,7 @@ def train_network(
     start: Vector,
     settings: TrainingSettings,
     *,
-    is_left_out: Flags | None = None,
+    is_left_out: Mask | None = None,
     operations: float = math.inf,
     seed: int = 0,
     steps_max: int = STEPS,
@@ -153,7 +153,12 @@ class _Run:
     """
 
     def __init__(
-        self, history: History, places: Indices, settings: TrainingSettings, seed: int, passes: int
+        self,
+        history: History,
+        places: IndexArray,
+        settings: TrainingSettings,
+        seed: int,
+        passes: int,
     ) -> None:
         """places: of the rows to train on, ascending."""
         self.operations = 0
@@ -166,7 +171,7 @@ class _Run:
         self._places = places
         self._passes = passes
         self._copy = history.take(places[:0])
-        self._batches: Indices = places[:0]
+        self._batches: IndexArray = places[:0]
         self._rng = np.random.default_rng(seed)
         # Schedules and the pull to a round's start concern rounds and neighbours.
         self._settings = attrs.evolve(
@@ -193,11 +198,11 @@ class _Run:
         rate = self._settings.learning_rate / CUT
         self._settings = attrs.evolve(self._settings, learning_rate=rate)
 
-    def draw(self, places: Indices, count: int) -> Indices:
+    def draw(self, places: IndexArray, count: int) -> IndexArray:
         """Random ones of these rows, by their weights."""
         return places[self._draw_indices(places, count)]
 
-    def _draw_indices(self, places: Indices, count: int) -> Indices:
+    def _draw_indices(self, places: IndexArray, count: int) -> IndexArray:
         if self._weights is None:
             return self._rng.integers(len(places), size=count)
         weights = self._weights[places]
@@ -238,7 +243,7 @@ class _Run:
             order = self._draw_indices(self._places, CHECK_STEPS_MAX * batch)
         self._batches = order.reshape(-1, batch)
 
-    def _take_settings(self, steps: int) -> Exact:
+    def _take_settings(self, steps: int) -> Float64Array:
         """The settings f64[steps, SETTINGS] of the next steps, in the kernels' format."""
         if len(self._next_settings) < steps:
             self._next_settings = self._settings.encode(self._steps, max(steps, ENCODED_STEPS))
@@ -246,7 +251,7 @@ class _Run:
         self._next_settings = self._next_settings[steps:]
         return taken
 
-    def _run_kernels(self, batches: Indices) -> bool:
+    def _run_kernels(self, batches: IndexArray) -> bool:
         rows = self._copy
         settings = self._settings
         plan = self._plan

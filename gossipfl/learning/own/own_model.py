@@ -10,7 +10,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.calibration import Claims
 from gossipfl.learning.models.layers import Dense, Layer, ReLU
@@ -80,11 +80,11 @@ class OwnModel:
     uses_shared: bool = True
     lone: Sequence["Term"] = ()
     term: "Term | None" = None
-    validated: Floats | None = None
+    validated: Float32Array | None = None
     trusts_shared: bool = True
     claims: Claims | None = None
 
-    def outputs(self, rows: ModelRows) -> Floats:
+    def outputs(self, rows: ModelRows) -> Float32Array:
         """f32[n, outputs]: logits before the temperature, or values at their learnt scale."""
         return execution.forward(self._widened(), self.vector, rows.features)
 
@@ -109,11 +109,11 @@ class Term:
     slopes: [outputs, inputs].  offsets: [outputs].
     """
 
-    weights: Floats
-    biases: Floats
-    heads: Exact
-    slopes: Exact
-    offsets: Exact
+    weights: Float32Array
+    biases: Float32Array
+    heads: Float64Array
+    slopes: Float64Array
+    offsets: Float64Array
 
     @classmethod
     def of(cls, spec: Sequential, parameters: Vector) -> Self:
@@ -127,7 +127,7 @@ class Term:
         return cls.linear(last, offsets)
 
     @classmethod
-    def linear(cls, slopes: Exact, offsets: Exact) -> Self:
+    def linear(cls, slopes: Float64Array, offsets: Float64Array) -> Self:
         """The term without units."""
         outputs, inputs = slopes.shape
         return cls(
@@ -161,20 +161,20 @@ class Term:
         heads = np.array([np.bincount(places, head, len(units)) for head in self.heads])
         return self.sum([attrs.evolve(self, heads=heads)])
 
-    def hidden(self, features: Floats) -> Floats:
+    def hidden(self, features: Float32Array) -> Float32Array:
         """f32[n, units] for f32[n, inputs]."""
-        hidden: Floats = features @ self.weights.T
+        hidden: Float32Array = features @ self.weights.T
         hidden += self.biases
         np.maximum(hidden, 0, out=hidden)
         return hidden
 
-    def outputs(self, features: Floats) -> Exact:
+    def outputs(self, features: Float32Array) -> Float64Array:
         """f64[n, outputs] for f32[n, inputs]."""
         curves = self.hidden(features) @ self.heads.T.astype(np.float32)
-        outputs: Exact = curves + features @ self.slopes.T.astype(np.float32) + self.offsets
+        outputs: Float64Array = curves + features @ self.slopes.T.astype(np.float32) + self.offsets
         return outputs
 
-    def times(self, factor: float | Exact) -> Self:
+    def times(self, factor: float | Float64Array) -> Self:
         """The term whose outputs are multiplied by a number, or by a matrix from the left."""
         return attrs.evolve(
             self,
@@ -183,7 +183,7 @@ class Term:
             offsets=np.dot(factor, self.offsets),
         )
 
-    def plus(self, offsets: Exact) -> Self:
+    def plus(self, offsets: Float64Array) -> Self:
         return attrs.evolve(self, offsets=self.offsets + offsets)
 
     def parameters(self, spec: Sequential) -> Vector:

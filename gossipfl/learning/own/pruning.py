@@ -16,7 +16,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.logistic import softmax
@@ -51,7 +51,7 @@ BEYOND: Final = 3.0
 PENALTY: Final = 1e-7
 
 # Turns outputs f64[n, outputs] into answers whose unit is the limit of a change.
-Measure = Callable[[Exact], Exact]
+Measure = Callable[[Float64Array], Float64Array]
 
 
 def prune(model: OwnModel, history: History, recipe: Recipe, drawn: ModelRows | None) -> OwnModel:
@@ -80,11 +80,11 @@ def prune(model: OwnModel, history: History, recipe: Recipe, drawn: ModelRows | 
     return model
 
 
-def _is_small(changes: Exact) -> bool:
+def _is_small(changes: Float64Array) -> bool:
     return bool(np.square(changes).mean(0).max() <= 1 and np.abs(changes).max() <= LARGEST)
 
 
-def _make_up(real: Floats, table: Pieces) -> Floats:
+def _make_up(real: Float32Array, table: Pieces) -> Float32Array:
     """f32[m, inputs]: between the real rows, anywhere in the cluster's ranges, and beyond them."""
     rng = np.random.default_rng(0)
     some = real[rng.integers(len(real), size=MADE_UP_ROWS)]
@@ -107,12 +107,12 @@ def _measure_for(term: Term, sample: ModelRows) -> Measure:
     return lambda values: values / limit
 
 
-def _softmax(logits: Exact) -> Exact:
+def _softmax(logits: Float64Array) -> Float64Array:
     by_class = np.ascontiguousarray(logits.T, np.float32)
     return softmax(by_class, axis=0).T.astype(np.float64)
 
 
-def _reductions(term: Term, features: Floats, weights: Exact) -> Iterator[Term]:
+def _reductions(term: Term, features: Float32Array, weights: Float64Array) -> Iterator[Term]:
     """Terms like this one on the rows f32[n, inputs], the smallest first.  weights: f64[n, 1]."""
     units = len(term.biases)
     widths = [width for width in WIDTHS if width <= KEPT_SHARE * units]
@@ -139,7 +139,7 @@ def _reductions(term: Term, features: Floats, weights: Exact) -> Iterator[Term]:
         )
 
 
-def _rank(products: Exact, heads: Exact) -> Iterator[int]:
+def _rank(products: Float64Array, heads: Float64Array) -> Iterator[int]:
     """Units in the order in which each explains most of the rest.  products: of their bends."""
     rest = products.copy()
     ranked: list[int] = []

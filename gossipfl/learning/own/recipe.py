@@ -3,7 +3,7 @@
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Indices, Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import Sequential
@@ -51,6 +51,6 @@ class Recipe:
         """Number of the first inputs that are no pieces."""
         return inputs - len(self.pieces)
 
-    def columns(self, inputs: int) -> Indices:
+    def columns(self, inputs: int) -> IndexArray:
         """i64[inputs]: the column from which each input is computed."""
         return np.array([*range(self.readings(inputs)), *self.pieces], np.int64)

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 
 ROWS_AT_ONCE: Final = 64  # bounds the memory for copies in float64
@@ -23,17 +23,23 @@ CONFIRMING_PENALTY: Final = 0.03
 class Regression:
     """coefficients: f64[penalties, functions, targets].  offsets: f64[penalties, targets]."""
 
-    coefficients: Exact
-    offsets: Exact
+    coefficients: Float64Array
+    offsets: Float64Array
 
-    def outputs(self, values: Floats) -> Exact:
+    def outputs(self, values: Float32Array) -> Float64Array:
         """f64[penalties, n, targets] for f32[n, functions]."""
-        outputs: Exact = values @ self.coefficients.astype(np.float32) + self.offsets[:, None]
+        outputs: Float64Array = (
+            values @ self.coefficients.astype(np.float32) + self.offsets[:, None]
+        )
         return outputs
 
 
 def regress(
-    values: Floats, targets: Exact, weights: Exact, is_old: Flags, penalties: Sequence[float]
+    values: Float32Array,
+    targets: Float64Array,
+    weights: Float64Array,
+    is_old: Mask,
+    penalties: Sequence[float],
 ) -> Regression:
     """Fit f64[n, targets] by the values f32[n, functions] and a level, which is not penalised.
 
@@ -47,7 +53,7 @@ def regress(
     middles = shares.astype(np.float32) @ values
     levels = shares @ targets
 
-    def centred(places: Indices) -> tuple[Exact, Exact]:
+    def centred(places: IndexArray) -> tuple[Float64Array, Float64Array]:
         group = is_old[places].astype(np.int64)
         roots = np.sqrt(weights[places])[:, None]
         return (values[places] - middles[group]) * roots, (targets[places] - levels[group]) * roots
@@ -69,14 +75,14 @@ def regress(
 
 
 def robust_weights(
-    values: Floats,
-    targets: Exact,
-    known: Exact,
-    weights: Exact,
-    is_old: Flags,
+    values: Float32Array,
+    targets: Float64Array,
+    known: Float64Array,
+    weights: Float64Array,
+    is_old: Mask,
     *,
     has_habits: bool = False,
-) -> Exact:
+) -> Float64Array:
     """The weights for `regress`, lowered for rows whose inputs do not explain their targets.
 
     This is iteratively reweighted least squares, for a loss with logarithmic tails.
@@ -102,7 +108,7 @@ def robust_weights(
     return robust
 
 
-def _find_confirmed(values: Floats, residuals: Exact, is_far: Flags) -> Flags:
+def _find_confirmed(values: Float32Array, residuals: Float64Array, is_far: Mask) -> Mask:
     """bool[n]: the far rows of whose residuals f64[n, k] the later rows foresee at least half.
 
     So a new habit counts, but neither a slip nor a disturbance that has passed.
@@ -123,15 +129,19 @@ def _find_confirmed(values: Floats, residuals: Exact, is_far: Flags) -> Flags:
     return is_confirmed
 
 
-def _excess(deviations: Exact, is_counted: Flags) -> Exact:
+def _excess(deviations: Float64Array, is_counted: Mask) -> Float64Array:
     """f64[n] for f64[n, k]: above 1 where one is far larger than those of the counted rows."""
     sizes = np.abs(deviations)
     usual = np.sort(sizes[is_counted], axis=0)[int(QUANTILE * is_counted.sum())]
-    excess: Exact = (sizes / np.maximum(UNEXPLAINED * usual, np.finfo(np.float32).eps)).max(1)
+    excess: Float64Array = (sizes / np.maximum(UNEXPLAINED * usual, np.finfo(np.float32).eps)).max(
+        1
+    )
     return excess
 
 
-def _solve(products: Exact, wanted: Exact, penalties: Sequence[float]) -> Exact:
+def _solve(
+    products: Float64Array, wanted: Float64Array, penalties: Sequence[float]
+) -> Float64Array:
     """f64[penalties, m, targets]. Changes the diagonal of `products` f64[m, m]."""
     # The addition exceeds the rounding errors, also of inputs that are not standardised.
     diagonal = products.diagonal() * (1 + 1e-9)

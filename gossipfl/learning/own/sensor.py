@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.lone import CONSTANT
@@ -31,14 +31,14 @@ class Offset:
     place: int
     size: float
 
-    def added(self, features: Floats, pieces: Pieces) -> Floats:
+    def added(self, features: Float32Array, pieces: Pieces) -> Float32Array:
         """The inputs f32[n, inputs] that the new sensor would have given."""
         readings = features[:, : features.shape[1] - len(pieces.columns)].copy()
         readings[:, self.place] += self.size
         return pieces.transform(readings)
 
 
-def find_offset(sample: ModelRows, is_old: Flags, readings: int) -> Offset | None:
+def find_offset(sample: ModelRows, is_old: Mask, readings: int) -> Offset | None:
     """is_old: bool[n], rows from before the change.  readings: see `Recipe`."""
     values = _values(sample, is_old, readings)
     old = values[is_old]
@@ -60,11 +60,11 @@ def find_offset(sample: ModelRows, is_old: Flags, readings: int) -> Offset | Non
     return Offset(place, float(sizes[place] * deviations[place]))
 
 
-def _equal_share(readings: Floats) -> float:
+def _equal_share(readings: Float32Array) -> float:
     return float(np.mean(readings == np.median(readings)))
 
 
-def _values(sample: ModelRows, is_old: Flags, readings: int) -> Exact:
+def _values(sample: ModelRows, is_old: Mask, readings: int) -> Float64Array:
     """f64[n, k]: readings and targets. For classes, readings less the old mean of their class."""
     values = sample.features[:, :readings].astype(np.float64)
     if sample.spec.loss != "cross-entropy":

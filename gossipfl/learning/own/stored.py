@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Vector, unpack_floats
+from gossipfl.common.arrays import Float32Array, Mask, Vector, unpack_floats
 from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.own.own_model import OwnModel, can_join, layers_for
@@ -62,8 +62,8 @@ class _Mixture:
     """
 
     weights: tuple[float, ...]
-    is_rare: Flags
-    rivals: Floats | None = None
+    is_rare: Mask
+    rivals: Float32Array | None = None
     lead: float = 1.0
     handicap: float = 0.0
 
@@ -92,13 +92,13 @@ class _Mixture:
         return np.concatenate([part.ravel() for part in parts])
 
     @property
-    def _handicaps(self) -> Floats:
+    def _handicaps(self) -> Float32Array:
         return np.float32(self.handicap) * self.is_rare.astype(np.float32)
 
-    def _part(self, place: int, values: Floats) -> Floats:
+    def _part(self, place: int, values: Float32Array) -> Float32Array:
         """What one network adds.  values: f32[outputs, ...], its outputs, or their weights."""
         weight = np.float32(self.weights[place])
-        part: Floats = weight * values
+        part: Float32Array = weight * values
         if not self.is_rare.any():
             return part
         usual = np.float32(0) if self.rivals is None else self.rivals @ values[~self.is_rare]

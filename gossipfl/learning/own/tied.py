@@ -14,7 +14,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.basis import Basis
 from gossipfl.learning.own.head import Head
@@ -47,8 +47,8 @@ class Tied:
         table: Pieces,
         *,
         basis: Basis,
-        wanted: Exact,
-        is_old: Flags,
+        wanted: Float64Array,
+        is_old: Mask,
     ) -> None:
         """wanted: f64[n, outputs], the votes for the right answers.  is_old: see `regress`."""
         self.operations = 0
@@ -59,7 +59,7 @@ class Tied:
         self._is_old = is_old
         self._head = Head(shared.times(SHARED_FACTOR), sample, table)
 
-    def fit(self, weights: Exact, parts: Indices) -> tuple[Term, Exact]:
+    def fit(self, weights: Float64Array, parts: IndexArray) -> tuple[Term, Float64Array]:
         """The sum, and its outputs f64[n, outputs] by fits that have left the row's part out.
 
         weights: f64[n]. Rows with 0 are left out.
@@ -77,14 +77,14 @@ class Tied:
             validated[is_judged] = term.outputs(self._sample.features[is_judged])
         return whole, validated
 
-    def _fit_votes(self, weights: Exact) -> Term:
+    def _fit_votes(self, weights: Float64Array) -> Term:
         regression = regress(self._values, self._wanted, weights, self._is_old, [VOTES_PENALTY])
         size = min(self._values.shape)
         self.operations += size * (self._values.size + size**2) + CALL_OPERATIONS
         return self._basis.term(regression.coefficients[0]).plus(regression.offsets[0])
 
 
-def prefer_used(basis: Basis, shared: Term, features: Floats, columns: Indices) -> Basis:
+def prefer_used(basis: Basis, shared: Term, features: Float32Array, columns: IndexArray) -> Basis:
     """The basis, with gains that follow the size of each column's weights in the shared model.
 
     Among many columns, some always correlate with the classes of a few rows by chance.

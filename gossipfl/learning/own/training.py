@@ -12,7 +12,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices, Vector
+from gossipfl.common.arrays import Float32Array, IndexArray, Vector
 from gossipfl.common.records import frozen
 from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.learner import Evaluation
@@ -108,7 +108,7 @@ class Moment:
     spared_rounds: float = 0.0
     has_new_rows: bool = False
     change: Change | None = None
-    order: Callable[[], Indices | None] = lambda: None
+    order: Callable[[], IndexArray | None] = lambda: None
     judges_held: bool = True
     has_company: bool = True
     has_gaps: bool = False
@@ -154,7 +154,7 @@ class OwnTraining:
         self.twin: Twin | None = None
         self.weights = Weights()
         self.twin_weights = Weights()
-        self.held_outputs: tuple[Floats, Floats | None] | None = None
+        self.held_outputs: tuple[Float32Array, Float32Array | None] | None = None
         self.evaluation: Evaluation | None = None
         self.is_held_lone = False
         self.fits = 0
@@ -192,7 +192,7 @@ class OwnTraining:
             self._noise = state, noise_of(rows, self._terms.recipe)
         return self._noise[1]
 
-    def count_changed(self, order: Indices | None) -> int:
+    def count_changed(self, order: IndexArray | None) -> int:
         """The rows since a recent disturbance began, or 0.  order: that of `History`."""
         history = History(*self.rows(), order)
         disturbances = find_disturbances(history, self._terms.recipe) if history.rows else []

@@ -12,7 +12,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Vector
+from gossipfl.common.arrays import Float32Array, Vector
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces, measure_knots, usual_pieces
 from gossipfl.data.transforms.statistics import Scale, apply
@@ -49,8 +49,8 @@ class Encoding:
     readings: int
     scale: Scale | None
     pieces: Pieces | None
-    levels: Floats
-    deviations: Floats
+    levels: Float32Array
+    deviations: Float32Array
 
     @classmethod
     def measure(cls, sample: ModelRows, recipe: Recipe) -> Self:
@@ -90,7 +90,7 @@ class Encoding:
             deviations=np.ones(spec.outputs, np.float32),
         )
 
-    def features(self, features: Floats) -> Floats:
+    def features(self, features: Float32Array) -> Float32Array:
         features = np.ascontiguousarray(features[:, : self.readings])
         if self.scale is not None:
             features = apply(self.scale, features)
@@ -128,15 +128,15 @@ class Twin:
             is_cut_short=False,
         )
 
-    def outputs(self, rows: ModelRows) -> Floats:
+    def outputs(self, rows: ModelRows) -> Float32Array:
         """As `OwnModel.outputs`, for rows at the scale that the cluster had at the fit."""
         return self._answer(self.model, rows)
 
-    def candidate_outputs(self, rows: ModelRows) -> Floats:
+    def candidate_outputs(self, rows: ModelRows) -> Float32Array:
         """Likewise `Ensemble.outputs`."""
         return self._answer(self.ensemble, rows)
 
-    def _answer(self, model: OwnModel | Ensemble, rows: ModelRows) -> Floats:
+    def _answer(self, model: OwnModel | Ensemble, rows: ModelRows) -> Float32Array:
         encoding = self.encoding
         encoded = attrs.evolve(rows, features=encoding.features(rows.features))
         return model.outputs(encoded) * encoding.deviations + encoding.levels
@@ -222,7 +222,7 @@ def _train_shared(history: History, recipe: Recipe, operations: float, steps: in
     return train_network(history, start, settings, operations=operations, steps_max=steps)
 
 
-def _moments(values: Floats) -> tuple[Floats, Floats]:
+def _moments(values: Float32Array) -> tuple[Float32Array, Float32Array]:
     """The means and deviations f32[k] of f32[n, k]. A constant keeps the scale that it has."""
     deviations = values.std(0, dtype=np.float64).astype(np.float32)
     deviations[deviations < CONSTANT] = 1

@@ -12,7 +12,7 @@ from typing import Any, Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.records import define
 
 
@@ -47,7 +47,7 @@ NEGLIGIBLE: Final = 0.15
 WRONG_SHARE_MIN: Final = 0.02
 
 
-def shares_of_kinds(of_experts: Exact) -> Exact:
+def shares_of_kinds(of_experts: Float64Array) -> Float64Array:
     """f64[..., kinds] with sums of 1, for the weights f64[..., experts]."""
     shares = of_experts @ EXPERTS
     shares[shares < np.minimum(NEGLIGIBLE, shares.max(-1, keepdims=True))] = 0
@@ -61,16 +61,16 @@ class Weights:
     of_held: the weights that the held-out rows alone have given. `of_experts` contains them.
     """
 
-    of_experts: Exact = PRIOR
+    of_experts: Float64Array = PRIOR
     tried: int = -1
-    of_held: Exact = PRIOR
+    of_held: Float64Array = PRIOR
 
     @property
-    def of_kinds(self) -> Exact:
+    def of_kinds(self) -> Float64Array:
         """f64[kinds], with a sum of 1."""
         return shares_of_kinds(self.of_experts)
 
-    def update(self, losses: Exact, worth: float) -> Exact:
+    def update(self, losses: Float64Array, worth: float) -> Float64Array:
         """Count rows in the order of time. Returns f64[n, experts], the weights before each row.
 
         losses: f64[experts, n], as multiples of the usual loss.
@@ -88,7 +88,7 @@ class Weights:
         self.of_experts = weights
         return earlier
 
-    def replace_held(self, of_held: Exact) -> None:
+    def replace_held(self, of_held: Float64Array) -> None:
         """Each fit judges the same held-out rows again, and they must count only once."""
         weights = self.of_experts / self.of_held * of_held
         self.of_experts = weights / weights.sum()
@@ -122,7 +122,7 @@ class Weights:
         return cls()
 
 
-def _unpack(packed: Any) -> Exact | None:
+def _unpack(packed: Any) -> Float64Array | None:
     if not isinstance(packed, bytes) or len(packed) != PRIOR.nbytes:
         return None
     weights = np.frombuffer(packed, "<f8")

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
 from gossipfl.learning.quick.changes import Changes
@@ -32,14 +32,14 @@ class State:
     """
 
     grid: Grid
-    changes: Exact
-    weights: Exact
-    functions: Exact
+    changes: Float64Array
+    weights: Float64Array
+    functions: Float64Array
 
-    def heights(self, shares: Exact) -> Exact:
+    def heights(self, shares: Float64Array) -> Float64Array:
         """Those of the mix, like `changes`.  shares: f64[candidates, lanes]."""
         weights = (shares[FIRST_FILTER:, :, None] * self.weights).sum(0)
-        heights: Exact = (1 - shares[NOTHING]) * self.changes + self.functions @ weights.T
+        heights: Float64Array = (1 - shares[NOTHING]) * self.changes + self.functions @ weights.T
         return heights
 
 
@@ -51,10 +51,10 @@ class _Past:
         self._end = HORIZONS[-1]
 
     @property
-    def last(self) -> Exact:
+    def last(self) -> Float64Array:
         return np.array(self._states[self._end - 1])
 
-    def extend(self, new: Exact) -> Exact:
+    def extend(self, new: Float64Array) -> Float64Array:
         """Returns the past states, followed by these."""
         start = self._end - HORIZONS[-1]
         if self._end + len(new) > len(self._states):
@@ -72,12 +72,12 @@ class Candidates:
 
     def __init__(
         self,
-        readings: Floats,
-        answers: Exact,
-        targets: Exact,
-        errors: Exact,
+        readings: Float32Array,
+        answers: Float64Array,
+        targets: Float64Array,
+        errors: Float64Array,
         *,
-        stored: tuple[Floats, Exact] | None = None,
+        stored: tuple[Float32Array, Float64Array] | None = None,
         has_filters: bool = True,
         clocks: tuple[int, ...] = (),
     ) -> None:
@@ -114,7 +114,9 @@ class Candidates:
     def state(self) -> State:
         return State(self.grid, self._heights.last, self._weights.last, self._filters.functions)
 
-    def learn(self, readings: Floats, answers: Exact, targets: Exact) -> Exact:
+    def learn(
+        self, readings: Float32Array, answers: Float64Array, targets: Float64Array
+    ) -> Float64Array:
         """f64[n, horizons, candidates, outputs]: what each had said before it learnt the row."""
         count = len(readings)
         places, shares = self.grid.locate(readings)
@@ -137,7 +139,9 @@ class Candidates:
         said[:, :, FIRST_FILTER:] += (weights[earlier] @ values[:, None, None, :, None])[..., 0]
         return said
 
-    def _find_changes(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
+    def _find_changes(
+        self, places: Float64Array, answers: Float64Array, targets: Float64Array
+    ) -> Float64Array:
         if len(self._changes) == 1:
             return self._changes[0].learn(places, answers, targets)
         lanes = [
@@ -147,19 +151,19 @@ class Candidates:
         return np.concatenate(lanes, axis=2)
 
 
-def _limited(values: Exact, count: int) -> Exact:
+def _limited(values: Float64Array, count: int) -> Float64Array:
     """This number of the lowest and of the highest ones count as the next, if there are enough."""
     if len(values) < 5 * count:
         return values
     ordered = np.sort(values, axis=0)
-    limited: Exact = values.clip(ordered[count], ordered[-1 - count])
+    limited: Float64Array = values.clip(ordered[count], ordered[-1 - count])
     return limited
 
 
-def _deviations(targets: Exact) -> Exact:
+def _deviations(targets: Float64Array) -> Float64Array:
     """f64[outputs], above 0. A target that is nearly always the same has that of its exceptions."""
     level = np.abs(targets).min(0)
-    deviations: Exact = np.where(level > 0, 0.02 * level, 1.0)
+    deviations: Float64Array = np.where(level > 0, 0.02 * level, 1.0)
     for count in 1, 1 + len(targets) // TYPO_ROWS:
         measured = _limited(targets, count).std(0)
         deviations = np.where(measured > 1e-9 * level, measured, deviations)

@@ -14,7 +14,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference.quick import SLIPS, softmax
@@ -42,7 +42,9 @@ NOISE_MIN: Final = 0.01
 class Changes:
     """The searches for one value, or for the logits of all classes."""
 
-    def __init__(self, grid: Grid, shifts: Exact, growths: Floats, noise: "_Noise") -> None:
+    def __init__(
+        self, grid: Grid, shifts: Float64Array, growths: Float32Array, noise: "_Noise"
+    ) -> None:
         """growths: see `_growths`."""
         counts = grid.counts
         width = growths.shape[2]
@@ -62,7 +64,12 @@ class Changes:
 
     @classmethod
     def of_value(
-        cls, grid: Grid, answers: Exact, errors: Exact, deviation: float, least_noise: float
+        cls,
+        grid: Grid,
+        answers: Float64Array,
+        errors: Float64Array,
+        deviation: float,
+        least_noise: float,
     ) -> Self:
         """answers, errors: f64[n] of earlier rows.  deviation: of their targets."""
         growths = np.zeros((len(grid.columns), KNOTS + 1, len(VALUE_SHIFTS)), np.float32)
@@ -70,13 +77,15 @@ class Changes:
         return cls(grid, deviation * VALUE_SHIFTS, growths, noise)
 
     @classmethod
-    def of_classes(cls, grid: Grid, readings: Floats, logits: Exact) -> Self:
+    def of_classes(cls, grid: Grid, readings: Float32Array, logits: Float64Array) -> Self:
         """readings, logits: of a sample of all stored rows."""
         _, shares = grid.locate(readings)
         growths = _growths(shares, softmax(logits))
         return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.zeros(1), 1.0))
 
-    def learn(self, places: Exact, answers: Exact, targets: Exact) -> Exact:
+    def learn(
+        self, places: Float64Array, answers: Float64Array, targets: Float64Array
+    ) -> Float64Array:
         """The heights f64[n, knots of all columns, outputs] of the correction after each row."""
         heights = np.empty((len(places), *self._shape))
         noises = self._noise.sizes[np.searchsorted(self._noise.borders, answers[:, 0])]
@@ -90,7 +99,7 @@ class Changes:
         return heights
 
 
-def _growths(shares: Exact, probabilities: Exact) -> Floats:
+def _growths(shares: Float64Array, probabilities: Float64Array) -> Float32Array:
     """f32[columns, KNOTS + 1, classes x shifts]: by which part a shift makes its class more common.
 
     Each entry is for a shift at all earlier knots, so that a range has the difference of two.
@@ -111,12 +120,14 @@ def _growths(shares: Exact, probabilities: Exact) -> Floats:
 class _Noise:
     """Each quarter of the answers has its own. With one for all, noisy ranges seem to change."""
 
-    borders: Exact
-    sizes: Exact
+    borders: Float64Array
+    sizes: Float64Array
     of_slips: float
 
     @classmethod
-    def measure(cls, answers: Exact, errors: Exact, deviation: float, least: float) -> Self:
+    def measure(
+        cls, answers: Float64Array, errors: Float64Array, deviation: float, least: float
+    ) -> Self:
         """The lesser of the oldest and the newest rows, or a change would pass for noise."""
         borders = np.sort(answers)[np.arange(1, 4) * len(answers) // 4]
         quarters = np.searchsorted(borders, answers)
@@ -125,7 +136,7 @@ class _Noise:
         return cls(borders, np.minimum(*sizes).clip(min=least), deviation)
 
 
-def _scales(quarters: Indices, errors: Exact, deviation: float) -> Exact:
+def _scales(quarters: IndexArray, errors: Float64Array, deviation: float) -> Float64Array:
     """f64[4] of Student's t with 4 degrees of freedom, by expectation-maximisation."""
     counts = np.bincount(quarters, minlength=4) + PRIOR_ROWS
     overall = max(1.3 * np.sort(errors)[len(errors) // 2], NOISE_MIN * deviation)
@@ -138,7 +149,7 @@ def _scales(quarters: Indices, errors: Exact, deviation: float) -> Exact:
 
 
 @cache
-def _prior_of(count: int) -> Floats:
+def _prior_of(count: int) -> Float32Array:
     """f32[KNOTS, KNOTS] by the first and the last knot. The outer ones go with their neighbours."""
     prior = np.zeros((KNOTS, KNOTS), np.float32)
     inner = count - 2

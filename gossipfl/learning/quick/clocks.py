@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 
 # The steps of a period, which are hours for a day.
 PHASES: Final = 24
@@ -19,13 +19,15 @@ PHASE_KNOTS: Final = np.arange(-1.0, PHASES + 1)
 _STEP: Final = 2 * math.pi / PHASES
 
 
-def phases_of(sines: Floats, cosines: Floats) -> Exact:
+def phases_of(sines: Float32Array, cosines: Float32Array) -> Float64Array:
     """From -0.5 on, so that rounding cannot move a full hour to the other end."""
-    phases: Exact = (np.arctan2(sines, cosines, dtype=np.float64) / _STEP + 0.5) % PHASES - 0.5
+    phases: Float64Array = (
+        np.arctan2(sines, cosines, dtype=np.float64) / _STEP + 0.5
+    ) % PHASES - 0.5
     return phases
 
 
-def with_phases(readings: Floats, clocks: Sequence[int]) -> Floats:
+def with_phases(readings: Float32Array, clocks: Sequence[int]) -> Float32Array:
     """f32[n, width] with the phase in place of each of these sines, and 0 for its cosine."""
     if not clocks:
         return readings
@@ -36,7 +38,7 @@ def with_phases(readings: Floats, clocks: Sequence[int]) -> Floats:
     return readings
 
 
-def as_bumps(heights: Exact) -> tuple[Exact, Exact, Exact]:
+def as_bumps(heights: Float64Array) -> tuple[Float64Array, Float64Array, Float64Array]:
     """Weights f64[u, 2], biases f64[u] and heads f64[u, outputs] of ReLUs of sine and cosine.
 
     heights: f64[PHASES, outputs] at the knots. Where they are 0, there are no units.
@@ -48,7 +50,7 @@ def as_bumps(heights: Exact) -> tuple[Exact, Exact, Exact]:
 
 
 @cache
-def _bumps() -> tuple[Exact, Exact, Exact]:
+def _bumps() -> tuple[Float64Array, Float64Array, Float64Array]:
     """A wide one around each knot, and a narrow one that corrects the middle of each step."""
     centres = _STEP * np.concatenate([np.arange(PHASES), np.arange(PHASES) + 0.5])
     wide = math.cos(_STEP)

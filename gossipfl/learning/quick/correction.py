@@ -7,7 +7,7 @@ import attrs
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.learning.quick.curves import Curve, Curves
@@ -22,11 +22,11 @@ UNBOUNDED: Final = np.array([[-UNLIMITED], [UNLIMITED]], np.float64)
 class AnsweredRows:
     """Readings f32[n, width] of a sample of all rows, and the model's answers f64[n, outputs]."""
 
-    readings: Floats
-    answers: Exact
+    readings: Float32Array
+    answers: Float64Array
 
     @cached_property
-    def orders(self) -> list[Indices]:
+    def orders(self) -> list[IndexArray]:
         """For each output, the places of the rows by their ascending answers."""
         return [answers.argsort() for answers in self.answers.T]
 
@@ -42,19 +42,19 @@ class Correction:
         corrections of release 0.10 have None.
     """
 
-    level: Exact
+    level: Float64Array
     curves: Curves
-    readings: Exact
-    values: Exact
-    bounds: Exact | None
+    readings: Float64Array
+    values: Float64Array
+    bounds: Float64Array | None
 
-    def outputs(self, readings: Floats) -> Exact:
+    def outputs(self, readings: Float32Array) -> Float64Array:
         """f64[n, outputs] for f32[n, width]."""
         outputs = self.level[None].repeat(len(readings), 0)
         self.curves.add_to(outputs, readings)
         return outputs
 
-    def within(self, ends: Exact, rows: AnsweredRows, usual: Exact) -> Self:
+    def within(self, ends: Float64Array, rows: AnsweredRows, usual: Float64Array) -> Self:
         """With a bound at each of these ends, if it takes one of these answers beyond it.
 
         A bound also holds a line that the model continues, so it is not set without need.
@@ -98,11 +98,11 @@ class Correction:
         )
 
 
-def _pack(array: Exact) -> bytes:
+def _pack(array: Float64Array) -> bytes:
     return array.astype("<f8").tobytes()
 
 
-def _unpack(packed: bytes, *shape: int) -> Exact:
+def _unpack(packed: bytes, *shape: int) -> Float64Array:
     array = np.frombuffer(packed, "<f8").reshape(shape)
     if not np.isfinite(array).all():
         raise ValueError("all numbers are finite")

@@ -5,7 +5,7 @@ from typing import Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference import curves as reference
@@ -23,8 +23,8 @@ class Curve:
     """
 
     column: int
-    knots: Exact
-    heights: Exact
+    knots: Float64Array
+    heights: Float64Array
     is_clock: bool = False
 
     def suits(self, width: int) -> bool:
@@ -42,11 +42,11 @@ class Curves:
     heights: f64[c, KNOTS, outputs].  is_clock: bool[c].
     """
 
-    columns: Indices
-    counts: Indices
-    knots: Exact
-    heights: Exact
-    is_clock: Flags
+    columns: IndexArray
+    counts: IndexArray
+    knots: Float64Array
+    heights: Float64Array
+    is_clock: Mask
 
     @classmethod
     def of(cls, curves: Sequence[Curve], outputs: int) -> Self:
@@ -61,7 +61,9 @@ class Curves:
         return cls(columns, counts, knots, heights, is_clock)
 
     @classmethod
-    def simplify(cls, grid: Grid, heights: Exact, usual: Exact) -> tuple[Exact, Self]:
+    def simplify(
+        cls, grid: Grid, heights: Float64Array, usual: Float64Array
+    ) -> tuple[Float64Array, Self]:
         """The level and the curves of f64[knots of all columns, outputs].  usual: see `Outlook`."""
         columns, counts, knots = grid.table
         heights = np.ascontiguousarray(heights).reshape(*knots.shape, -1)
@@ -86,15 +88,15 @@ class Curves:
         places: list[int] = self.columns[self.is_clock].tolist()
         return places
 
-    def add_to(self, outputs: Exact, readings: Floats) -> None:
+    def add_to(self, outputs: Float64Array, readings: Float32Array) -> None:
         """Adds their heights for f32[n, width] to f64[n, outputs]."""
         phased = np.ascontiguousarray(with_phases(readings, self.clocks), np.float32)
         table = self.columns, self.counts, self.knots
         engine.curves().add_curves(phased, table, self.heights, outputs)
 
     def as_units(
-        self, knots: Floats, inputs: int, *, is_once: bool = False
-    ) -> tuple[Floats, Exact, Exact]:
+        self, knots: Float32Array, inputs: int, *, is_once: bool = False
+    ) -> tuple[Float32Array, Float64Array, Float64Array]:
         """Weights f32[u, inputs], biases f64[u] and heads f64[u, outputs] of ReLUs with their sum.
 
         It leaves out the clocks.  knots: f32[KNOTS, width], as the inputs of a model.

@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.grid import KNOTS, Grid
 
@@ -30,7 +30,7 @@ class Filters:
     """functions: f64[knots of all columns, d], the heights of the curves that they weigh."""
 
     def __init__(
-        self, grid: Grid, tents: Exact, peaks: Exact, *, has_classes: bool, count: int
+        self, grid: Grid, tents: Float64Array, peaks: Float64Array, *, has_classes: bool, count: int
     ) -> None:
         """tents: of the rows so far.  peaks: f64[outputs], large but usual errors.
 
@@ -53,7 +53,9 @@ class Filters:
             np.tile(peaks, (count, 1)),
         )
 
-    def learn(self, values: Exact, answers: Exact, targets: Exact) -> Exact:
+    def learn(
+        self, values: Float64Array, answers: Float64Array, targets: Float64Array
+    ) -> Float64Array:
         """The weights f64[n, filters, outputs, d] after each row.  values: f64[n, d]."""
         weights = np.empty((len(values), *self._state[0].shape))
         lessons = values, answers, targets
@@ -61,7 +63,7 @@ class Filters:
         return weights
 
 
-def _functions(grid: Grid, tents: Exact) -> Exact:
+def _functions(grid: Grid, tents: Float64Array) -> Float64Array:
     """The level, a line for each column, and then the pieces."""
     columns = len(grid.columns)
     shares = tents.mean(0).reshape(columns, KNOTS)

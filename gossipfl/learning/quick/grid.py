@@ -5,7 +5,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.clocks import PHASE_KNOTS, with_phases
@@ -37,14 +37,18 @@ class Grid:
     relevance: f64[c], with a sum of 1.  clocks: the places of all sines, see clocks.py.
     """
 
-    columns: Indices
-    knots: tuple[Exact, ...]
-    relevance: Exact
+    columns: IndexArray
+    knots: tuple[Float64Array, ...]
+    relevance: Float64Array
     clocks: tuple[int, ...]
 
     @classmethod
     def measure(
-        cls, readings: Floats, targets: Exact, errors: Exact, clocks: tuple[int, ...] = ()
+        cls,
+        readings: Float32Array,
+        targets: Float64Array,
+        errors: Float64Array,
+        clocks: tuple[int, ...] = (),
     ) -> Self:
         """For the columns of f32[n, width] that tell most about these two f64[n, outputs]."""
         readings = with_phases(readings, clocks)
@@ -64,20 +68,20 @@ class Grid:
         return cls(columns, knots, relevance[columns] / relevance[columns].sum(), clocks)
 
     @cached_property
-    def counts(self) -> Indices:
+    def counts(self) -> IndexArray:
         return np.array([len(knots) for knots in self.knots], np.int64)
 
     @cached_property
-    def table(self) -> tuple[Indices, Indices, Exact]:
+    def table(self) -> tuple[IndexArray, IndexArray, Float64Array]:
         """The columns, their counts, and the knots as f64[c, KNOTS]."""
         knots = np.array([own.take(NUMBERS, mode="clip") for own in self.knots])
         return self.columns.astype(np.int64), self.counts, knots
 
     @cached_property
-    def is_clock(self) -> Flags:
+    def is_clock(self) -> Mask:
         return np.isin(self.columns, self.clocks)
 
-    def locate(self, readings: Floats) -> tuple[Exact, Exact]:
+    def locate(self, readings: Float32Array) -> tuple[Float64Array, Float64Array]:
         """The places f64[n, c] of f32[n, width], and their tents f64[n, c x KNOTS].
 
         The place 2.5 is halfway between the knots 2 and 3. A tent is the share of a knot's height
@@ -89,12 +93,12 @@ class Grid:
         engine.curves().locate(phased, self.table, places, tents)
         return places, tents
 
-    def covers(self, readings: Floats) -> bool:
+    def covers(self, readings: Float32Array) -> bool:
         """Whether none of f32[n, width] lies beyond the outer knots."""
         own = with_phases(readings, self.clocks)[:, self.columns]
         return bool(((self._ends[0] <= own) & (own <= self._ends[-1])).all())
 
-    def extent(self, width: int) -> Exact:
+    def extent(self, width: int) -> Float64Array:
         """f64[2, width]: the lowest and the highest sound readings, or NaN for other columns."""
         extent = np.full((2, width), np.nan)
         extent[:, self.columns] = self._ends[1:3]
@@ -103,11 +107,11 @@ class Grid:
         return extent
 
     @cached_property
-    def _ends(self) -> Exact:
+    def _ends(self) -> Float64Array:
         return np.array([knots.take([0, 1, -2, -1], mode="wrap") for knots in self.knots]).T
 
 
-def _explained(ascending: Exact, order: Indices, values: Exact) -> Exact:
+def _explained(ascending: Float64Array, order: IndexArray, values: Float64Array) -> Float64Array:
     """f64[width]: the share of the values' variance. Equal readings are in one group."""
     count, width = ascending.shape
     numbers = np.arange(count)[:, None]
@@ -118,11 +122,13 @@ def _explained(ascending: Exact, order: Indices, values: Exact) -> Exact:
     centred = values - values.mean(0)
     squares = sum(np.square(np.bincount(groups, x[order].ravel(), size)) for x in centred.T)
     of_groups = squares / (np.bincount(groups, minlength=size) + 1)
-    explained: Exact = of_groups.reshape(width, -1).sum(1) / (np.square(centred).sum() + 1e-300)
+    explained: Float64Array = of_groups.reshape(width, -1).sum(1) / (
+        np.square(centred).sum() + 1e-300
+    )
     return explained
 
 
-def _knots_of(ascending: Exact) -> Exact:
+def _knots_of(ascending: Float64Array) -> Float64Array:
     """Each reading if there are few different ones, or else quantiles."""
     low, high = ascending[[len(ascending) // 10, -1 - len(ascending) // 10]]
     if low < high:

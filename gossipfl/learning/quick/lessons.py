@@ -5,7 +5,7 @@ from typing import Any, Final, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys, mixed
 
@@ -27,13 +27,13 @@ class Lessons:
     targets: f64[n, outputs], values or a 1 for the class.  keys: u64[n], see `keys_of`.
     """
 
-    moments: Exact
-    readings: Floats
-    targets: Exact
+    moments: Float64Array
+    readings: Float32Array
+    targets: Float64Array
     keys: Keys
 
     @classmethod
-    def of(cls, moments: Exact, readings: Floats, targets: Exact) -> Self:
+    def of(cls, moments: Float64Array, readings: Float32Array, targets: Float64Array) -> Self:
         """Rows in any order."""
         lessons = cls(moments, readings, targets, keys_of(readings, targets))
         return lessons if len(moments) == 1 else lessons.take(moments.argsort(kind="stable"))
@@ -45,7 +45,7 @@ class Lessons:
     def _columns(self) -> tuple[NDArray[Any], ...]:
         return self.moments, self.readings, self.targets, self.keys
 
-    def take(self, places: Indices | Flags | slice) -> Self:
+    def take(self, places: IndexArray | Mask | slice) -> Self:
         return type(self)(
             self.moments[places], self.readings[places], self.targets[places], self.keys[places]
         )
@@ -55,7 +55,7 @@ class Lessons:
         return type(self)(*map(np.concatenate, pairs))
 
 
-def keys_of(readings: Floats, targets: Exact) -> Keys:
+def keys_of(readings: Float32Array, targets: Float64Array) -> Keys:
     """u64[n]: equal for rows with the same readings and targets."""
     cells = np.concatenate([readings, targets], 1, dtype=np.float32).view(np.uint32)
     columns = np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
@@ -63,7 +63,7 @@ def keys_of(readings: Floats, targets: Exact) -> Keys:
     return keys
 
 
-def coarseness(targets: Exact) -> Exact:
+def coarseness(targets: Float64Array) -> Float64Array:
     """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
     count = len(targets)
     sizes = np.zeros(targets.shape[1])
@@ -75,7 +75,7 @@ def coarseness(targets: Exact) -> Exact:
     return sizes
 
 
-def find_repeated(keys: Keys, moments: Exact) -> Flags:
+def find_repeated(keys: Keys, moments: Float64Array) -> Mask:
     """bool[n]: the rows that a program has taught again, for example at each of its starts.
 
     A loop that insists on one or a few lessons is no such history, since it skips no newer lesson.
@@ -89,7 +89,7 @@ def find_repeated(keys: Keys, moments: Exact) -> Flags:
     return np.asarray(is_repeated[np.cumsum(~is_echo) - 1])
 
 
-def _find_known_runs(keys: Keys, is_quick: Flags) -> Flags:
+def _find_known_runs(keys: Keys, is_quick: Mask) -> Mask:
     """bool[n]: the runs of rows that follow each other quickly, and as they did before."""
     pairs = mixed(keys[:-1]) ^ keys[1:]
     order = np.argsort(pairs, kind="stable")

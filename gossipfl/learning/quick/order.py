@@ -10,7 +10,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, quantiles
+from gossipfl.common.arrays import Float64Array, Mask, quantiles
 from gossipfl.data.quality.law import stretches
 from gossipfl.learning.quick.lessons import coarseness
 
@@ -45,16 +45,16 @@ REMEMBERED: Final = 64
 class Sample:
     """Of all stored rows, with one model's answers.  targets, answers: f64[m, outputs]."""
 
-    def __init__(self, targets: Exact, answer: Callable[[], Exact]) -> None:
+    def __init__(self, targets: Float64Array, answer: Callable[[], Float64Array]) -> None:
         self._targets = targets
         self._answer = answer
         self._verdicts: dict[tuple[int, bytes, bytes], bool] = {}
 
     @cached_property
-    def answers(self) -> Exact:
+    def answers(self) -> Float64Array:
         return self._answer()
 
-    def shows_change(self, lane: int, values: Exact, answers: Exact) -> bool:
+    def shows_change(self, lane: int, values: Float64Array, answers: Float64Array) -> bool:
         """See `_is_change`."""
         key = lane, values.tobytes(), answers.tobytes()
         if key not in self._verdicts:
@@ -65,7 +65,7 @@ class Sample:
         return self._verdicts[key]
 
 
-def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
+def find_ordered(targets: Float64Array, answers: Float64Array, stored: Sample) -> Mask:
     """bool[n], for values f64[n, outputs] in the order of time."""
     is_ordered = np.zeros(len(targets), np.bool_)
     for lane, least in enumerate(coarseness(targets).tolist()):
@@ -83,7 +83,7 @@ def find_ordered(targets: Exact, answers: Exact, stored: Sample) -> Flags:
     return is_ordered
 
 
-def _flat_stretches(values: Exact, errors: Exact, least: float) -> list[slice]:
+def _flat_stretches(values: Float64Array, errors: Float64Array, least: float) -> list[slice]:
     """least: a smaller step of the error means nothing, because the values come in steps."""
     steps = np.abs(values[1:] - values[:-1])
     of_errors = np.abs(errors[1:] - errors[:-1])
@@ -107,7 +107,7 @@ def _starts_of_held(stretch: bytes) -> tuple[int, ...]:
     return tuple(start for start in starts if abs(_trend(values[start:])) < TREND)
 
 
-def _trend(values: Exact) -> float:
+def _trend(values: Float64Array) -> float:
     """Kendall's tau-a: 1 if they rise, -1 if they fall, and 0 if they are equal."""
     return _tau(values[:: 1 + len(values) // TREND_ROWS].tobytes())
 
@@ -119,7 +119,7 @@ def _tau(packed: bytes) -> float:
     return float(np.triu(signs).sum() / (len(sample) * (len(sample) - 1) / 2))
 
 
-def _end_of_tail(values: Exact, rows: slice) -> int:
+def _end_of_tail(values: Float64Array, rows: slice) -> int:
     """Sorted values go on beyond their flat steps, because the extreme ones are far apart."""
     trend = _trend(values[rows][-TAIL_ROWS:])
     if abs(trend) < TREND:
@@ -135,7 +135,12 @@ def _end_of_tail(values: Exact, rows: slice) -> int:
     return int(rows.stop + length)
 
 
-def _is_change(values: Exact, answers: Exact, stored_values: Exact, stored_answers: Exact) -> bool:
+def _is_change(
+    values: Float64Array,
+    answers: Float64Array,
+    stored_values: Float64Array,
+    stored_answers: Float64Array,
+) -> bool:
     """Whether a held value, as in a holiday, has errors unlike those of all other rows."""
     low, high = quantiles(values, [1 - WITHIN, WITHIN])
     margin = high - low

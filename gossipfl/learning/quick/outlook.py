@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.curves import FLAT
 from gossipfl.learning.quick.candidates import HORIZONS, State
@@ -41,12 +41,12 @@ class Outlook:
     """
 
     lessons: Lessons
-    first: Exact
-    said: Exact
+    first: Float64Array
+    said: Float64Array
     state: State
-    usual: Exact
+    usual: Float64Array
     stored: AnsweredRows
-    ends: Exact
+    ends: Float64Array
     has_classes: bool
     has_model: bool
 
@@ -72,11 +72,13 @@ class Outlook:
             return correction
         return correction.within(self.ends, self.stored, self.usual)
 
-    def first_answers(self) -> dict[int, Exact]:
+    def first_answers(self) -> dict[int, Float64Array]:
         """By the key of each lesson."""
         return dict(zip(self.lessons.keys.tolist(), self.first, strict=True))
 
-    def answers(self, stage: int, is_wanted: Flags | bool = True) -> tuple[Exact, Exact, Exact]:
+    def answers(
+        self, stage: int, is_wanted: Mask | bool = True
+    ) -> tuple[Float64Array, Float64Array, Float64Array]:
         """Targets, first answers, and those with the layer, for the rows that have all three."""
         with np.errstate(all="ignore"):
             said = self.said[:, min(stage, LASTING - 1)]
@@ -84,19 +86,19 @@ class Outlook:
         is_known = np.isfinite(self.first + mixed).all(1) & is_wanted
         return self.lessons.targets[is_known], self.first[is_known], mixed[is_known]
 
-    def _present_shares(self, stage: int) -> Exact:
+    def _present_shares(self, stage: int) -> Float64Array:
         if stage == LASTING:
             return self._lasting_shares()
         kinds = {"has_classes": self.has_classes, "has_model": self.has_model}
         return present_shares(self.said, stage, self.lessons.targets, **kinds)
 
-    def _earlier_shares(self, stage: int) -> Exact:
+    def _earlier_shares(self, stage: int) -> Float64Array:
         if stage == LASTING:
             return self._lasting_shares()
         return earlier_shares(self._losses(stage), has_model=self.has_model)
 
-    def _lasting_shares(self) -> Exact:
+    def _lasting_shares(self) -> Float64Array:
         return lasting_shares([*map(self._losses, range(LASTING))])
 
-    def _losses(self, stage: int) -> Exact:
+    def _losses(self, stage: int) -> Float64Array:
         return log_losses(self.said, stage, self.lessons.targets, has_classes=self.has_classes)

@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference.quick import SIZE_ROWS
 
@@ -19,14 +19,14 @@ PRIOR_ERRORS: Final = 15.0
 class Sizes:
     """A ridge regression of the model's errors on the changes, with one factor for each value."""
 
-    def __init__(self, errors: Exact, columns: int) -> None:
+    def __init__(self, errors: Float64Array, columns: int) -> None:
         """errors: f64[n, outputs] of earlier rows."""
         usual = np.sort(np.abs(errors), axis=0)[len(errors) // 2]
         self._prior = np.square(PRIOR_ERRORS * usual) + 1e-30
         self._places = np.zeros((0, columns))
         self._errors = errors[:0]
 
-    def refine(self, heights: Exact, places: Exact, errors: Exact) -> None:
+    def refine(self, heights: Float64Array, places: Float64Array, errors: Float64Array) -> None:
         """Scales those of `Changes.learn` in place.  errors: f64[n, outputs]."""
         self._places = np.concatenate([self._places[-SIZE_ROWS:], places])
         self._errors = np.ascontiguousarray(np.concatenate([self._errors[-SIZE_ROWS:], errors]))

@@ -5,7 +5,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.learning.quick.lessons import Lessons
@@ -18,7 +18,7 @@ class Stored:
     """sample: a uniform one.  ends: f64[2, outputs], the lowest and the highest of all targets."""
 
     sample: Lessons
-    ends: Exact
+    ends: Float64Array
 
     @classmethod
     def of(cls, rows: Lessons) -> Self:
@@ -38,7 +38,7 @@ class Stored:
         return np.uint64(_ranks(self.sample.moments).max())
 
 
-def sample_places(moments: Exact) -> Indices:
+def sample_places(moments: Float64Array) -> IndexArray:
     """Bottom-k sampling by a hash of the moments, so that two samples can be joined."""
     ranks = _ranks(moments)
     if len(ranks) <= SAMPLE_ROWS:
@@ -46,9 +46,9 @@ def sample_places(moments: Exact) -> Indices:
     return np.argpartition(ranks, SAMPLE_ROWS)[:SAMPLE_ROWS]
 
 
-def _ranks(moments: Exact) -> Keys:
+def _ranks(moments: Float64Array) -> Keys:
     return mixed(np.ascontiguousarray(moments).view(np.uint64))
 
 
-def ends_of(targets: Exact) -> Exact:
+def ends_of(targets: Float64Array) -> Float64Array:
     return np.array([targets.min(0), targets.max(0)])

@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference import scores
 from gossipfl.kernels.reference.quick import SLIPS, softmax
@@ -30,7 +30,9 @@ BLOCK_ROWS: Final = 8
 BLOCK_LOSS_MAX: Final = 1.5
 
 
-def log_losses(said: Exact, horizon: int, targets: Exact, *, has_classes: bool) -> Exact:
+def log_losses(
+    said: Float64Array, horizon: int, targets: Float64Array, *, has_classes: bool
+) -> Float64Array:
     """f64[n, candidates, lanes], at one horizon of f64[n, horizons, candidates, outputs]."""
     if has_classes:
         right = (softmax(said[:, horizon]) * targets[:, None]).sum(2, keepdims=True)
@@ -40,8 +42,8 @@ def log_losses(said: Exact, horizon: int, targets: Exact, *, has_classes: bool) 
 
 
 def present_shares(
-    said: Exact, horizon: int, targets: Exact, *, has_classes: bool, has_model: bool
-) -> Exact:
+    said: Float64Array, horizon: int, targets: Float64Array, *, has_classes: bool, has_model: bool
+) -> Float64Array:
     """f64[candidates, lanes]: the weights after all rows. See `log_losses`."""
     leads = _leads(said.shape[2], has_model=has_model)
     if has_classes:
@@ -52,7 +54,7 @@ def present_shares(
     return shares
 
 
-def earlier_shares(losses: Exact, *, has_model: bool) -> Exact:
+def earlier_shares(losses: Float64Array, *, has_model: bool) -> Float64Array:
     """f64[n, candidates, lanes]: the weights before each row."""
     memories = scores.memories(len(losses))[:, None, None]
     before = np.zeros(losses.shape)
@@ -60,13 +62,13 @@ def earlier_shares(losses: Exact, *, has_model: bool) -> Exact:
     return np.asarray(scores.shares_of(before, _leads(losses.shape[1], has_model=has_model)))
 
 
-def _leads(candidates: int, *, has_model: bool) -> Exact:
+def _leads(candidates: int, *, has_model: bool) -> Float64Array:
     leads = np.zeros(candidates)
     leads[CHANGES] = HEAD_START if has_model else -HEAD_START
     return leads
 
 
-def lasting_shares(losses: list[Exact]) -> Exact:
+def lasting_shares(losses: list[Float64Array]) -> Float64Array:
     """f64[candidates, lanes] for a time beyond all horizons.  losses: for each of them.
 
     No score can show what lasts that long. So only changes count that came back on several

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.targets import deviations_of
@@ -28,7 +28,7 @@ MARGIN_SHARE: Final = 0.05
 # In a range, the cluster has to save this share of wrong classes, or of the values' deviation.
 SAVED_MIN: Final = 0.1
 
-Outputs = Callable[[Floats], Floats]
+Outputs = Callable[[Float32Array], Float32Array]
 """From raw readings f32[n, inputs] to logits or values f32[n, outputs]."""
 
 
@@ -43,10 +43,10 @@ class Claim:
     subject: str
     is_class: bool
     rows: Dataset
-    tolerances: Exact
-    inside: Floats
+    tolerances: Float64Array
+    inside: Float32Array
 
-    def holds(self, spec: Sequential, outputs: Floats) -> bool:
+    def holds(self, spec: Sequential, outputs: Float32Array) -> bool:
         """Whether logits or values f32[n, outputs] for the rows show that a model knows it."""
         return bool(self._are_right(spec, outputs).mean() > RIGHT_SHARE)
 
@@ -63,20 +63,20 @@ class Claim:
             return False
         return alone is None or self._beats(spec, outputs, alone(self.rows.features))
 
-    def _beats(self, spec: Sequential, outputs: Floats, rival: Floats) -> bool:
+    def _beats(self, spec: Sequential, outputs: Float32Array, rival: Float32Array) -> bool:
         if self.rows.classification:
             saved = self._are_right(spec, outputs).mean() - self._are_right(spec, rival).mean()
             return bool(saved > SAVED_MIN)
         savings = (self._errors(spec, rival) - self._errors(spec, outputs)).mean(0)
         return bool((savings > SAVED_MIN * self.tolerances / ERROR_MAX).any())
 
-    def _are_right(self, spec: Sequential, outputs: Floats) -> Flags:
+    def _are_right(self, spec: Sequential, outputs: Float32Array) -> Mask:
         if self.rows.classification:
             answers = outputs.argmax(1) if spec.outputs > 1 else outputs[:, 0] > 0
             return np.asarray(answers == self.rows.targets)
         return np.asarray((self._errors(spec, outputs) <= self.tolerances).all(1))
 
-    def _errors(self, spec: Sequential, outputs: Floats) -> Exact:
+    def _errors(self, spec: Sequential, outputs: Float32Array) -> Float64Array:
         """f64[n, values], without their signs."""
         answers = outputs > 0 if spec.loss == "binary" else outputs
         return np.asarray(np.abs(answers.astype(np.float64) - self.rows.targets))
@@ -116,7 +116,7 @@ def draw_claims(
     return claims
 
 
-def _limit(features: Floats, place: int, coverage: Coverage) -> Floats:
+def _limit(features: Float32Array, place: int, coverage: Coverage) -> Float32Array:
     """A copy in which one input has only the device's readings, in each row of a window."""
     inputs = slice(place, None, coverage.schema.width)
     limited = features.copy()
@@ -124,16 +124,16 @@ def _limit(features: Floats, place: int, coverage: Coverage) -> Floats:
     return limited
 
 
-def _margins(summaries: Sequence[Summary], coverage: Coverage) -> Exact:
+def _margins(summaries: Sequence[Summary], coverage: Coverage) -> Float64Array:
     """f64[inputs]. The own span would not do, since a new device can have nearly one reading."""
     means = [summary.mean for summary in summaries]
     readings = np.array([coverage.lowest, coverage.highest, *means], np.float64)
-    spans: Exact = np.fmax.reduce(readings) - np.fmin.reduce(readings)
+    spans: Float64Array = np.fmax.reduce(readings) - np.fmin.reduce(readings)
     return MARGIN_SHARE * spans
 
 
 def _ranges_beyond(
-    summary: Summary, coverage: Coverage, margins: Exact
+    summary: Summary, coverage: Coverage, margins: Float64Array
 ) -> Iterator[tuple[str, int]]:
     """The name of each range, and the place of its input."""
     schema = coverage.schema

@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices, squared_distances
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, squared_distances
 from gossipfl.data.dataset import Dataset, mixed_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.constants import rounding_step
@@ -49,16 +49,16 @@ class Coverage:
         self.class_counts = np.zeros(len(schema.classes), np.int64)
         for rows in parts if schema.classes else ():
             self.class_counts += np.bincount(rows.targets, minlength=len(schema.classes))
-        self.lowest: Floats = np.min([rows.features.min(0) for rows in parts], axis=0)
-        self.highest: Floats = np.max([rows.features.max(0) for rows in parts], axis=0)
-        self._deviation: Exact = sample.features.std(0, dtype=np.float64)
-        self.tolerance: Exact = TOLERANCE * self._deviation
+        self.lowest: Float32Array = np.min([rows.features.min(0) for rows in parts], axis=0)
+        self.highest: Float32Array = np.max([rows.features.max(0) for rows in parts], axis=0)
+        self._deviation: Float64Array = sample.features.std(0, dtype=np.float64)
+        self.tolerance: Float64Array = TOLERANCE * self._deviation
 
     def without_vague(self, summary: Summary) -> Summary:
         """Makes the constants unknown that are too coarse to place among the node's readings."""
         return evolve(summary, mean=self._without_vague(summary.mean, summary.deviation))
 
-    def _without_vague(self, mean: Floats, deviation: Floats) -> Floats:
+    def _without_vague(self, mean: Float32Array, deviation: Float32Array) -> Float32Array:
         """A device at the latitude 48.14 publishes 48.25. Its values do not hold at that place."""
         error = rounding_step(mean + self.schema.input_offsets) / 2
         overlaps = (mean + error >= self.lowest) & (mean - error <= self.highest)
@@ -95,11 +95,13 @@ class Coverage:
         needed = min(RARE * self.class_counts.sum(), summary.count / 2)
         return bool(self.class_counts[summary.label] < max(ROWS_MIN, needed))
 
-    def has_region(self, mean: Floats, deviation: Floats) -> bool:
+    def has_region(self, mean: Float32Array, deviation: Float32Array) -> bool:
         """Whether the node has readings around this mean f32[inputs], in each input."""
         return self._surround(self.sample.features, self._without_vague(mean, deviation), deviation)
 
-    def _surround(self, features: Floats, mean: Floats, deviation: Floats) -> bool:
+    def _surround(
+        self, features: Float32Array, mean: Float32Array, deviation: Float32Array
+    ) -> bool:
         tolerance = self.tolerance
         reach = REACH * deviation + tolerance
         above = (features >= mean - tolerance) & (features <= mean + reach)
@@ -108,7 +110,7 @@ class Coverage:
         needed = min(COVERING_SHARE * len(self.sample), COVERING_ROWS)
         return bool(((covering > needed) | np.isnan(mean)).all())
 
-    def is_renamed(self, label: int, drawn: Floats) -> bool:
+    def is_renamed(self, label: int, drawn: Float32Array) -> bool:
         """Whether another class of the node has the distribution of these rows f32[n, inputs]."""
         if len(drawn) < ROWS_MIN:
             return False
@@ -117,12 +119,12 @@ class Coverage:
         return any(_are_alike(moments, own) for own in others)
 
     @cached_property
-    def _class_moments(self) -> dict[int, Exact]:
+    def _class_moments(self) -> dict[int, Float64Array]:
         sample = self.sample
         labels = np.flatnonzero(np.bincount(sample.targets) >= ROWS_MIN).tolist()
         return {label: _moments(sample.features[sample.targets == label]) for label in labels}
 
-    def is_among_own(self, drawn: Floats) -> Flags:
+    def is_among_own(self, drawn: Float32Array) -> Mask:
         """bool[n]: the rows f32[n, inputs] that lie where the node's own rows do.
 
         The estimate of Kynkäänniemi et al. 2019, arXiv:1904.06991.
@@ -142,21 +144,23 @@ class Coverage:
         return np.concatenate([(each <= radii).any(1) for each in distances])
 
 
-def are_inside(summary: Summary, features: Floats, blur: Exact) -> Flags:
+def are_inside(summary: Summary, features: Float32Array, blur: Float64Array) -> Mask:
     """bool[n]: the readings that could be the summary's, judged on all inputs together."""
     inputs = features.shape[1]
     limit = inputs + REACH * math.sqrt(2 * inputs)  # the distances are chi-squared
     return np.asarray(summary.squared_distances(features, blur) <= limit)
 
 
-def _is_beyond(level: Floats, values: Floats | Indices, margin: Exact | float = 0.0) -> bool:
+def _is_beyond(
+    level: Float32Array, values: Float32Array | IndexArray, margin: Float64Array | float = 0.0
+) -> bool:
     return bool(((level < values.min(0) - margin) | (level > values.max(0) + margin)).any())
 
 
-def _moments(rows: Floats) -> Exact:
+def _moments(rows: Float32Array) -> Float64Array:
     """f64[2, inputs]: the means, and the deviations."""
     return np.array([rows.mean(0, dtype=np.float64), rows.std(0, dtype=np.float64)])
 
 
-def _are_alike(first: Exact, second: Exact) -> bool:
+def _are_alike(first: Float64Array, second: Float64Array) -> bool:
     return bool((np.abs(first - second) <= SAME_CLASS * np.maximum(first[1], second[1])).all())

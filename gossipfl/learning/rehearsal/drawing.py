@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.dataset import Dataset, joined_rows
 from gossipfl.data.schema import Schema
 from gossipfl.learning.rehearsal.coverage import Coverage
@@ -57,14 +57,14 @@ def draw_rehearsal(
 
 def _shares(
     lacking: Sequence[Summary], devices: Sequence[Sequence[Summary]], coverage: Coverage
-) -> Exact:
+) -> Float64Array:
     """f64[lacking]: the share of a batch that each asks for.
 
     A class asks for its share on the devices that have it. A region asks for its share of all rows.
     With more, the errors of its linear model would outweigh the real rows of other devices.
     """
     total = coverage.count + sum(summary.count for device in devices for summary in device)
-    shares: Exact = np.array([summary.count for summary in lacking]) / total
+    shares: Float64Array = np.array([summary.count for summary in lacking]) / total
     labels = np.array([summary.label for summary in lacking])
     for label in {summary.label for summary in lacking if coverage.lacks_class(summary)}:
         wanted = max(_frequency(label, devices), CLASS_SHARE_MIN)
@@ -83,14 +83,14 @@ def _frequency(label: int, devices: Sequence[Sequence[Summary]]) -> float:
 
 def draw_rows(
     summaries: Sequence[Summary],
-    weights: Exact,
+    weights: Float64Array,
     coverage: Coverage,
     count: int,
     rng: np.random.Generator,
 ) -> Dataset:
     """This number of labelled rows from a mixture of summaries, with the weights f64[summaries]."""
     sizes = rng.multinomial(count, weights / weights.sum())
-    features: list[Floats] = []
+    features: list[Float32Array] = []
     targets = []
     for summary, size in zip(summaries, sizes, strict=True):
         if features and not size:  # a large fleet has more summaries than a claim has rows
@@ -109,7 +109,7 @@ def draw_rows(
 
 def draw_like(schema: Schema, summary: Summary, count: int, rng: np.random.Generator) -> Dataset:
     """Rows with the summary's own distribution. Inputs that are newer than it are NaN."""
-    features: Floats = summary.mean + summary.deviation * _draw_scores(summary, count, rng)
+    features: Float32Array = summary.mean + summary.deviation * _draw_scores(summary, count, rng)
     _draw_states(schema, summary.mean, features, rng)
     labels = np.full(count, summary.label, np.int64)
     targets = labels if schema.classes else summary.values_at(features)
@@ -131,17 +131,17 @@ def mix_rehearsals(
     return Rehearsal(joined_rows(one, other), min(share, SHARE_MAX))
 
 
-def _draw_scores(summary: Summary, count: int, rng: np.random.Generator) -> Floats:
+def _draw_scores(summary: Summary, count: int, rng: np.random.Generator) -> Float32Array:
     loadings = summary.loadings
     rest = np.sqrt(np.maximum(1 - np.square(loadings).sum(0), 0))
-    scores: Floats = rest * rng.standard_normal((count, len(rest)), np.float32)
+    scores: Float32Array = rest * rng.standard_normal((count, len(rest)), np.float32)
     scores += rng.standard_normal((count, len(loadings)), np.float32) @ loadings
     return scores
 
 
 def _draw_inputs(
     summary: Summary, coverage: Coverage, count: int, rng: np.random.Generator
-) -> Floats:
+) -> Float32Array:
     """f32[count, inputs]. Inputs that are newer than the summary come from the node's own rows."""
     scores = _draw_scores(summary, count, rng)
     # Clipping has narrowed small groups, and their means are uncertain.
@@ -151,7 +151,7 @@ def _draw_inputs(
         scores /= np.sqrt(rng.chisquare(freedom, (count, 1)) / freedom)
     else:
         scores = np.clip(scores, -SCORE_MAX, SCORE_MAX)
-    features: Floats = summary.mean + summary.deviation * scores
+    features: Float32Array = summary.mean + summary.deviation * scores
     _draw_states(coverage.schema, summary.mean, features, rng)
     is_unknown = np.isnan(summary.mean)
     if is_unknown.any():
@@ -160,7 +160,9 @@ def _draw_inputs(
     return features
 
 
-def _draw_states(schema: Schema, mean: Floats, features: Floats, rng: np.random.Generator) -> None:
+def _draw_states(
+    schema: Schema, mean: Float32Array, features: Float32Array, rng: np.random.Generator
+) -> None:
     """Give each row one text of each category, and 0 or 1 for each switch and each mark."""
     if schema.has_features or not schema.recipe:
         return

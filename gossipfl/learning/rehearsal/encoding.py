@@ -9,7 +9,7 @@ from typing import Any, Final
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices, pack_floats, unpack_floats
+from gossipfl.common.arrays import Float32Array, IndexArray, pack_floats, unpack_floats
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.coarse import pack, unpack
 from gossipfl.errors import RemoteProtocolError
@@ -112,7 +112,7 @@ class SummaryCodec:
         summaries = (self._decode_group(*part, sources) for part in parts)
         return [summary for summary in summaries if summary is not None]
 
-    def _find_sources(self, inputs: bytes) -> tuple[int, Indices]:
+    def _find_sources(self, inputs: bytes) -> tuple[int, IndexArray]:
         """The number of encoded inputs, and the place of each present input among them, or -1."""
         if self.schema.has_features:
             return self.schema.inputs, np.arange(self.schema.inputs)
@@ -123,7 +123,7 @@ class SummaryCodec:
         return len(keys), np.array([places.get(key, -1) for key in self.inputs])
 
     def _decode_group(
-        self, fields: Any, mean: Floats, variance: Floats, sources: Indices
+        self, fields: Any, mean: Float32Array, variance: Float32Array, sources: IndexArray
     ) -> Summary | None:
         """None for a class that the schema lacks."""
         match fields:
@@ -149,7 +149,7 @@ class SummaryCodec:
             slopes=shares[: self._values] * steepest[:, None],
         )
 
-    def _present_mean(self, mean: Floats, sources: Indices) -> Floats:
+    def _present_mean(self, mean: Float32Array, sources: IndexArray) -> Float32Array:
         """A new column is unknown. A new text or mark of a known column has not occurred."""
         present = np.where(sources >= 0, mean[sources], np.float32(np.nan))
         for places in self._categories:

@@ -6,7 +6,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, moments_of_rows, pieces
 from gossipfl.data.known_rows import Keys, mixed
@@ -20,7 +20,7 @@ LABELS: Final = 64
 CHANGES_MIN: Final = 16
 
 
-def checksum(rows: Dataset, places: Indices, until: float) -> int:
+def checksum(rows: Dataset, places: IndexArray, until: float) -> int:
     """Of the rows at these places, up to this moment. Appended rows do not change it."""
     earlier = places[moments_of_rows(rows)[places] <= until]
     total = zlib.crc32(rows.targets[earlier].tobytes())
@@ -63,7 +63,7 @@ class Fingerprint:
         return remaining >= SHARE * len(self.rows)
 
 
-def _hashes(features: Floats, places: Sequence[int]) -> Keys:
+def _hashes(features: Float32Array, places: Sequence[int]) -> Keys:
     hashes = np.ones(len(features), np.uint64)
     for place in places:
         hashes = mixed(hashes) ^ features[:, place].copy().view(np.uint32).astype(np.uint64)

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Indices, distinct
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask, distinct
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary, summarise
@@ -39,17 +39,17 @@ class _Group:
     """
 
     label: int
-    places: Indices
+    places: IndexArray
     thinning: float
-    is_upper: Flags | None = None
+    is_upper: Mask | None = None
     gain: float = 0.0
 
 
 def summarise_rows(
-    rows: Dataset, places: Indices, rng: np.random.Generator
-) -> list[tuple[Summary, Indices]]:
+    rows: Dataset, places: IndexArray, rng: np.random.Generator
+) -> list[tuple[Summary, IndexArray]]:
     """The summaries of the labelled rows at these places, each with the places of its rows."""
-    summaries: dict[Summary, Indices] = {}
+    summaries: dict[Summary, IndexArray] = {}
 
     def add(group: _Group) -> None:
         features = rows.features[group.places]
@@ -70,7 +70,7 @@ def summarise_rows(
     return [*summaries.items()]
 
 
-def find_extreme(rows: Dataset, places: Indices, summaries: Sequence[Summary]) -> Indices:
+def find_extreme(rows: Dataset, places: IndexArray, summaries: Sequence[Summary]) -> IndexArray:
     """The largest set of rows of one class with the same input beyond all its summaries."""
     largest = places[:0]
     if rows.features.shape[1] > EXTREME_INPUTS_MAX:
@@ -87,24 +87,24 @@ def find_extreme(rows: Dataset, places: Indices, summaries: Sequence[Summary]) -
     return largest
 
 
-def _labels(rows: Dataset, places: Indices) -> Indices:
+def _labels(rows: Dataset, places: IndexArray) -> IndexArray:
     if rows.classification:
         return rows.targets[places].astype(np.int64)
     return np.full(len(places), NO_CLASS)
 
 
-def _sampled_group(rows: Dataset, places: Indices, rng: np.random.Generator) -> _Group:
+def _sampled_group(rows: Dataset, places: IndexArray, rng: np.random.Generator) -> _Group:
     sample = sample_places(rows, places, rng)
     return _Group(int(_labels(rows, sample)[0]), sample, len(places) / len(sample))
 
 
-def sample_places(rows: Dataset, places: Indices, rng: np.random.Generator) -> Indices:
+def sample_places(rows: Dataset, places: IndexArray, rng: np.random.Generator) -> IndexArray:
     """As many of these places as may be copied at once."""
     most = max(SAMPLE_ROWS_MIN, SAMPLE_CELLS // rows.features.shape[1])
     return places if len(places) <= most else np.sort(rng.choice(places, most, replace=False))
 
 
-def _find_groups(rows: Dataset, places: Indices, rng: np.random.Generator) -> list[_Group]:
+def _find_groups(rows: Dataset, places: IndexArray, rng: np.random.Generator) -> list[_Group]:
     """The leaves of a regression tree for inputs and values, with a root for each class."""
     labels = _labels(rows, places)
     groups = [_sampled_group(rows, places[labels == label], rng) for label in distinct(labels)]
@@ -126,7 +126,7 @@ def _find_groups(rows: Dataset, places: Indices, rng: np.random.Generator) -> li
 class _Divider:
     """Divides a group at the mean of one input. A division by a value would bias the slopes."""
 
-    def __init__(self, rows: Dataset, sample: Indices) -> None:
+    def __init__(self, rows: Dataset, sample: IndexArray) -> None:
         self._rows = rows
         cells = self._cells(sample)
         self._mean = cells.mean(0, dtype=np.float64)
@@ -137,10 +137,10 @@ class _Divider:
         widths = [self._inputs, cells.shape[1] - self._inputs]
         self._weights = 1 / np.repeat(widths, widths)
 
-    def _cells(self, places: Indices) -> Floats:
+    def _cells(self, places: IndexArray) -> Float32Array:
         return np.hstack([self._rows.features[places], _values(self._rows, places)])
 
-    def plan(self, parent: _Group, places: Indices) -> _Group:
+    def plan(self, parent: _Group, places: IndexArray) -> _Group:
         """The group of these rows of the parent, with its best division."""
         scores = (self._cells(places) - self._mean) / self._deviation
         scores = np.clip(scores, -SCORE_MAX, SCORE_MAX)
@@ -160,7 +160,7 @@ class _Divider:
         return _Group(parent.label, places, parent.thinning, division, float(gains[best]))
 
 
-def _values(rows: Dataset, places: Indices) -> Floats:
+def _values(rows: Dataset, places: IndexArray) -> Float32Array:
     if rows.classification:
         return np.zeros((len(places), 0), np.float32)
     return rows.targets[places].astype(np.float32)

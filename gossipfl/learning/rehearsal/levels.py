@@ -11,7 +11,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.learning.rehearsal.coverage import COMPARED_ROWS, REACH, Coverage
 from gossipfl.learning.rehearsal.summary import Summary
@@ -41,7 +41,7 @@ def at_own_level(
     return moved
 
 
-def _find_differences(device: Sequence[Summary], coverage: Coverage) -> Exact:
+def _find_differences(device: Sequence[Summary], coverage: Coverage) -> Float64Array:
     """f64[n, values]: the own values less those of the nearest summary, where one is in reach."""
     step = math.ceil(len(coverage.sample) / COMPARED_ROWS)
     features = coverage.sample.features[::step]
@@ -59,7 +59,9 @@ def _find_differences(device: Sequence[Summary], coverage: Coverage) -> Exact:
     return np.concatenate(differences)
 
 
-def _steady_part(differences: Exact, device: Sequence[Summary], coverage: Coverage) -> Exact:
+def _steady_part(
+    differences: Float64Array, device: Sequence[Summary], coverage: Coverage
+) -> Float64Array:
     """f64[values]: the median, shrunk by the rule of James and Stein.
 
     Lines miss a bend, and two weeks differ by their weather. So a difference counts only as far

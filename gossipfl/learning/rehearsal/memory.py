@@ -13,7 +13,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, files_of, is_time, moments_of_rows
 from gossipfl.learning.rehearsal.coverage import COMPARED_ROWS, TOLERANCE, are_inside
@@ -40,7 +40,7 @@ class Log:
     """
 
     parts: Sequence[Dataset]
-    teaching: Indices
+    teaching: IndexArray
     was_edited: bool = False
 
 
@@ -58,7 +58,7 @@ class Episode:
     file_s: float | None = None
     last_value: float = 0.0
 
-    def is_rotated(self, moments: Exact, targets: Exact) -> bool:
+    def is_rotated(self, moments: Float64Array, targets: Float64Array) -> bool:
         """Whether a log has lost its first row with all earlier ones, and corrected no later one.
 
         The last row stands for the later ones.
@@ -191,7 +191,7 @@ class Memory:
         )
 
 
-def _episode(summary: Summary, rows: Dataset, places: Indices, now_s: float) -> Episode:
+def _episode(summary: Summary, rows: Dataset, places: IndexArray, now_s: float) -> Episode:
     moments = moments_of_rows(rows)
     if not is_time(moments[places]).all():
         return Episode(summary, now_s, now_s)

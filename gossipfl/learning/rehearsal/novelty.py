@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.coarse import noise_floor
 from gossipfl.learning.rehearsal.coverage import TOLERANCE
@@ -82,14 +82,14 @@ class Novelty:
         return gaps
 
 
-def _stack(summaries: Sequence[Summary]) -> tuple[Exact, Exact]:
+def _stack(summaries: Sequence[Summary]) -> tuple[Float64Array, Float64Array]:
     """Means and variances, each f64[summaries, inputs]."""
     means = np.array([summary.mean for summary in summaries], np.float64)
     variances = np.array([summary.variance for summary in summaries], np.float64)
     return means, variances
 
 
-def _gap(summary: Summary, others: Sequence[Summary], blur: Exact) -> Gap:
+def _gap(summary: Summary, others: Sequence[Summary], blur: Float64Array) -> Gap:
     """blur: f64[inputs], a deviation that is added to the summary's."""
     means, variances = _stack(others)
     own = summary.variance + np.square(blur)

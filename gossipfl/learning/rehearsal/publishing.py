@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.constants import is_constant, round_constant
 from gossipfl.learning.rehearsal.encoding import SummaryCodec, key_of
@@ -74,7 +74,7 @@ def _with_rounded_constants(summary: Summary, schema: Schema) -> Summary:
     )
 
 
-def _round_level(level: Exact, schema: Schema) -> Exact:
+def _round_level(level: Float64Array, schema: Schema) -> Float64Array:
     """Other devices learn these values, so the step follows the deviation of all values."""
     if not schema.target_scale:
         return round_constant(level)

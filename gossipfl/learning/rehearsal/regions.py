@@ -16,7 +16,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 
 # All in deviations of the public scale, which can be that of one calm device.
 FAR: Final = 2.5
@@ -28,7 +28,7 @@ FAR_INPUT_CELLS: Final = np.array([0, 15, 1, 14])
 NEAR_CELLS: Final = np.array([2, 3, 7, 8, 12, 13])
 
 
-def find_regions(inputs: Exact, value: Exact) -> Indices:
+def find_regions(inputs: Float64Array, value: Float64Array) -> IndexArray:
     """The cells i64[n] of rows with these inputs f64[n, inputs] and first values f64[n]."""
     farthest = np.abs(inputs).argmax(axis=1)
     reading = inputs[np.arange(len(inputs)), farthest]

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, round_moments
 
@@ -46,23 +46,23 @@ class Summary:
 
     label: int
     count: int
-    mean: Floats
-    variance: Floats
-    loadings: Floats
-    level: Floats
-    slopes: Floats
+    mean: Float32Array
+    variance: Float32Array
+    loadings: Float32Array
+    level: Float32Array
+    slopes: Float32Array
 
     @property
-    def deviation(self) -> Floats:
+    def deviation(self) -> Float32Array:
         return np.sqrt(self.variance)
 
-    def values_at(self, features: Floats) -> Floats:
+    def values_at(self, features: Float32Array) -> Float32Array:
         """f32[n, values] for f32[n, inputs]."""
         scores = _scores(features, self.mean, self.variance)
         values = self.level + scores @ self.slopes.T
         return np.asarray(np.clip(values, -FLOAT32_MAX, FLOAT32_MAX), np.float32)
 
-    def squared_distances(self, features: Floats, blur: Exact) -> Exact:
+    def squared_distances(self, features: Float32Array, blur: Float64Array) -> Float64Array:
         """The squared Mahalanobis distances f64[n] of the readings f32[n, inputs].
 
         blur: f64[inputs], a deviation that is added to each. Unknown and constant inputs count 0.
@@ -79,7 +79,7 @@ class Summary:
 
 
 def summarise(
-    features: Floats, values: Floats, label: int, count: int, rng: np.random.Generator
+    features: Float32Array, values: Float32Array, label: int, count: int, rng: np.random.Generator
 ) -> Summary | None:
     """The summary of f32[n, inputs] and f32[n, values]. None for too few distinct rows.
 
@@ -123,19 +123,19 @@ def distance(first: Summary, second: Summary) -> float:
     return float(np.nan_to_num(differences / (spread + np.finfo(np.float32).tiny)).max())
 
 
-def _distinct_rows(rows: Floats) -> Floats:
+def _distinct_rows(rows: Float32Array) -> Float32Array:
     """A row that a logger repeats would dominate its group."""
     places = {row.tobytes(): place for place, row in enumerate(rows)}
     return rows[list(places.values())]
 
 
-def _clipped(rows: Floats) -> Floats:
+def _clipped(rows: Float32Array) -> Float32Array:
     ordered = np.sort(rows, axis=0)
     clipped = CLIPPED_ROWS + int(CLIPPED_SHARE * len(rows))
     return np.asarray(np.clip(rows, ordered[clipped], ordered[-1 - clipped]))
 
 
-def _scores(features: Floats, mean: Floats, variance: Floats) -> Exact:
+def _scores(features: Float32Array, mean: Float32Array, variance: Float32Array) -> Float64Array:
     """f64[n, inputs]: distances from the mean in deviations. 0 for constant and unknown inputs."""
     distances = features - mean.astype(np.float64)
     scores = np.zeros(features.shape)
@@ -143,7 +143,7 @@ def _scores(features: Floats, mean: Floats, variance: Floats) -> Exact:
     return scores
 
 
-def _slopes(centred: Exact, values: Exact) -> Exact:
+def _slopes(centred: Float64Array, values: Float64Array) -> Float64Array:
     """f64[values, inputs] by ridge regression."""
     rows, inputs = centred.shape
     penalty = PENALTY / rows
@@ -156,7 +156,7 @@ def _slopes(centred: Exact, values: Exact) -> Exact:
     return np.asarray(np.linalg.solve(products, centred.T @ values).T)
 
 
-def _loadings(centred: Exact) -> Floats:
+def _loadings(centred: Float64Array) -> Float32Array:
     rows, inputs = centred.shape
     if not _count_factors(rows, inputs):
         return np.zeros((0, inputs), np.float32)
@@ -169,7 +169,7 @@ def _count_factors(rows: int, inputs: int) -> int:
     return min(FACTORS_MAX, rows // ROWS_MIN - 1, LOADINGS_MAX // inputs, inputs)
 
 
-def find_loadings(correlations: Exact, rows: int) -> Floats:
+def find_loadings(correlations: Float64Array, rows: int) -> Float32Array:
     """f32[factors, inputs], the principal components of the correlations in this many rows."""
     inputs = len(correlations)
     factors = _count_factors(rows, inputs)
@@ -184,12 +184,12 @@ def find_loadings(correlations: Exact, rows: int) -> Floats:
     return loadings
 
 
-def _first_component(covariances: Exact) -> Exact:
+def _first_component(covariances: Float64Array) -> Float64Array:
     """Its loadings f64[inputs], by power iteration. `eigh` would load 0.6 MB of code.
 
     Even before it has converged, it explains no more than the covariances contain.
     """
-    image: Exact = covariances[np.square(covariances).sum(1).argmax()]
+    image: Float64Array = covariances[np.square(covariances).sum(1).argmax()]
     for _ in range(POWER_STEPS):
         direction = image / math.sqrt(image @ image)
         image = covariances @ direction

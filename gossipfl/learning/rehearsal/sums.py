@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, round_moments
@@ -31,7 +31,9 @@ class Cells:
     first, second: i64[pairs], the two factors of each product. The squares come first.
     """
 
-    def __init__(self, schema: Schema, mean: Exact, deviation: Exact, *, is_paired: bool) -> None:
+    def __init__(
+        self, schema: Schema, mean: Float64Array, deviation: Float64Array, *, is_paired: bool
+    ) -> None:
         """mean, deviation: f64[inputs], a public scale. Only sums of the same scale add up.
 
         is_paired: whether narrow rows have the products of all inputs with each other. Otherwise
@@ -49,7 +51,7 @@ class Cells:
         cells = len(schema.classes) or len(EDGES) - 1
         self.shape = cells, 1 + self.width + len(self.first)
 
-    def _find_pairs(self) -> tuple[Indices, Indices]:
+    def _find_pairs(self) -> tuple[IndexArray, IndexArray]:
         every = np.arange(self.width)
         if self._is_paired:
             first, second = np.triu_indices(self.width, 1)
@@ -58,7 +60,7 @@ class Cells:
             second = np.full(len(first), self.inputs)
         return np.concatenate([every, first]), np.concatenate([every, second])
 
-    def locate(self, rows: Dataset) -> tuple[Exact, Indices]:
+    def locate(self, rows: Dataset) -> tuple[Float64Array, IndexArray]:
         """The inputs and values f64[n, width] in deviations, and the cell i64[n] of each row."""
         numbers = np.hstack([rows.features, rows.targets]) if self.has_values else rows.features
         scores = np.clip((numbers - self._mean) / self._deviation, -SCORE_MAX, SCORE_MAX)
@@ -73,11 +75,11 @@ class Cells:
         score = (summary.level[0] - self._mean[self.inputs]) / self._deviation[self.inputs]
         return int(np.searchsorted(EDGES[1:-1], score))
 
-    def products(self, scores: Exact) -> Exact:
+    def products(self, scores: Float64Array) -> Float64Array:
         """f64[..., pairs] of f64[..., width]."""
         return np.asarray(scores[..., self.first] * scores[..., self.second])
 
-    def add_up(self, scores: Exact, cells: Indices) -> Exact:
+    def add_up(self, scores: Float64Array, cells: IndexArray) -> Float64Array:
         """The exact sums of located rows. A row adds at most SCORE_MAX squared to a number."""
         sums = np.zeros(self.shape)
         for cell in range(len(sums)):
@@ -85,12 +87,12 @@ class Cells:
             sums[cell] = np.hstack([len(inside), inside.sum(0), self.products(inside).sum(0)])
         return sums
 
-    def summarise(self, sums: Exact) -> list[Summary]:
+    def summarise(self, sums: Float64Array) -> list[Summary]:
         """One summary for each cell with ROWS_MIN rows. The sums have to be finite."""
         counted = np.flatnonzero(sums[:, 0] >= ROWS_MIN)
         return [self._summarise_cell(int(cell), sums[cell]) for cell in counted]
 
-    def _summarise_cell(self, cell: int, sums: Exact) -> Summary:
+    def _summarise_cell(self, cell: int, sums: Float64Array) -> Summary:
         count = int(sums[0])
         centre, products = np.split(sums[1:] / sums[0], [self.width])
         covariances = products - self.products(centre)
@@ -113,7 +115,7 @@ class Cells:
             slopes=(slopes * np.sqrt(of_values)[:, None]).astype(np.float32),
         )
 
-    def _relate(self, correlations: Exact, count: int) -> tuple[Exact, Exact]:
+    def _relate(self, correlations: Float64Array, count: int) -> tuple[Float64Array, Float64Array]:
         """The loadings, and the slopes in deviations of the values, from those of all pairs."""
         inputs = self.inputs
         if self._is_paired:

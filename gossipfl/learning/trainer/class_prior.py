@@ -14,7 +14,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Vector
+from gossipfl.common.arrays import Float64Array, Vector
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
 
@@ -37,7 +37,7 @@ class ClassPrior:
     gentle: see GENTLE_RATE.
     """
 
-    def __init__(self, counts: Exact, *, gentle: bool = False) -> None:
+    def __init__(self, counts: Float64Array, *, gentle: bool = False) -> None:
         self._rate = min(BIAS_RATE, GENTLE_RATE * len(counts)) if gentle else BIAS_RATE
         self._biases = slice(-len(counts), None)
         self._shares, self._own = shares_and_biases(counts)
@@ -62,7 +62,7 @@ class ClassPrior:
         reached[self._biases] = shared + learned + pushed
 
 
-def shares_and_biases(counts: Exact) -> tuple[Exact, Exact]:
+def shares_and_biases(counts: Float64Array) -> tuple[Float64Array, Float64Array]:
     """The frequencies and the own biases for numbers of rows f64[..., classes]."""
     classes = counts.shape[-1]
     shares = counts / counts.sum(-1, keepdims=True)

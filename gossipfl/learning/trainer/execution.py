@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.errors import LocalProtocolError
@@ -76,7 +76,7 @@ def _fits(shape: tuple[int, ...], wanted: tuple[int | None, ...]) -> bool:
     )
 
 
-def check_data(spec: Sequential, data: tuple[Floats, Floats]) -> None:
+def check_data(spec: Sequential, data: tuple[Float32Array, Float32Array]) -> None:
     """Raise LocalProtocolError unless (features, targets) fit the model."""
     features, targets = data
     check("features", features, np.float32, (None, spec.inputs))
@@ -94,8 +94,8 @@ class Memory:
     vectors: f32[VECTORS, plan.padded], see `layout`.  workspace: f32[as planned].
     """
 
-    vectors: Floats
-    workspace: Floats
+    vectors: Float32Array
+    workspace: Float32Array
 
     def __attrs_post_init__(self) -> None:
         check("vectors", self.vectors, np.float32, (layout.VECTORS, None))
@@ -126,12 +126,12 @@ def take_memory(plan: Plan) -> Memory:
     return memory
 
 
-Given = tuple[Floats, Floats, Floats, Floats]
+Given = tuple[Float32Array, Float32Array, Float32Array, Float32Array]
 """Input of training steps: parameters f32[d], the parameters at the start of the round f32[d], the
 correction f32[d] that is added in each step, and the optimizer's moments f32[k, d].
 """
 
-Trained = tuple[Floats, Floats, float, bool]
+Trained = tuple[Float32Array, Float32Array, float, bool]
 """Result of training steps: parameters f32[d], moments f32[k, d], the mean loss, and whether all of
 these are finite.
 """
@@ -143,7 +143,7 @@ class StepRunner:
     optimizer: SGD, NESTEROV or ADAM. data: (features, targets) that have passed `check_data`.
     """
 
-    def __init__(self, plan: Plan, optimizer: int, data: tuple[Floats, Floats]) -> None:
+    def __init__(self, plan: Plan, optimizer: int, data: tuple[Float32Array, Float32Array]) -> None:
         features, targets = data
         check("features", features, np.float32, (None, plan.inputs))
         check("targets", targets, np.float32, (len(features), plan.targets))
@@ -233,7 +233,7 @@ def aligned_zeros(shape: int | tuple[int, ...], dtype: DTypeLike = np.float32) -
     return np.ndarray(shape, dtype, spare, -address % LINE_BYTES)
 
 
-def predict(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
+def predict(spec: Sequential, parameters: Float32Array, features: Float32Array) -> Float32Array:
     """The logits, or values in their unit, f32[n, outputs] for `features` f32[n, inputs].
 
     Releases the GIL.
@@ -241,7 +241,7 @@ def predict(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
     return from_scale(spec.target_scale, forward(spec, parameters, features))
 
 
-def forward(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
+def forward(spec: Sequential, parameters: Float32Array, features: Float32Array) -> Float32Array:
     """The outputs of `predict`, but with values at the scale at which they are learnt."""
     check("parameters", parameters, np.float32, (spec.parameters,))
     check("features", features, np.float32, (None, spec.inputs))
@@ -261,7 +261,7 @@ def forward(spec: Sequential, parameters: Floats, features: Floats) -> Floats:
     return out
 
 
-def _forward_one(plan: Plan, parameters: Floats, row: Floats) -> Floats:
+def _forward_one(plan: Plan, parameters: Float32Array, row: Float32Array) -> Float32Array:
     """Calls have one row. To clear the workspace of a batch would take longer than the model."""
     workspace = aligned_zeros(plan.workspace)
     workspace[_source(plan, 0, 1)] = row
@@ -269,7 +269,9 @@ def _forward_one(plan: Plan, parameters: Floats, row: Floats) -> Floats:
     return workspace[None, _source(plan, -1, 1)].copy()
 
 
-def forward_each(spec: Sequential, parameters: Floats) -> Callable[[Floats], Floats]:
+def forward_each(
+    spec: Sequential, parameters: Float32Array
+) -> Callable[[Float32Array], Float32Array]:
     """Prepare `forward` for single rows f32[inputs]. Each call overwrites the last result."""
     check("parameters", parameters, np.float32, (spec.parameters,))
     plan = spec.plan(1)
@@ -278,7 +280,7 @@ def forward_each(spec: Sequential, parameters: Floats) -> Callable[[Floats], Flo
     inputs = workspace[_source(plan, 0, 1)]
     outputs = workspace[_source(plan, -1, 1)]
 
-    def run(row: Floats) -> Floats:
+    def run(row: Float32Array) -> Float32Array:
         inputs[:] = row
         steps.run_forward(program, parameters, workspace, 1)
         return outputs
@@ -305,7 +307,10 @@ def clipped_batch(spec: Sequential, rows: int) -> int:
 
 
 def add_clipped(
-    spec: Sequential, parameters: Floats, data: tuple[Floats, Floats], limit: float
+    spec: Sequential,
+    parameters: Float32Array,
+    data: tuple[Float32Array, Float32Array],
+    limit: float,
 ) -> tuple[NDArray[np.float64], float]:
     """The sum f64[d] of the gradients of all rows, each clipped to the norm `limit`; the mean loss.
 

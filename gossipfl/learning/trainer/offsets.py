@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Vector
+from gossipfl.common.arrays import Float64Array, Vector
 from gossipfl.learning.learner import NO_OFFSETS
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.report import probabilities
@@ -53,7 +53,7 @@ def find_offsets(rows: ModelRows, parameters: Vector) -> Vector:
     return offsets
 
 
-def _of_classes(rows: ModelRows, shares: Exact) -> Exact:
+def _of_classes(rows: ModelRows, shares: Float64Array) -> Float64Array:
     """Scales each class until its expected number of rows is the counted one.
 
     shares: the model's probabilities f64[n, classes].

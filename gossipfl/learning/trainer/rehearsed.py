@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -32,7 +32,7 @@ class RehearsedRows:
         self.share = share
         self._sampler = Sampler(len(rows), seed)
 
-    def mix(self, own: ModelRows, batches: Indices, place: int) -> tuple[ModelRows, Indices]:
+    def mix(self, own: ModelRows, batches: IndexArray, place: int) -> tuple[ModelRows, IndexArray]:
         """The rows of one fit, and its batches i64[steps, batch] of indices into them.
 
         batches: of indices into `own`.  place: the number of rows of all earlier fits.
@@ -49,7 +49,7 @@ class RehearsedRows:
         mixed.targets[replaced] = self.rows.targets.take(drawn, axis=0)
         return mixed, np.arange(batches.size, dtype=np.int64).reshape(batches.shape)
 
-    def class_shares(self, own: ModelRows) -> Exact:
+    def class_shares(self, own: ModelRows) -> Float64Array:
         """f64[classes] in the batches of `mix`."""
         of_own = own.class_counts() / len(own)
         of_drawn = self.rows.class_counts() / len(self.rows)

@@ -15,7 +15,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Indices, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
 from gossipfl.data.dataset import pieces
 from gossipfl.kernels import layout
 from gossipfl.learning.trainer.execution import Given, Memory, Trained
@@ -35,7 +35,12 @@ class RidgeRunner:
         self._rows = rows
 
     def train(
-        self, settings: Exact, clock: tuple[int, int], given: Given, _: Memory, batches: Indices
+        self,
+        settings: Float64Array,
+        clock: tuple[int, int],
+        given: Given,
+        _: Memory,
+        batches: IndexArray,
     ) -> Trained:
         """Each step minimises the batch's squared error plus the distance that it moves."""
         reached, start, correction, moments = given
@@ -66,7 +71,7 @@ class RidgeRunner:
         return reached, moments, loss, math.isfinite(loss) and bool(np.isfinite(reached).all())
 
 
-def solve(rows: ModelRows, known: Floats | None = None) -> Vector:
+def solve(rows: ModelRows, known: Float32Array | None = None) -> Vector:
     """The parameters of the ridge regression with the least error on rows that are left out.
 
     known: f32[n, outputs], the outputs of another model. The regression learns what they lack.
@@ -104,7 +109,7 @@ def solve(rows: ModelRows, known: Floats | None = None) -> Vector:
     return np.concatenate([weights.T.ravel(), level - middle @ weights]).astype(np.float32)
 
 
-def _relevance(features: Floats, wanted: Exact) -> Floats:
+def _relevance(features: Float32Array, wanted: Float64Array) -> Float32Array:
     """The gains f32[inputs] grow with the share of a feature's variance that targets explain.
 
     With few rows, the many features that only have noise would otherwise hide the useful ones.
@@ -112,11 +117,11 @@ def _relevance(features: Floats, wanted: Exact) -> Floats:
     directions, sizes, _ = np.linalg.svd(wanted, full_matrices=False)
     basis = directions[:, sizes > 1e-6 * sizes[0]].astype(np.float32)
     squares = np.einsum("ij,ij->j", features, features) + 1e-12
-    gains: Floats = (np.square(basis.T @ features).sum(0) / squares + 0.05) ** 0.75
+    gains: Float32Array = (np.square(basis.T @ features).sum(0) / squares + 0.05) ** 0.75
     return gains
 
 
-def _spectrum(features: Floats) -> tuple[Exact, Floats]:
+def _spectrum(features: Float32Array) -> tuple[Float64Array, Float32Array]:
     """The squared singular values [r] and their directions [inputs, r], by the smaller product."""
     is_tall = len(features) > features.shape[1]
     products = features.T @ features if is_tall else features @ features.T
@@ -128,7 +133,7 @@ def _spectrum(features: Floats) -> tuple[Exact, Floats]:
     return squares, directions.astype(np.float32)
 
 
-def _wanted(rows: ModelRows) -> Floats:
+def _wanted(rows: ModelRows) -> Float32Array:
     """The outputs f32[n, outputs] that fit the rows perfectly."""
     if rows.spec.loss != "cross-entropy":
         return rows.targets
@@ -141,5 +146,5 @@ def _wanted(rows: ModelRows) -> Floats:
 def _shares(rows: ModelRows) -> NDArray[np.float64]:
     """The weights f64[n] of the rows, with the sum 1."""
     weights = rows.targets[:, 1].astype(np.float64) if rows.weighted else np.ones(len(rows))
-    shares: Exact = weights / weights.sum()
+    shares: Float64Array = weights / weights.sum()
     return shares

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.words import without_unit
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import FORESEEN, Rule
@@ -75,7 +75,7 @@ class Foresight:
                 changes.append(evolve(explained, due_s=float(min(due))) if is_new else change)
         return changes
 
-    def _paths(self, limit: Rule, seconds: float) -> Iterator[tuple[Exact, Exact]]:
+    def _paths(self, limit: Rule, seconds: float) -> Iterator[tuple[Float64Array, Float64Array]]:
         """Unix times and expected values: first by the trend, which begins with the level."""
         levels = self._board.levels[limit.text]
         yield levels.expected(seconds)

@@ -28,7 +28,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.troubles import find_troubles
-from gossipfl.sources.store_problems import store_problems
+from gossipfl.sources.lessons.store_problems import store_problems
 
 if TYPE_CHECKING:
     from gossipfl.sources.live.recorder import Recorder

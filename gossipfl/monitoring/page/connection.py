@@ -12,7 +12,7 @@ import h11
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.trained import TRAINED_BYTES_MAX
+from gossipfl.answers.trained import TRAINED_BYTES_MAX
 from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.common.systems import streams
 from gossipfl.monitoring.page.messages import (

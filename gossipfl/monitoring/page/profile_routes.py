@@ -6,8 +6,8 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.cluster.assessing.profile import Profile
-from gossipfl.common.arrays import Exact
+from gossipfl.answers.assessing.profile import Profile
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import without_unit
 from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes
@@ -68,7 +68,7 @@ def _explain(profile: Profile) -> str:
     return f"{own}; at {reading} it answers {together} with the cluster, and {alone} alone."
 
 
-def _find_difference(profile: Profile, alone: Exact) -> int | None:
+def _find_difference(profile: Profile, alone: Float64Array) -> int | None:
     """The place at which the answers differ most, or None if they are about the same."""
     if profile.schema.classes:
         places = np.flatnonzero(profile.together != alone)
@@ -96,6 +96,6 @@ def _write(value: float, unit: str = "") -> str:
     return f"{number} {unit}".rstrip()
 
 
-def _brief(values: Exact) -> list[float]:
+def _brief(values: Float64Array) -> list[float]:
     """Nine digits, because a large counter differs only in its last ones."""
     return [float(f"{value:.9g}") for value in values]

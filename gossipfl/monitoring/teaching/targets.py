@@ -62,7 +62,7 @@ class TargetLabels:
             elif not classes:
                 yield f"{refusal}, which takes a label such as {target}=12.5"
             elif _result_of(label, late) is None:
-                from gossipfl.sources.result_values import NEW_CLASS
+                from gossipfl.sources.lessons.result_values import NEW_CLASS
 
                 yield f"{refusal}, whose classes are {first_names(classes, 8)}. {NEW_CLASS}"
             if rows is not None:
@@ -82,7 +82,7 @@ class TargetLabels:
         if late is None:
             return None
         from gossipfl.data.results.matching import Result
-        from gossipfl.sources.result_values import check_value
+        from gossipfl.sources.lessons.result_values import check_value
 
         name, _, value = (part.strip() for part in text.rpartition("="))
         if len(late.source.own_targets) > 1:
@@ -109,7 +109,7 @@ class TargetLabels:
 
 
 def _describe_model(late: LateResults, machine: str) -> dict[str, object]:
-    from gossipfl.sources.results.files import machine_names
+    from gossipfl.sources.lessons.results.files import machine_names
 
     source = late.source
     given = source.format
@@ -153,7 +153,7 @@ def _result_of(label: Label, late: LateResults) -> "Result | None":
     if not classes or not label.until_s:
         return None
     from gossipfl.data.results.matching import Result
-    from gossipfl.sources.result_values import check_value
+    from gossipfl.sources.lessons.result_values import check_value
 
     word = label.word
     normal = [*filter(means_normal, classes)]

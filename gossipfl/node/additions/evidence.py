@@ -7,8 +7,8 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.records import frozen
 from gossipfl.data.quality.sizes import is_comparable, lanes_of
 from gossipfl.data.transforms.coarse import noise_floor

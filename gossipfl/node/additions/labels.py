@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.listing import first_names
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import name_words
@@ -46,7 +46,7 @@ class Labels:
 
 
 def ask_labels(
-    schema: Schema, own: Labels, leanings: Mapping[str, Exact], *, is_novel: bool
+    schema: Schema, own: Labels, leanings: Mapping[str, Float64Array], *, is_novel: bool
 ) -> list[Question]:
     """The question about a machine's labels, if there is one.
 

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat, factor_in
@@ -87,17 +87,17 @@ class Trial:
         ]
 
     @cached_property
-    def _answers(self) -> tuple[Exact, Dataset] | None:
+    def _answers(self) -> tuple[Float64Array, Dataset] | None:
         model = self._evidence.model
         units = (ask_unit(each, is_of_input=True).same[0] for each in self.units)
         rows = self._rows(evolve(self._given, unit=(*self._given.unit, *units)))
         return None if model is None or rows is None else (answers_of(model, rows.features), rows)
 
-    def _label_places(self) -> tuple[tuple[str, ...], Indices]:
+    def _label_places(self) -> tuple[tuple[str, ...], IndexArray]:
         assert self._target is not None
         return labels_of(self._target)
 
-    def leanings(self) -> dict[str, Exact]:
+    def leanings(self) -> dict[str, Float64Array]:
         """For each label, the mean probabilities of the classes in its rows. Empty if unknown."""
         if self._answers is None or self._target is None or not self._schema.classes:
             return {}

@@ -12,14 +12,14 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.runtime.observer import Observer
-from gossipfl.sources.calls.places import (
+from gossipfl.sources.lessons.calls.places import (
     UNNAMED,
     database_path,
     early_results_path,
     lessons_path,
     results_path,
 )
-from gossipfl.sources.results.store import open_lessons, open_timed_only
+from gossipfl.sources.lessons.results.store import open_lessons, open_timed_only
 
 
 def assign_early(config: NodeConfig, definitions: Definitions) -> None:

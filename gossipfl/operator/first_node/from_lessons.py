@@ -22,8 +22,8 @@ from gossipfl.node.device import Device
 from gossipfl.node.offering import Offering
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.task_list import Task
-from gossipfl.sources.calls.places import lessons_path
-from gossipfl.sources.calls.rows import (
+from gossipfl.sources.lessons.calls.places import lessons_path
+from gossipfl.sources.lessons.calls.rows import (
     NUMBERS_SHARE,
     ROWS_MAX,
     SOURCE,
@@ -32,7 +32,7 @@ from gossipfl.sources.calls.rows import (
     as_csv,
     headings_of,
 )
-from gossipfl.sources.results.store import read_lessons
+from gossipfl.sources.lessons.results.store import read_lessons
 
 # Scales are measured again when the lessons have grown by this factor, until there are this many.
 GROWTH: Final = 3

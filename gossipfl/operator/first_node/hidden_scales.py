@@ -19,7 +19,7 @@ from gossipfl.cluster.privacy.scales import (
     noised_scales,
 )
 from gossipfl.cluster.privacy.terms import Privacy
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.timeline import order
@@ -38,7 +38,7 @@ from gossipfl.tasks.reading import read
 
 Pair = tuple[float, float]
 # The inputs of all rows, and then their values: f64[n, width + values].
-ReadRows = Callable[[Schema], Exact]
+ReadRows = Callable[[Schema], Float64Array]
 
 # Secure aggregation promises no epsilon. Its scales get this one, or less noise with few rows.
 WITHOUT_PRIVACY: Final = Privacy(epsilon=3)
@@ -80,7 +80,7 @@ def hide_scales(
     return hidden
 
 
-def _measure(schema: Schema, rows: Exact, known: dict[str, Pair]) -> dict[str, Pair]:
+def _measure(schema: Schema, rows: Float64Array, known: dict[str, Pair]) -> dict[str, Pair]:
     places = {name: at for name, at in _numbers(schema).items() if name not in known}
     if not places:
         return {}
@@ -91,7 +91,7 @@ def _measure(schema: Schema, rows: Exact, known: dict[str, Pair]) -> dict[str, P
     return dict(zip(places, noised_scales(readings, cost, urandom), strict=True))
 
 
-def rows_of_file(config: NodeConfig, schema: Schema) -> Exact:
+def rows_of_file(config: NodeConfig, schema: Schema) -> Float64Array:
     """A `ReadRows` for the first machine's file or folder."""
     machine = next(iter(config.machines.values()))
     assert isinstance(machine.data, Path)
@@ -100,7 +100,7 @@ def rows_of_file(config: NodeConfig, schema: Schema) -> Exact:
     return np.hstack([rows.features, *values], dtype=np.float64)
 
 
-def rows_of_tables(tables: Sequence[Table | None], schema: Schema) -> Exact:
+def rows_of_tables(tables: Sequence[Table | None], schema: Schema) -> Float64Array:
     """A `ReadRows` for the outlined rows of each machine, whose settings are applied.
 
     It leaves out rows without a label.

@@ -10,10 +10,10 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.combined import first_of
+from gossipfl.answers.combined import first_of
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cells.words import Names
 from gossipfl.data.opaque_texts import known_form
 from gossipfl.data.schema import Schema
@@ -63,7 +63,7 @@ class Source:
         return abs(self.factors.get(place, 0.0) - 1) <= most and abs(self.constant) <= most
 
 
-def fitted(model: TrainedModel, cluster: Manifest) -> Floats:
+def fitted(model: TrainedModel, cluster: Manifest) -> Float32Array:
     """The model's parameters f32[d] for this cluster.
 
     Raises ConfigError, which names the differences, if the model would compute something else.
@@ -111,8 +111,8 @@ def fitted(model: TrainedModel, cluster: Manifest) -> Floats:
 
 
 def _fitted_pieces(
-    own: Pieces, wanted: Pieces, weights: Exact, sources: list[Source]
-) -> tuple[Exact, Exact]:
+    own: Pieces, wanted: Pieces, weights: Float64Array, sources: list[Source]
+) -> tuple[Float64Array, Float64Array]:
     """The weights [units, pieces] for the cluster's pieces, and what to add to the biases.
 
     Both stand for the same curves at the knots of the cluster. Between them, curves differ a little
@@ -210,7 +210,7 @@ def _lanes(schema: Schema) -> list[Lane]:
     return lanes
 
 
-def _scale(manifest: Manifest, scale: Scale | None) -> tuple[Exact, Exact]:
+def _scale(manifest: Manifest, scale: Scale | None) -> tuple[Float64Array, Float64Array]:
     """Mean and inverse deviation f64[inputs] with which inputs are standardised."""
     inputs = manifest.schema.inputs
     mean = np.zeros(1)

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
@@ -25,7 +26,6 @@ from gossipfl.cluster.releases.settings import (
     read_values,
 )
 from gossipfl.cluster.releases.slices import SALT_BYTES
-from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.common.files import read_bytes, write_output, write_private
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import check_keys, read_toml

@@ -11,6 +11,7 @@ import trio
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.errors import ConfigError, GossipFLError
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.fleet.roster import Device
 from gossipfl.node.dropped_files import DroppedFile
 from gossipfl.node.opened_device import OpenedDevice
@@ -24,7 +25,6 @@ from gossipfl.operator.viewer.receipts import Receipts
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.membership.records import id_of
 from gossipfl.protocol.wire.releases import GROUPS
-from gossipfl.standalone.model_files import read_model_file
 
 # Seconds between two looks at the cluster's directory, which other commands change.
 LOOK_S: Final = 2.0

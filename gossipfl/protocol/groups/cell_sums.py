@@ -9,7 +9,7 @@ from typing import Final, Protocol
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.protocol.wire.groups import SIZE_MAX
 
@@ -25,7 +25,7 @@ class Layout(Protocol):
     @property
     def size(self) -> int: ...
 
-    def describe(self, sums: Exact) -> bytes:
+    def describe(self, sums: Float64Array) -> bytes:
         """The encoded summaries of these sums f64[size]."""
 
 
@@ -33,7 +33,9 @@ def sums_bytes(layout: Layout | None) -> int:
     return 0 if layout is None else layout.size * _NUMBER.itemsize
 
 
-def pack_sums(layout: Layout, sums: Exact | None, random_bytes: Callable[[int], bytes]) -> bytes:
+def pack_sums(
+    layout: Layout, sums: Float64Array | None, random_bytes: Callable[[int], bytes]
+) -> bytes:
     """sums: f64[size], or None for noise."""
     if sums is None:
         return random_bytes(sums_bytes(layout))

@@ -23,7 +23,7 @@ import numpy as np
 from attrs import Factory, field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.data.transforms.statistics import COUNT_MAX, COUNT_MIN, Moments, MomentSet
 from gossipfl.errors import ConfigError, RemoteProtocolError, Untrusted
@@ -43,7 +43,7 @@ SQUARES = (21, 62)
 USUAL_ROWS: Final = 100_000
 
 # Gives the means and variances f64[2, inputs] to use for the blank ones, bool[inputs].
-Substitute = Callable[[Flags], Exact]
+Substitute = Callable[[Mask], Float64Array]
 
 
 @frozen
@@ -64,7 +64,7 @@ class Summary:
     held: int = Factory(lambda self: self.samples, takes_self=True)
     pledge: Pledge = Factory(Pledge)
     divisor: int = Factory(lambda self: self.samples, takes_self=True)
-    readings: Indices | None = field(default=None, eq=False)
+    readings: IndexArray | None = field(default=None, eq=False)
     lacks_labels: bool = False
     is_in_course: bool = False
 
@@ -258,7 +258,7 @@ def unsummable(count: int, scales: Sequence[tuple[float, float]]) -> list[int]:
     return [int(place) for place in np.flatnonzero(is_lost)]
 
 
-def _is_cut(count: int, mean: Exact, variance: Exact) -> NDArray[np.bool_]:
+def _is_cut(count: int, mean: Float64Array, variance: Float64Array) -> NDArray[np.bool_]:
     sums = count * np.abs(mean)
     squares = count * (variance + mean**2)
     sum_max, squares_max = (math.ldexp(_limit(each), -each[1]) for each in (SUM, SQUARES))
@@ -324,7 +324,7 @@ def _inputs_in(numbers: bytes) -> int:
     return max(0, len(numbers) - 2 * WHOLE[0]) // (SUM[0] + SQUARES[0])
 
 
-def _blanked(numbers: bytes, blank: Flags) -> bytes:
+def _blanked(numbers: bytes, blank: Mask) -> bytes:
     formats = _formats(len(blank))
     found = _split(numbers, formats)
     for place in (np.flatnonzero(blank) - len(blank)).tolist():

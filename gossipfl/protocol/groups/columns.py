@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.data.dataset import pieces
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.protocol.groups.promise import GROWTH
@@ -18,7 +18,7 @@ CHANGES_MIN: Final = COUNT_MIN // 2
 CHANGES_GROWTH: Final = GROWTH / 2
 
 
-def count_readings(features: Floats, places: Indices, inputs: int) -> Indices:
+def count_readings(features: Float32Array, places: IndexArray, inputs: int) -> IndexArray:
     """i64[2, inputs]: readings that differ from the previous one, and from the most usual one.
 
     A sensor that fails raises the first count in a shuffled sample, and the second one until its
@@ -34,25 +34,25 @@ def count_readings(features: Floats, places: Indices, inputs: int) -> Indices:
     return found
 
 
-def _longest_runs(values: Floats) -> Indices:
+def _longest_runs(values: Float32Array) -> IndexArray:
     places = np.arange(len(values))[:, None]
     starts = np.where(values != np.roll(values, 1, axis=0), places, 0)
-    found: Indices = (places - np.maximum.accumulate(starts)).max(axis=0) + 1
+    found: IndexArray = (places - np.maximum.accumulate(starts)).max(axis=0) + 1
     return found
 
 
-def find_blank(counted: bytes, readings: Indices) -> Flags:
+def find_blank(counted: bytes, readings: IndexArray) -> Mask:
     """bool[inputs].  counted: the result of the last `recount`, or empty."""
     then = _unpacked(counted, readings)
-    found: Flags = (readings - then < np.maximum(CHANGES_MIN, CHANGES_GROWTH * then)).any(axis=0)
+    found: Mask = (readings - then < np.maximum(CHANGES_MIN, CHANGES_GROWTH * then)).any(axis=0)
     return found
 
 
-def recount(counted: bytes, readings: Indices, blank: Flags | bool = False) -> bytes:
+def recount(counted: bytes, readings: IndexArray, blank: Mask | bool = False) -> bytes:
     """The readings that are no longer new. Those of blank inputs add up until they are enough."""
     then = _unpacked(counted, readings)
     return np.where(blank, then, np.maximum(then, readings)).astype("<i8").tobytes()
 
 
-def _unpacked(counted: bytes, like: Indices) -> Indices:
+def _unpacked(counted: bytes, like: IndexArray) -> IndexArray:
     return np.frombuffer(counted, "<i8").reshape(like.shape) if counted else np.zeros_like(like)

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 from nacl.utils import randombytes_deterministic
 
-from gossipfl.common.arrays import Exact, Floats, Indices, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
 
 RANK: Final = 2
 # Of the public noise that gives a direction to an empty sum. Other entries are whole numbers.
@@ -37,28 +37,28 @@ class Directions:
             self.size += length
         self._turn([np.zeros((m[1], RANK)) if m else None for _, m in self._parts], digest)
 
-    def advance(self, total: Indices, digest: bytes) -> None:
+    def advance(self, total: IndexArray, digest: bytes) -> None:
         """Choose the next directions from a sum i64[count]."""
         pieces = self._pieces(total.astype(np.float32))
         found = [None if m is None else x.reshape(-1, RANK).astype(float) for _, m, _, x in pieces]
         self._is_left = not self._is_left
         self._turn(found, digest)
 
-    def _turn(self, found: list[Exact | None], digest: bytes) -> None:
+    def _turn(self, found: list[Float64Array | None], digest: bytes) -> None:
         self._bases = [None if each is None else _orthonormal(each, digest) for each in found]
         sizes = [m[self._is_left] * RANK if m else at.stop - at.start for at, m in self._parts]
         self._ends = np.cumsum([0, *sizes]).tolist()
         self.count = sum(sizes)
 
     def _pieces(
-        self, numbers: Floats
-    ) -> Iterator[tuple[slice, tuple[int, int] | None, Floats | None, Floats]]:
+        self, numbers: Float32Array
+    ) -> Iterator[tuple[slice, tuple[int, int] | None, Float32Array | None, Float32Array]]:
         for (at, matrix), basis, (start, stop) in zip(
             self._parts, self._bases, pairwise(self._ends), strict=True
         ):
             yield at, matrix, basis, numbers[start:stop]
 
-    def project(self, vector: Vector) -> Floats:
+    def project(self, vector: Vector) -> Float32Array:
         """f32[size] -> f32[count]."""
         numbers = np.empty(self.count, np.float32)
         for at, matrix, basis, out in self._pieces(numbers):
@@ -69,7 +69,7 @@ class Directions:
                 out[:] = ((weights.T if self._is_left else weights) @ basis).ravel()
         return numbers
 
-    def expand(self, numbers: Floats | Exact) -> Vector:
+    def expand(self, numbers: Float32Array | Float64Array) -> Vector:
         """f32[count] -> f32[size]: the shortest vector with this projection."""
         vector = np.empty(self.size, np.float32)
         for at, _, basis, piece in self._pieces(numbers.astype(np.float32)):
@@ -81,7 +81,7 @@ class Directions:
         return vector
 
 
-def _orthonormal(columns: Exact, digest: bytes) -> Floats:
+def _orthonormal(columns: Float64Array, digest: bytes) -> Float32Array:
     """Gram-Schmidt, since the signs of a library's QR can differ between devices."""
     noise = np.frombuffer(randombytes_deterministic(columns.size, digest), np.uint8)
     found = columns + NOISE * (noise.reshape(columns.shape) - 127.5)

@@ -7,7 +7,7 @@ returns to gathering when a seat has lost the session.
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Flags, Vector
+from gossipfl.common.arrays import Float64Array, Mask, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.gossip.anchored import RESYNC_RATIO
 from gossipfl.protocol.gossip.guard import ResidualGuard
@@ -138,7 +138,7 @@ class Host:
         mark = self._terms.mark
         return mark if all(join.model == mark for join in self._joins.values()) else b""
 
-    def _former(self, _: Flags) -> Exact:
+    def _former(self, _: Mask) -> Float64Array:
         moments = moments_in(self.totals, self._terms.inputs) if self.totals else None
         assert moments is not None
         return np.array([moments.mean, moments.variance], np.float64)

@@ -7,7 +7,7 @@ import numpy as np
 from nacl.hashlib import blake2b
 from nacl.utils import randombytes_deterministic
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.wire.groups import GROUP_ID_BYTES
 
@@ -46,7 +46,7 @@ class Masks:
         for sign, secret in self._pairs:
             yield sign, randombytes_deterministic(length, hashed(use, secret))
 
-    def cover(self, use: bytes, numbers: Indices) -> Indices:
+    def cover(self, use: bytes, numbers: IndexArray) -> IndexArray:
         """The numbers with their masks, valid modulo 256."""
         streams = self.streams(use, len(numbers))
         return numbers + sum(s * np.frombuffer(x, np.uint8).astype(np.int64) for s, x in streams)
@@ -57,13 +57,13 @@ def bits_for(size: int) -> int:
     return (2 * LEVELS * size).bit_length()
 
 
-def pack_numbers(numbers: Indices, bits: int) -> bytes:
+def pack_numbers(numbers: IndexArray, bits: int) -> bytes:
     """Modulo 2 ** bits, for at most 8 bits."""
     rows = np.unpackbits(numbers.astype(np.uint8)[:, None], 1, bits, "little")
     return np.packbits(rows).tobytes()
 
 
-def unpack_numbers(packed: bytes, count: int, bits: int) -> Indices:
+def unpack_numbers(packed: bytes, count: int, bits: int) -> IndexArray:
     """The signed numbers. Raises RemoteProtocolError for another count."""
     if len(packed) != -(-count * bits // 8):
         raise RemoteProtocolError(f"a share or sum must have {count} numbers")

@@ -30,7 +30,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MIN
@@ -61,7 +61,7 @@ def has_grown(then: int, now: int) -> bool:
     return now - then >= max(COUNT_MIN, GROWTH * then)
 
 
-def half_for(secret: bytes, rows: int) -> Indices:
+def half_for(secret: bytes, rows: int) -> IndexArray:
     """The places of about half of these rows. Further rows do not change them.
 
     The statistics of two tasks or definitions would otherwise differ only in the rows that one of

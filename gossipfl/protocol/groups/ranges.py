@@ -25,7 +25,7 @@ import msgpack
 import numpy as np
 from attrs import field
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, quantity_of
 from gossipfl.data.cells.words import Names
@@ -64,8 +64,8 @@ class Series:
     """
 
     unit: str
-    values: Exact
-    places: Exact
+    values: Float64Array
+    places: Float64Array
     gaps: int
 
     @property
@@ -281,7 +281,7 @@ def _numbers(parts: Sequence[Series], unit: str, rng: np.random.Generator) -> li
     return numbers
 
 
-def _clipped(values: Exact) -> Exact:
+def _clipped(values: Float64Array) -> Float64Array:
     """One code of a faulty sensor would outweigh all readings."""
     # The range of a machine that runs rarely can lack the reading of its standstill.
     ends = (*usual_range(values), float(np.median(values)))

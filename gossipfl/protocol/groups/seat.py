@@ -15,7 +15,7 @@ from typing import Final, Literal, Protocol, runtime_checkable
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Vector
+from gossipfl.common.arrays import Float64Array, Vector
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.learner import Fit, Learner
 from gossipfl.learning.trainer.rate_control import RateControl
@@ -237,7 +237,7 @@ class Seat:
         self.due = "update"
         return True
 
-    def share_statistics(self, rows: Summary, sums: Exact | None = None) -> GroupShare:
+    def share_statistics(self, rows: Summary, sums: Float64Array | None = None) -> GroupShare:
         """It begins with the nonce for the session that follows.  sums: see `pack_sums`."""
         call = self._calls[-1]
         self._take("statistics")
@@ -264,7 +264,7 @@ class Seat:
         self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)
         return self._share
 
-    def _stored_sums(self, layout: Layout, sums: Exact | None) -> bytes:
+    def _stored_sums(self, layout: Layout, sums: Float64Array | None) -> bytes:
         """They stay the same for an edition, however often the host requests it."""
         if not self.census.sums:
             added = np.zeros(layout.size) if self.census.is_idle else sums

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Indices, Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.groups.cell_sums import Layout
@@ -94,11 +94,11 @@ class Session:
         share = self.directions.count / self.directions.size
         return np.float32(min(share / 2, GAIN_MAX) if self._terms.corrects else 0)
 
-    def read(self, packed: bytes) -> Indices:
+    def read(self, packed: bytes) -> IndexArray:
         """The numbers of a share or a sum. Raises RemoteProtocolError."""
         return unpack_numbers(packed, self.directions.count + EXTRA, self.bits)
 
-    def expand(self, numbers: Indices) -> Vector:
+    def expand(self, numbers: IndexArray) -> Vector:
         """The update f32[d] that they stand for."""
         return self.directions.expand(numbers[:-EXTRA] * self.step)
 

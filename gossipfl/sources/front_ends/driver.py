@@ -10,7 +10,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.common.addresses import BROKERS, RTSP, STREAMS, Address
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.cells.machines import front_end_column
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recordings.levels import Levels
@@ -129,9 +129,11 @@ class FrontEndDriver(Driver):
             yield None if levels.fault == "silent" else self._front_end.read(window)
 
 
-def cut(received: Iterable[Received], window_s: float) -> Iterator[tuple[Floats, float, bool]]:
+def cut(
+    received: Iterable[Received], window_s: float
+) -> Iterator[tuple[Float32Array, float, bool]]:
     """The samples of each window, their rate, and whether they are audio. Raises DataError."""
-    parts = list[Floats]()
+    parts = list[Float32Array]()
     count = 0
     form = (0.0, 0)
     for block in (each.item for each in received):

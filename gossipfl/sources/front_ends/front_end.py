@@ -10,7 +10,7 @@ from typing import ClassVar
 from attrs import frozen
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.sources.live.driver import Sensor, Value
 
 
@@ -22,7 +22,7 @@ class Window:
     channels: a name for each, such as "x". The only channel of a stream without names has "".
     """
 
-    samples: Floats
+    samples: Float32Array
     rate_hz: float
     channels: tuple[str, ...]
 

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.machine_names import own_name
 from gossipfl.config import NodeConfig
 from gossipfl.data.cleaning.log_clock import LogClock
@@ -101,14 +101,16 @@ class NeededRows:
             count += times[_rows_of(times, stretch, step_s / 2)].size > 0
         return {*times[is_kept].tolist()}, count
 
-    def _find_given(self, labels: Sequence[Stretch], times: Exact) -> list[Stretch]:
+    def _find_given(self, labels: Sequence[Stretch], times: Float64Array) -> list[Stretch]:
         """The results and labels near these times that are not in the recording's cells."""
         step_s = step_of(times)
         first_s = times[0] - step_s
         last_s = times[-1] + step_s
         given = [*labels, *self._read_files(LogClock(times[-1], 0.0, step_s))]
         for path in self._stores:
-            from gossipfl.sources.results.store import open_timed_only  # most nodes have none
+            from gossipfl.sources.lessons.results.store import (
+                open_timed_only,
+            )  # most nodes have none
 
             with closing(open_timed_only(path.with_suffix(""), writes=False)) as store:
                 given += [(x.since_s, x.until_s) for x in store.find_timed(first_s, last_s)]
@@ -159,7 +161,7 @@ def _cells_of(day: Day, name: str) -> list[str]:
     return [day.rows[time_s][place] for time_s in sorted(day.rows)]
 
 
-def _are_results(cells: Sequence[str], most: float, *, has_classes: bool) -> Flags:
+def _are_results(cells: Sequence[str], most: float, *, has_classes: bool) -> Mask:
     """The rows in which a target has got a value, unless they are more than `most`."""
     texts = np.array(cells)
     is_result = texts != ""
@@ -169,7 +171,7 @@ def _are_results(cells: Sequence[str], most: float, *, has_classes: bool) -> Fla
     return np.asarray(is_result & (is_result.sum() <= most))
 
 
-def _rows_of(times: Exact, stretch: Stretch, reach_s: float) -> slice:
+def _rows_of(times: Float64Array, stretch: Stretch, reach_s: float) -> slice:
     since_s, until_s = stretch
     first = np.searchsorted(times, since_s - reach_s)
     return slice(first, np.searchsorted(times, until_s + reach_s, "right"))

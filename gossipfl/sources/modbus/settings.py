@@ -55,7 +55,9 @@ class Line:
 
 
 class Settings:
-    """trial_timeout_s: `timeout_s` if the address states it, or 0.
+    """The validated options of a modbus:// address.
+
+    trial_timeout_s: `timeout_s` if the address states it, or 0.
     turn_s: the pause before a request to another unit.
     """
 
@@ -107,7 +109,9 @@ def _line(address: Address) -> Line:
         device="" if address.host else address.path,
         rtu=framing in ("rtu", "ascii") or not address.host,
         ascii=framing == "ascii",
-        data_bits=int(choice_of(address, "data_bits", ("7", "8")[framing != "ascii" :]) or 8),
+        data_bits=int(
+            choice_of(address, "data_bits", ("7", "8") if framing == "ascii" else ("8",)) or 8
+        ),
         baud=int(number_of(address, "baud", 9600, 300, 4_000_000)),
         parity=(choice_of(address, "parity", ("N", "E", "O", "none", "even", "odd")) or "N")[0],
         stop_bits=int(choice_of(address, "stop_bits", ("1", "2")) or 1),

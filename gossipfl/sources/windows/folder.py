@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from attrs import define
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.cursors.files import is_still
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key
@@ -231,7 +231,7 @@ class RecordingFolder(WindowSource):
             file.cutter = None
 
     def _dated(
-        self, file: _File, recording: Recording, firsts: Indices, raw: Floats
+        self, file: _File, recording: Recording, firsts: IndexArray, raw: Float32Array
     ) -> Iterator[Windows]:
         """A recording has ended when its file was last written."""
         cutter = file.cutter
@@ -274,7 +274,7 @@ def _former(
     return found
 
 
-def _rows_from(recording: Recording, first: int) -> Iterator[Floats]:
+def _rows_from(recording: Recording, first: int) -> Iterator[Float32Array]:
     if recording.blocks_from is not None:
         yield from recording.blocks_from(first)
         return

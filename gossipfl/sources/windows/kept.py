@@ -15,7 +15,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.files import keep_namesake
 from gossipfl.common.inventory import note_written
 from gossipfl.common.systems import system
@@ -43,7 +43,7 @@ class KeptWindows:
         self._room = BYTES_MAX // self._record.itemsize // max(1, len(schema.classes))
         self._counts = Counter[int]()
 
-    def load(self) -> Iterator[tuple[int, Floats, list[str]]]:
+    def load(self) -> Iterator[tuple[int, Float32Array, list[str]]]:
         """The key, features and labels of each stretch. A torn end is left out."""
         records = np.zeros(0, self._record)
         with suppress(OSError), self._path.open("rb") as file:
@@ -62,7 +62,7 @@ class KeptWindows:
         self._counts[kind] += found
         return found
 
-    def add(self, whole: int, features: Floats, labels: Sequence[str]) -> None:
+    def add(self, whole: int, features: Float32Array, labels: Sequence[str]) -> None:
         """Raises OSError."""
         records = np.zeros(len(labels), self._record)
         records["whole"] = whole

@@ -11,7 +11,7 @@ import numpy as np
 from attrs import Factory, define
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.machine_names import own_name
 from gossipfl.config import NodeConfig
 from gossipfl.data.sampling.origin import Arrival
@@ -42,7 +42,7 @@ class _Stretch:
     whole: int
     kind: str
     count: int = 0
-    features: list[Floats] = Factory(list)
+    features: list[Float32Array] = Factory(list)
     labels: list[str] = Factory(list)
     is_stored: bool = False
 

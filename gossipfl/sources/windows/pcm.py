@@ -7,7 +7,7 @@ from typing import Final, Protocol
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.recordings.units import Change
 from gossipfl.data.recordings.wav import MARKS, SampleFormat, is_wav, parse_header
 from gossipfl.data.recordings.windows import SAMPLE_MAX
@@ -30,7 +30,7 @@ class Block:
     is_whole: they are one window, so their arrival says nothing about their rate.
     """
 
-    rows: Floats
+    rows: Float32Array
     rate_hz: float = 0.0
     labels: Sequence[str] = ()
     is_audio: bool = False
@@ -180,6 +180,6 @@ class RawDecoder:
         self._rest = rest[at:]
 
 
-def _roughness(rows: Floats) -> float:
+def _roughness(rows: Float32Array) -> float:
     rows = np.clip(np.nan_to_num(rows, nan=SAMPLE_MAX), -SAMPLE_MAX, SAMPLE_MAX)
     return float(np.abs(np.diff(rows, axis=0)).mean())

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.cursors.files import is_still
 from gossipfl.data.format import FileFormat
 from gossipfl.data.pictures.inputs import inputs_of, read_picture
@@ -40,7 +40,7 @@ class _Picture:
 
     name: str
     label: str
-    inputs: Floats
+    inputs: Float32Array
     key: int
 
 

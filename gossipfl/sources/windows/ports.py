@@ -16,10 +16,10 @@ from gossipfl.sources.live.child import Receive
 from gossipfl.sources.serial.driver import UNPLUGGED
 from gossipfl.sources.serial.marks import DAMAGED, Marks
 from gossipfl.sources.serial.port import Settings, find_port, is_same_port, opened
+from gossipfl.sources.standard_input import Start, read_start
 from gossipfl.sources.windows.address import StreamAddress
 from gossipfl.sources.windows.pace import Pace
 from gossipfl.sources.windows.pcm import Gap
-from gossipfl.standalone.textinput import Start, read_start
 
 if TYPE_CHECKING:
     from gossipfl.protocol.devices.mqtt import Published

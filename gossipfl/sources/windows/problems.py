@@ -7,7 +7,7 @@ from typing import Final, Literal
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.recordings.windows import FADED
 
 Kind = Literal["input", "silent", "clipped", "rate", "torn", "slow"]
@@ -81,7 +81,7 @@ def rate_problem(rate_hz: float, model_hz: float, now_s: float) -> Problem | Non
     )
 
 
-def find_cut_off(windows: Floats, channels: int) -> Flags:
+def find_cut_off(windows: Float32Array, channels: int) -> Mask:
     """In which windows f32[n, readings] a lively signal stops at once, as when a cable comes off.
 
     A sound that fades, and a coarse sensor that comes to rest, are not cut off.
@@ -100,10 +100,10 @@ def find_cut_off(windows: Floats, channels: int) -> Flags:
     return found
 
 
-def measure_windows(windows: Floats, channels: int) -> tuple[Flags, Floats]:
+def measure_windows(windows: Float32Array, channels: int) -> tuple[Mask, Float32Array]:
     """Which windows f32[n, readings] are not silent, and each channel's deviation f32[n, c]."""
     rows = windows.reshape(len(windows), -1, channels).transpose(0, 2, 1).copy()
     low = rows.min(2)
     high = rows.max(2)
-    is_heard: Flags = np.asarray((high - low > RIPPLE * np.maximum(-low, high)).any(1))
+    is_heard: Mask = np.asarray((high - low > RIPPLE * np.maximum(-low, high)).any(1))
     return is_heard, rows.std(2)

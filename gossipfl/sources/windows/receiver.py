@@ -15,13 +15,13 @@ from gossipfl.data.recordings.wav import MARKS
 from gossipfl.data.records.samples import SAME_ROWS, kept_places
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, Unreachable
+from gossipfl.sources.standard_input import Start
 from gossipfl.sources.windows import ports
 from gossipfl.sources.windows.address import RAW_EXAMPLE, StreamAddress
 from gossipfl.sources.windows.lines import LineDecoder
 from gossipfl.sources.windows.pace import FIRST_S, Pace
 from gossipfl.sources.windows.pcm import Block, Decoder, Gap, RawDecoder, WavDecoder
 from gossipfl.sources.windows.problems import Problem, Problems
-from gossipfl.standalone.textinput import Start
 
 # Limits of the queue: seconds of the signal, numbers, and entries.
 QUEUE_S = 30.0

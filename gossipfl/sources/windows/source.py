@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.sampling.origin import Arrival
@@ -60,9 +60,11 @@ class WindowSource(Source):
         self._lock = threading.Lock()
         self._count = self._kept = self._unlabelled = 0
         self._first_s = self._last_s = self._level_s = -math.inf
-        self._levels = deque[tuple[int, Exact, Floats]](maxlen=NEWEST_MAX)  # with their numbers
+        self._levels = deque[tuple[int, Float64Array, Float32Array]](
+            maxlen=NEWEST_MAX
+        )  # with their numbers
 
-    def add_levels(self, times: Exact, levels: Floats) -> None:
+    def add_levels(self, times: Float64Array, levels: Float32Array) -> None:
         """Takes the levels of all new windows, also of silent ones, which `add` does not get."""
         with self._lock:
             if times[-1] < self._level_s - AHEAD_S and self._is_clock_set_back():
@@ -71,7 +73,7 @@ class WindowSource(Source):
             self._level_s = float(times[-1])
             self._levels.append((self._levels[-1][0] + 1 if self._levels else 1, times, levels))
 
-    def levels_after(self, number: int) -> list[tuple[int, Exact, Floats]]:
+    def levels_after(self, number: int) -> list[tuple[int, Float64Array, Float32Array]]:
         """Number, times and levels of each later call of `add_levels`."""
         with self._lock:
             return [each for each in self._levels if each[0] > number]
@@ -105,7 +107,7 @@ class WindowSource(Source):
                 left -= len(each.times)
             return found[::-1], self._count
 
-    def to_learn(self, features: Floats, labels: Sequence[str], whole: int) -> Arrival | None:
+    def to_learn(self, features: Float32Array, labels: Sequence[str], whole: int) -> Arrival | None:
         """Windows for training. All have a label, or none.  whole: see `Arrival`."""
         schema = self.schema
         count = len(features)
@@ -207,9 +209,9 @@ class WindowSource(Source):
         return {}
 
 
-def _in_order(times: Exact, after_s: float) -> Exact:
+def _in_order(times: Float64Array, after_s: float) -> Float64Array:
     steps = APART_S * np.arange(1, len(times) + 1)
-    found: Exact = np.maximum.accumulate(np.maximum(times - steps, after_s)) + steps
+    found: Float64Array = np.maximum.accumulate(np.maximum(times - steps, after_s)) + steps
     return found
 
 

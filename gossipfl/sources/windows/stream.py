@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.listing import join_names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import is_from_windows
@@ -16,6 +16,7 @@ from gossipfl.data.recordings.levels import Levels
 from gossipfl.data.recordings.windows import WindowCutter, window_shape
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.sources.standard_input import Start
 from gossipfl.sources.windows.address import StreamAddress
 from gossipfl.sources.windows.pcm import Block, Gap
 from gossipfl.sources.windows.problems import (
@@ -27,7 +28,6 @@ from gossipfl.sources.windows.problems import (
     rate_problem,
 )
 from gossipfl.sources.windows.receiver import LOSS_S, Received, Receiver
-from gossipfl.standalone.textinput import Start
 
 # Seconds and rows of the signal, at least, that are judged together as silent or clipped.
 JUDGED_S = 2.0
@@ -48,10 +48,10 @@ class Windows:
     labels: of each, or "".
     """
 
-    features: Floats
-    levels: Floats
-    times: Exact
-    ends: Indices
+    features: Float32Array
+    levels: Float32Array
+    times: Float64Array
+    ends: IndexArray
     labels: tuple[str, ...] = ()
 
 
@@ -86,7 +86,7 @@ class Stream:
         problems: Problems,
         *,
         is_labelled: bool = False,
-        on_levels: Callable[[Exact, Floats], None] = lambda times, levels: None,
+        on_levels: Callable[[Float64Array, Float32Array], None] = lambda times, levels: None,
     ) -> None:
         """Raises ConfigError.
 
@@ -168,7 +168,12 @@ class Stream:
             )
 
     def _described(
-        self, cutter: WindowCutter, firsts: Indices, raw: Floats, at_s: float, labels: Iterable[str]
+        self,
+        cutter: WindowCutter,
+        firsts: IndexArray,
+        raw: Float32Array,
+        at_s: float,
+        labels: Iterable[str],
     ) -> Iterator[Windows]:
         """at_s, labels: of the last rows that the cutter has got."""
         if not len(raw):

@@ -6,7 +6,7 @@ Each is scored alone. So it changes neither the scores of other rows nor the len
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import make_features
@@ -27,7 +27,7 @@ class Spikes(Between):
 
 
 def rows_between(
-    timeline: Timeline, kept: Flags, schema: Schema, given: FileFormat, scale: Scale | None
+    timeline: Timeline, kept: Mask, schema: Schema, given: FileFormat, scale: Scale | None
 ) -> Between:
     """The readings of the rows that are not kept. The first row is kept."""
     levels = make_features(timeline, schema, given, reading_scale(schema, scale))

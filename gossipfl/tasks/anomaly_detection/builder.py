@@ -8,7 +8,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.builder import ExampleBuilder, Rows
 from gossipfl.data.cells.counts import span
 from gossipfl.data.cleaning.timeline import Timeline, order_all
@@ -57,7 +57,7 @@ class Windows:
     starts: i64[k], the first row after the pause before each. It also stands for earlier ones.
     """
 
-    rows: Floats
+    rows: Float32Array
     lasts: Rows
     starts: Rows
     length: int
@@ -65,7 +65,7 @@ class Windows:
     def __len__(self) -> int:
         return len(self.lasts)
 
-    def __getitem__(self, places: slice | Rows) -> Floats:
+    def __getitem__(self, places: slice | Rows) -> Float32Array:
         lasts = self.lasts[places, None]
         starts = self.starts[places, None]
         values = np.empty((len(lasts), self.length * self.rows.shape[1]), self.rows.dtype)
@@ -85,7 +85,7 @@ class NextRowBuilder(ExampleBuilder):
 
     def kept_rows(
         self, timeline: Timeline, given: FileFormat, *, to_learn: bool = False
-    ) -> tuple[Timeline, Flags]:
+    ) -> tuple[Timeline, Mask]:
         schema = self.schema
         timeline = sampled(timeline, schema) if to_learn else timeline
         if not (schema.kinds and schema.step_s):
@@ -141,7 +141,7 @@ class NextRowBuilder(ExampleBuilder):
 
     def cut_lazily(
         self, timeline: Timeline, given: FileFormat, scale: Scale | None, most: int
-    ) -> tuple[Rows, Windows, Measured, dict[str, Flags]]:
+    ) -> tuple[Rows, Windows, Measured, dict[str, Mask]]:
         _, windows, found = self._windows(timeline, given, scale, most)
         return windows.lasts, windows, found, {}
 
@@ -164,7 +164,7 @@ class NextRowBuilder(ExampleBuilder):
             found = attrs.evolve(found, between=between)
         return features, Windows(features.values, lasts, starts[lasts], length), found
 
-    def needed_lines(self, lines: Rows, needed: Rows) -> Flags:
+    def needed_lines(self, lines: Rows, needed: Rows) -> Mask:
         """Also the lines between those of the model's pace."""
         return lines >= int(needed.min())
 

@@ -10,8 +10,8 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import without_unit
@@ -90,8 +90,8 @@ class Peaks:
     scores: f32[d, DETECTORS, k], the highest of each day before any calibration.
     """
 
-    days: Floats = attrs.field(converter=vector, default=())
-    scores: Floats = attrs.field(converter=vector, default=np.zeros((0, DETECTORS, 0)))
+    days: Float32Array = attrs.field(converter=vector, default=())
+    scores: Float32Array = attrs.field(converter=vector, default=np.zeros((0, DETECTORS, 0)))
 
     def __attrs_post_init__(self) -> None:
         if self.scores.ndim != 3 or self.scores.shape[:2] != (len(self.days), DETECTORS):
@@ -118,7 +118,7 @@ class Peaks:
         return Peaks(self.days[kept], self.scores[kept]) if kept.sum() >= FOLDS else self
 
 
-def find_peaks(profile: NormalProfile, model: UsableModel, rows: DatedRows, counts: Flags) -> Peaks:
+def find_peaks(profile: NormalProfile, model: UsableModel, rows: DatedRows, counts: Mask) -> Peaks:
     """The peaks of successive rows.  counts: bool[n], without faults and earlier rows."""
     assert profile.readings is not None
     found = Peaks()
@@ -139,7 +139,7 @@ def find_peaks(profile: NormalProfile, model: UsableModel, rows: DatedRows, coun
 
 
 def first_peaks(
-    profile: NormalProfile, model: UsableModel, rows: DatedRows, sound: Flags, layout: Layout
+    profile: NormalProfile, model: UsableModel, rows: DatedRows, sound: Mask, layout: Layout
 ) -> Peaks:
     """The peaks of rows from which the profile was measured, by cross-validation.
 
@@ -156,7 +156,7 @@ def first_peaks(
 
 
 def with_relations(
-    readings: NormalReadings, sound: Floats, layout: Layout, more: Floats | None = None
+    readings: NormalReadings, sound: Float32Array, layout: Layout, more: Float32Array | None = None
 ) -> NormalReadings:
     """With the relations in sound rows f32[n, w], or in these and `more`.
 
@@ -167,7 +167,7 @@ def with_relations(
     return readings.related(layout.without_cameras(rows), [*map(layout.without_cameras, rare)])
 
 
-def own_factors(peaks: Peaks, columns: int) -> Exact:
+def own_factors(peaks: Peaks, columns: int) -> Float64Array:
     """f64[DETECTORS, k]: by which the threshold of each detector and column has to rise."""
     if len(peaks) < FOLDS:
         return np.ones((DETECTORS, columns))
@@ -177,7 +177,7 @@ def own_factors(peaks: Peaks, columns: int) -> Exact:
     usual *= np.where(np.arange(DETECTORS) == FROZEN, FROZEN_MARGIN, MARGIN)[:, None]
     # Otherwise, two gross faults would hide the third.
     bound = WIDENED_MAX * np.maximum(1, MARGIN * np.median(ordered, axis=0))
-    found: Exact = np.clip(usual, 1, np.where(_IS_ESTIMATE[:, None], bound, np.inf))
+    found: Float64Array = np.clip(usual, 1, np.where(_IS_ESTIMATE[:, None], bound, np.inf))
     return found
 
 
@@ -188,8 +188,8 @@ class Calibration:
     widened: f64[k], the largest part of these in each column that is due to too many events.
     """
 
-    factors: Exact
-    widened: Exact
+    factors: Float64Array
+    widened: Float64Array
 
     def describe(self, columns: Sequence[str]) -> str:
         """A sentence for the owner of a restless machine, or ""."""
@@ -209,7 +209,7 @@ def calibrate(
     columns: int,
     false_events: float | None,
     days: float | None = None,
-    others: Sequence[Floats] = (),
+    others: Sequence[Float32Array] = (),
 ) -> Calibration:
     """The thresholds for this number of false events a week.
 
@@ -243,7 +243,7 @@ def calibrate(
     return Calibration(factors * widening, widening.max(axis=0))
 
 
-def _for_recurring(levels: Exact, allowed_days: int) -> Exact:
+def _for_recurring(levels: Float64Array, allowed_days: int) -> Float64Array:
     """f64[DETECTORS, k]: by which thresholds rise, if more days have had a brief event.
 
     levels: f64[d, DETECTORS, k], the peaks as multiples of the thresholds so far.
@@ -256,12 +256,12 @@ def _for_recurring(levels: Exact, allowed_days: int) -> Exact:
     return widening
 
 
-def _highest(levels: Exact) -> Exact:
+def _highest(levels: Float64Array) -> Float64Array:
     """f64[d]: the highest level of each day."""
     return np.asarray(levels[:, _IS_ESTIMATE].max(axis=(1, 2)))
 
 
-def with_changes(factors: Exact, columns: Sequence[int]) -> Exact:
+def with_changes(factors: Float64Array, columns: Sequence[int]) -> Float64Array:
     """The factors f64[DETECTORS, k] while these columns have lasting changes."""
     is_changed = np.isin(np.arange(factors.shape[1]), columns)
     is_own = _IS_ESTIMATE & (np.arange(DETECTORS) != FORECASTS)  # they have one threshold for all

@@ -6,8 +6,8 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.preprocessing.inputs import Values
 from gossipfl.data.store.recent import Recent
@@ -27,11 +27,11 @@ class DatedRows:
     examples, lines: the inputs of all forecasts, and `Recent.rows`.
     """
 
-    times: Exact
+    times: Float64Array
     measured: Measured
-    places: Places
+    places: IndexArray
     examples: Values
-    lines: Places
+    lines: IndexArray
 
     @classmethod
     def of(cls, recent: Recent) -> "DatedRows | None":
@@ -54,7 +54,7 @@ class DatedRows:
         return len(self.times)
 
     @property
-    def lanes(self) -> Floats:
+    def lanes(self) -> Float32Array:
         """f32[n, w], see `Measured`."""
         return self.measured.lanes
 
@@ -63,7 +63,7 @@ class DatedRows:
         """Seconds from the first row to the last."""
         return float(np.ptp(self.times)) if len(self) else 0.0
 
-    def take(self, rows: slice | Places) -> "DatedRows":
+    def take(self, rows: slice | IndexArray) -> "DatedRows":
         own = self.times[rows], self.measured.take(rows), self.places[rows]
         return DatedRows(*own, self.examples, self.lines)
 
@@ -73,7 +73,7 @@ class DatedRows:
         days = np.unique(self.times[:end] // DAY_S)[-memory_days - 1 :]
         return self.take(slice(np.searchsorted(self.times, DAY_S * days[:1].sum()), end))
 
-    def within(self, stretches: Iterable[Stretch]) -> Flags:
+    def within(self, stretches: Iterable[Stretch]) -> Mask:
         """bool[n]: the rows in any of these stretches."""
         found = np.zeros(len(self), np.bool_)
         for since_s, until_s in stretches:
@@ -86,7 +86,7 @@ class DatedRows:
         for number, start, end in zip(numbers, starts, [*starts[1:], len(self)], strict=True):
             yield int(number), slice(int(start), int(end))
 
-    def errors(self, model: UsableModel) -> Floats:
+    def errors(self, model: UsableModel) -> Float32Array:
         """f32[n, c], see `forecast_errors`."""
         parts = (self.places[start : start + BATCH] for start in range(0, len(self), BATCH))
         outputs = np.concatenate([model.outputs(self.examples[part]) for part in parts])

@@ -6,7 +6,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.trained import UsableModel
 from gossipfl.data.cells.words import FLAGS, name_key
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.faults import file_errors

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.detectors.normal import NormalReadings
 from gossipfl.tasks.anomaly_detection.features import angles, changing
@@ -15,7 +15,7 @@ CEILINGS: Final = (1.0, 100.0)
 NEAR: Final = 0.9
 
 
-def possible(expected: Exact, measured: Exact, ends: Exact) -> Exact:
+def possible(expected: Float64Array, measured: Float64Array, ends: Float64Array) -> Float64Array:
     """The expected readings within `possible_ends` f64[2, ...]. A reading beyond an end lifts it.
 
     The normal range itself is no bound: under a new load, a reading outside of it is expected.
@@ -25,7 +25,7 @@ def possible(expected: Exact, measured: Exact, ends: Exact) -> Exact:
     return np.where(measured <= ceiling, np.minimum(expected, ceiling), expected)
 
 
-def possible_ends(schema: Schema, normal: NormalReadings | None) -> Exact:
+def possible_ends(schema: Schema, normal: NormalReadings | None) -> Float64Array:
     """f64[2, k]: the lowest and the highest possible reading of each scored column."""
     low, high = _normal_range(schema, normal)
     floor = np.where(low >= 0, 0.0, -np.inf)
@@ -38,7 +38,7 @@ def possible_ends(schema: Schema, normal: NormalReadings | None) -> Exact:
     return np.stack([floor, ceiling])
 
 
-def _normal_range(schema: Schema, normal: NormalReadings | None) -> Exact:
+def _normal_range(schema: Schema, normal: NormalReadings | None) -> Float64Array:
     """f64[2, k]. Of a column whose changes are scored, only one usual reading is known."""
     rules = [schema.named_rules[name] for name in scored_names(schema)]
     usual = np.array([rule.fill for rule in rules])

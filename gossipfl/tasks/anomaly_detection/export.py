@@ -5,7 +5,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.trained import UsableModel
 from gossipfl.data.preprocessing.filling import fill_step
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.anomaly_detection.detectors import (

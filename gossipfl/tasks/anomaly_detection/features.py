@@ -9,7 +9,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.preprocessing.features import Features
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
@@ -57,18 +57,18 @@ def with_known_categories(features: Features, schema: Schema, scale: Scale | Non
     return attrs.evolve(features, values=values)
 
 
-def forecast_targets(features: Features, schema: Schema) -> Floats:
+def forecast_targets(features: Features, schema: Schema) -> Float32Array:
     """f32[n, c]: the readings to forecast in each row. Missing ones are replaced, as in inputs."""
     return features.values[:, forecast_places(schema)]
 
 
-def angles(schema: Schema) -> Flags:
+def angles(schema: Schema) -> Mask:
     """bool[c]: which targets are directions."""
     kinds = dict(schema.kinds)
     return np.array([kinds.get(name) == "angle" for name in schema.target])
 
 
-def changing(schema: Schema) -> Flags:
+def changing(schema: Schema) -> Mask:
     """bool[c]: of which targets the change from row to row is forecast and scored."""
     is_steady = np.isin(schema.target, schema.steady)
     return np.asarray(angles(schema) | (~is_steady & (schema.anomalies == "changes")))

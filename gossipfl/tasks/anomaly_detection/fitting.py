@@ -7,8 +7,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.cells.machines import sway_of
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
@@ -50,7 +50,7 @@ class Examples(Protocol):
     """Rows with the inputs of their forecasts, such as a `Dataset`."""
 
     @property
-    def features(self) -> Floats:
+    def features(self) -> Float32Array:
         """f32[n, inputs]."""
 
     @property
@@ -115,7 +115,7 @@ def normal_readings(
 
 def sound_rows(
     schema: Schema, rows: Examples, row_s: float = 0, named: Mapping[str, str] | None = None
-) -> tuple[Flags, list[str]]:
+) -> tuple[Mask, list[str]]:
     """bool[n]: the examples that show no fault, and so count as normal. And notes for the user.
 
     row_s: see `find_last_fault`.  named: see `named_roles`.
@@ -132,8 +132,8 @@ def sound_rows(
 
 
 def find_faults(
-    schema: Schema, lanes: Floats, layout: Layout, row_s: float
-) -> tuple[Flags, Flags, list[str]]:
+    schema: Schema, lanes: Float32Array, layout: Layout, row_s: float
+) -> tuple[Mask, Mask, list[str]]:
     """The rows f32[n, w] outside of the `find_last_fault`, those with rare faults, and notes."""
     rare = layout.rare_readings(lanes)
     notes = list[str]()
@@ -155,7 +155,7 @@ def find_faults(
     return kept, is_fault, notes
 
 
-def with_windows(is_anomaly: Flags, schema: Schema) -> Flags:
+def with_windows(is_anomaly: Mask, schema: Schema) -> Mask:
     """bool[n]: which of these successive rows are anomalous, or follow from anomalous inputs."""
     # An average rises some rows after the first anomalous one, which then is in many windows.
     begun = lasts(is_anomaly[::-1], SPAN - 1)[::-1]
@@ -169,7 +169,7 @@ def without_faults(readings: Dataset, schema: Schema) -> Dataset:
     return attrs.evolve(sound, notes=(*readings.notes, *notes))
 
 
-def _has_far_inputs(schema: Schema, rows: Examples, sound: Flags, layout: Layout) -> Flags:
+def _has_far_inputs(schema: Schema, rows: Examples, sound: Mask, layout: Layout) -> Mask:
     """bool[n]: the windows with a glitch that is no target, as in the first rows of a file."""
     low = rows.targets[sound].min(axis=0)
     high = rows.targets[sound].max(axis=0)
@@ -180,9 +180,9 @@ def _has_far_inputs(schema: Schema, rows: Examples, sound: Flags, layout: Layout
     return np.asarray((is_far & (low < high) & is_symptom).any(axis=1))
 
 
-def errors_of(model: UsableModel, rows: Examples) -> Floats:
+def errors_of(model: UsableModel, rows: Examples) -> Float32Array:
     """f32[n, c]: measured minus expected readings."""
-    found: Floats = rows.targets.astype(np.float32)
+    found: Float32Array = rows.targets.astype(np.float32)
     for start in range(0, len(found), BATCH):
         part = slice(start, start + BATCH)
         # Readings that are marked as missing have no error.
@@ -191,11 +191,13 @@ def errors_of(model: UsableModel, rows: Examples) -> Floats:
     return found
 
 
-def _lanes(schema: Schema, rows: Examples) -> Floats:
+def _lanes(schema: Schema, rows: Examples) -> Float32Array:
     return example_lanes(rows.features, rows.targets, schema)
 
 
-def layout_of(schema: Schema, lanes: Floats, named: Mapping[str, str] | None = None) -> Layout:
+def layout_of(
+    schema: Schema, lanes: Float32Array, named: Mapping[str, str] | None = None
+) -> Layout:
     """What the readings of rows f32[n, w] in the order of time are.  named: see `named_roles`."""
     order = lane_places(schema).tolist()
     rules = zip(schema.rules, schema.places, strict=True)

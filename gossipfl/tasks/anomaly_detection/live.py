@@ -26,8 +26,8 @@ from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.live.targets import Targets
 
 if TYPE_CHECKING:
+    from gossipfl.answers.trained import TaskState, TrainedModel
     from gossipfl.cluster.manifest import Manifest
-    from gossipfl.cluster.trained import TaskState, TrainedModel
     from gossipfl.tasks.live.predictor import Predictor, Setup
 
 # The only target, and its classes.

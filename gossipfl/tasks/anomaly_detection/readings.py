@@ -6,7 +6,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.preprocessing.features import Features
 from gossipfl.data.schema import Schema
@@ -29,11 +29,11 @@ class Measured:
     between: the rows between these, if there are any.
     """
 
-    inputs: Floats
-    readings: Exact
-    lanes: Floats
-    whole: Flags
-    has_window: Flags
+    inputs: Float32Array
+    readings: Float64Array
+    lanes: Float32Array
+    whole: Mask
+    has_window: Mask
     between: "Between | None" = None
 
     def take(self, rows: NDArray[np.int64] | slice) -> "Measured":
@@ -41,7 +41,7 @@ class Measured:
         return Measured(*[*(each[rows] for each in arrays), between])
 
     @property
-    def forecast(self) -> Floats:
+    def forecast(self) -> Float32Array:
         """f32[n, c]: `inputs`, with NaN in the rows that have no forecast."""
         return np.where(self.has_window[:, None], self.inputs, np.float32(np.nan))
 
@@ -96,7 +96,7 @@ def measured(
     levels: Features,
     features: Features,
     schema: Schema,
-    seconds: Exact | None,
+    seconds: Float64Array | None,
     ages: NDArray[np.int64],
 ) -> Measured:
     """The readings of all rows.
@@ -121,8 +121,12 @@ def measured(
 
 
 def _lanes(
-    levels: Features, inputs: Floats, schema: Schema, seconds: Exact | None, is_first: Flags
-) -> tuple[Floats, Flags]:
+    levels: Features,
+    inputs: Float32Array,
+    schema: Schema,
+    seconds: Float64Array | None,
+    is_first: Mask,
+) -> tuple[Float32Array, Mask]:
     """`Measured.lanes` and `Measured.whole`."""
     length = schema.windowing.length
     count = len(inputs)
@@ -149,7 +153,7 @@ def _lanes(
     return values[:, lane_places(schema)], ~spoilt
 
 
-def example_lanes(features: Floats, targets: Floats, schema: Schema) -> Floats:
+def example_lanes(features: Float32Array, targets: Float32Array, schema: Schema) -> Float32Array:
     """`Measured.lanes` of the rows that examples f32[n, inputs] forecast as f32[n, c]."""
     # The last row of a window has the switches and marks of the next, see `forecast_inputs`.
     values = features[:, -schema.width :].copy()
@@ -160,7 +164,7 @@ def example_lanes(features: Floats, targets: Floats, schema: Schema) -> Floats:
     return values[:, lane_places(schema)]
 
 
-def lasts(flags: Flags, rows: int) -> Flags:
+def lasts(flags: Mask, rows: int) -> Mask:
     """Whether a row or one of this number of rows before it is set."""
     places = np.arange(len(flags))
     last = np.maximum.accumulate(np.where(flags, places, -rows - 1))

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
@@ -66,7 +66,9 @@ def named_roles(schema: Schema, sensitivity: Sensitivity) -> dict[str, str]:
     return found
 
 
-def find_roles(schema: Schema, lanes: Floats, named: Mapping[str, str]) -> tuple[Columns, Columns]:
+def find_roles(
+    schema: Schema, lanes: Float32Array, named: Mapping[str, str]
+) -> tuple[Columns, Columns]:
     """The causes and the ignored columns of rows f32[n, w] in the order of time.
 
     Causes are weather, set points and demand. Counters, clocks and directions are ignored, because
@@ -106,7 +108,7 @@ def names_measure(name: str, unit: str) -> bool:
     return not is_counted or bool(_MEASURES.search(name_words(name)))
 
 
-def _is_ignored(schema: Schema, name: str, column: Floats) -> bool:
+def _is_ignored(schema: Schema, name: str, column: Float32Array) -> bool:
     words = name_words(name)
     rule = schema.named_rules[name]
     if schema.kind_of(name) == "angle":
@@ -133,7 +135,7 @@ def _is_ignored(schema: Schema, name: str, column: Floats) -> bool:
     return bool(is_even and is_plain and len(rises) >= RISES_MIN + RISES_BETWEEN * len(falls))
 
 
-def _goes_round(readings: Exact, steps: Exact) -> bool:
+def _goes_round(readings: Float64Array, steps: Float64Array) -> bool:
     """Whether readings are degrees: they pass from one end of a circle to the other at once."""
     if len(readings) < 2 or not any(
         low <= readings.min() and readings.max() <= low + 360 for low in (0, -180)

@@ -8,8 +8,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.cells.counts import span
 from gossipfl.data.cleaning.timeline import in_given_order, join_clock, order_all
 from gossipfl.data.format import FileFormat
@@ -158,14 +158,14 @@ def _expected_in(model: UsableModel, spikes: Spikes) -> NDArray[np.float64]:
     return _expected(model, spikes.scores, errors, spikes.measured)
 
 
-def _is_scored(profile: NormalProfile, scores: Scores, errors: Floats) -> Flags:
+def _is_scored(profile: NormalProfile, scores: Scores, errors: Float32Array) -> Mask:
     """bool[n]: the rows to report."""
     found = np.asarray(np.isfinite(errors).any(axis=1))
     return found if profile.readings is None else found | scores.is_anomaly
 
 
 def _expected(
-    model: UsableModel, scores: Scores, errors: Floats, measured: Measured
+    model: UsableModel, scores: Scores, errors: Float32Array, measured: Measured
 ) -> NDArray[np.float64]:
     """See `ScoredBatch`."""
     schema = model.manifest.schema

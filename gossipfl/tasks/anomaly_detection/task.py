@@ -5,7 +5,7 @@ from itertools import compress
 from pathlib import Path
 from typing import TYPE_CHECKING, get_args
 
-from gossipfl.cluster.trained import TaskState, UsableModel
+from gossipfl.answers.trained import TaskState, UsableModel
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays

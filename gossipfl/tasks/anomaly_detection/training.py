@@ -7,7 +7,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat

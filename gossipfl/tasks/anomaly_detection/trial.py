@@ -6,7 +6,7 @@ from typing import Any
 
 import attrs
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.evaluation import evaluate_events
 from gossipfl.tasks.anomaly_detection.fitting import fit_profile, normal_readings

@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.assessing.assessment import assess
+from gossipfl.answers.assessing.assessment import assess
 from gossipfl.errors import ConfigError
 from gossipfl.learning.report import probabilities
 from gossipfl.tasks.answers import SURE, Answers

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.words import FLAG_PAIRS, FLAGS, name_key
 from gossipfl.data.format import FileFormat
@@ -31,7 +31,7 @@ _SIDES: Final = {**FLAGS, "0": 0.0, "1": 1.0}
 class ClassBuilder(ExampleBuilder):
     """Targets are class indices i64[n]. Rows with other labels are left out."""
 
-    def targets(self, table: Table, given: FileFormat) -> tuple[Targets, Flags, list[str]]:
+    def targets(self, table: Table, given: FileFormat) -> tuple[Targets, Mask, list[str]]:
         """Raises NoKnownClass if no label is a class, and DataError if they are probably others."""
         column = table.find(given.own(self.schema.target, self.schema)[0])
         if column is None:
@@ -54,7 +54,7 @@ class ClassBuilder(ExampleBuilder):
         return indices, indices >= 0, [note]
 
     def unknown_labels(
-        self, table: Table, given: FileFormat, among: Flags | None = None
+        self, table: Table, given: FileFormat, among: Mask | None = None
     ) -> Counter[str]:
         column = table.find(given.own(self.schema.target, self.schema)[0])
         if column is None:

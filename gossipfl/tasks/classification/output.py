@@ -6,8 +6,8 @@ from typing import Any, Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.listing import escaped, first_names
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS
@@ -33,7 +33,7 @@ class ClassWriter(PredictionWriter):
         # Objects, because text of NumPy would be converted again for each row.
         self._classes = np.array(list(map(output.named, classes)), object)
 
-    def columns(self, outputs: Floats) -> list[list[Any]]:
+    def columns(self, outputs: Float32Array) -> list[list[Any]]:
         shares = probabilities(outputs)
         best = np.argsort(-shares, axis=1, kind="stable")[:, : self._top]
         found = np.take_along_axis(shares, best, 1)

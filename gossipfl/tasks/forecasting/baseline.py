@@ -16,7 +16,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Places
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.tasks.forecasting.components import DAYS, FILLED, MONTH_DAYS, NAMES, Month
 from gossipfl.tasks.forecasting.response import RESPONSE_DAYS, fit_response
 from gossipfl.tasks.forecasting.series import Series
@@ -46,10 +46,10 @@ class Baseline:
     trend_spread: f64[n], see `Trend.spread`. 0 where the values are no trend.
     """
 
-    values: Exact
-    varied: Exact
-    novelty: Exact
-    trend_spread: Exact
+    values: Float64Array
+    varied: Float64Array
+    novelty: Float64Array
+    trend_spread: Float64Array
 
 
 @frozen(eq=False)
@@ -60,9 +60,9 @@ class Parts:
     components: f64[m, len(NAMES)].  novelty: f64[m].
     """
 
-    seasonal: Exact
-    components: Exact
-    novelty: Exact
+    seasonal: Float64Array
+    components: Float64Array
+    novelty: Float64Array
     month: Month
 
 
@@ -71,7 +71,9 @@ def history_days(known: int) -> int:
     return (RESPONSE_DAYS if known else MONTH_DAYS) + TRIAL_DAYS + 3
 
 
-def find_baseline(series: Series, origins: Places, places: Places, leads: Places) -> Baseline:
+def find_baseline(
+    series: Series, origins: IndexArray, places: IndexArray, leads: IndexArray
+) -> Baseline:
     """origins: i64[o], ascending.  places, leads: i64[n], the origin of each pair, and its lead."""
     values, novelty, trend_spread = np.zeros((3, len(places)))
     varied = np.zeros((len(origins), series.per_day))
@@ -91,13 +93,15 @@ def find_baseline(series: Series, origins: Places, places: Places, leads: Places
     return Baseline(values, varied, novelty, trend_spread)
 
 
-def _window(series: Series, origins: Places) -> Places:
+def _window(series: Series, origins: IndexArray) -> IndexArray:
     """i64[n, MONTH_DAYS, slots]: the slots up to each origin, negative before the first one."""
     window = origins[:, None] + np.arange(1 - MONTH_DAYS * series.per_day, 1)
     return window.reshape(len(origins), MONTH_DAYS, series.per_day)
 
 
-def _by_day(series: Series, origins: Places, places: Places) -> Iterator[tuple[int, slice, Places]]:
+def _by_day(
+    series: Series, origins: IndexArray, places: IndexArray
+) -> Iterator[tuple[int, slice, IndexArray]]:
     """For each day since 1970 on which forecasts begin: it, its origins, and their pairs."""
     days, starts = np.unique((series.first + origins + 1) // series.per_day, return_index=True)
     order = np.argsort(places, kind="stable")
@@ -107,7 +111,9 @@ def _by_day(series: Series, origins: Places, places: Places) -> Iterator[tuple[i
         yield day, slice(*limits[number : number + 2]), order[ends[number] : ends[number + 1]]
 
 
-def find_parts(series: Series, day: int, origins: Places, places: Places, leads: Places) -> Parts:
+def find_parts(
+    series: Series, day: int, origins: IndexArray, places: IndexArray, leads: IndexArray
+) -> Parts:
     """For forecasts that begin on this day. Arguments as in `find_baseline`."""
     slots = series.per_day
     window = _window(series, origins)
@@ -130,7 +136,9 @@ def find_parts(series: Series, day: int, origins: Places, places: Places, leads:
     return Parts(recent.seasonal[at] + effect, components, novelty, recent)
 
 
-def known_ahead(series: Series, origins: Places, leads: Places) -> tuple[Exact, Exact]:
+def known_ahead(
+    series: Series, origins: IndexArray, leads: IndexArray
+) -> tuple[Float64Array, Float64Array]:
     """f64[n, k] each: the known features, and their means at that time on the last seven days.
 
     The mean also stands for a missing value.
@@ -144,7 +152,7 @@ def known_ahead(series: Series, origins: Places, leads: Places) -> tuple[Exact, 
     return np.where(np.isfinite(given), given, seasonal), seasonal
 
 
-def trial_rows(series: Series, day: int) -> Exact:
+def trial_rows(series: Series, day: int) -> Float64Array:
     """f64[m, len(NAMES) + 1]: the components of the forecasts that began on this day, and last the
     error of the seasonal baseline.
     """
@@ -165,9 +173,9 @@ class _Trials:
 
     def __init__(self, series: Series) -> None:
         self._series = series
-        self._days = dict[int, tuple[Exact, float]]()
+        self._days = dict[int, tuple[Float64Array, float]]()
 
-    def weights(self, day: int, *, is_solar: bool) -> Exact:
+    def weights(self, day: int, *, is_solar: bool) -> Float64Array:
         """f64[len(NAMES)], for forecasts that begin on this day."""
         # Those of yesterday are not over yet.
         earlier = range(day - 2, day - 2 - TRIAL_DAYS, -1)
@@ -190,7 +198,7 @@ class _Trials:
             )
         return found
 
-    def _sums(self, day: int) -> tuple[Exact, float]:
+    def _sums(self, day: int) -> tuple[Float64Array, float]:
         """The sums, and the share of the day that was measured."""
         rows = trial_rows(self._series, day)
         whole = TRIALS * self._series.per_day

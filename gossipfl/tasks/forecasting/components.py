@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Flags, Places
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 
 DAYS: Final = 7
 MONTH_DAYS: Final = 28
@@ -59,22 +59,22 @@ class Month:
     starts: i64[n], the number of the slot after the origin, as in `Series.first`.
     """
 
-    days: Exact
-    trust: Exact
-    starts: Places
+    days: Float64Array
+    trust: Float64Array
+    starts: IndexArray
 
     @cached_property
-    def seasonal(self) -> Exact:
+    def seasonal(self) -> Float64Array:
         """f64[n, slots]: the seasonal baseline."""
         return self.mean(self.days, FADING**_AGES * (_AGES < DAYS))
 
     @cached_property
-    def long(self) -> Exact:
+    def long(self) -> Float64Array:
         """f64[n, slots]: the same of all days."""
         return self.mean(self.days, MONTH_FADING**_AGES)
 
     @cached_property
-    def varied(self) -> Exact:
+    def varied(self) -> Float64Array:
         """f64[n, slots]: the mean distance from `long` that a further day would have."""
         found = self.mean(np.abs(self.days - self.long[:, None]), SPREAD_FADING**_AGES)
         # Days are nearer to their own mean than a new one is, above all if they are few.
@@ -82,7 +82,7 @@ class Month:
         return np.asarray(found * np.sqrt((count + 1) / (count - 1)))
 
     @cached_property
-    def is_solar(self) -> Flags:
+    def is_solar(self) -> Mask:
         """bool[n]: whether a sixth of each day is dark, and its brightest time almost never is."""
         size = np.abs(self.long)
         dark = DARK * size.max(1, keepdims=True)
@@ -91,7 +91,7 @@ class Month:
         return np.asarray(((size <= dark).mean(1) >= 1 / 6) & (at_noon > 0.85))
 
     @cached_property
-    def unrest(self) -> Exact:
+    def unrest(self) -> Float64Array:
         """f64[n]: 1, or less after a calm week; see CALM."""
         week = self.mean(
             np.abs(self.days - self.seasonal[:, None]), (_AGES < DAYS).astype(np.float64)
@@ -124,11 +124,11 @@ class Month:
             self.days, self.trust * np.where(is_before, BEFORE_CHANGE, 1)[..., None], self.starts
         )
 
-    def mean(self, days: Exact | Flags, weights: Exact) -> Exact:
+    def mean(self, days: Float64Array | Mask, weights: Float64Array) -> Float64Array:
         """f64[n, slots], from values like `days`.  weights: f64[days]."""
         return np.asarray(weights @ (self.trust * days) / (weights @ self.trust))
 
-    def components(self, places: Places, leads: Places) -> Exact:
+    def components(self, places: IndexArray, leads: IndexArray) -> Float64Array:
         """f64[m, len(NAMES)].  places: i64[m], origins.  leads: i64[m], slots after them."""
         slots = self.days.shape[2]
         at = (places, leads % slots)
@@ -152,7 +152,9 @@ class Month:
         )
         return np.stack(parts, 1)
 
-    def _like_days(self, places: Places, leads: Places) -> tuple[Exact, Exact]:
+    def _like_days(
+        self, places: IndexArray, leads: IndexArray
+    ) -> tuple[Float64Array, Float64Array]:
         """f64[m] each: the mean of working days or of weekends, and that of the same weekday."""
         slots = self.days.shape[2]
         same = leads % slots
@@ -166,7 +168,7 @@ class Month:
         )
         return of_type, of_weekday
 
-    def _median(self) -> Exact:
+    def _median(self) -> Float64Array:
         """f64[n, slots], of the last two weeks."""
         there = self.trust[:, -2 * DAYS :] > 0
         ordered = np.sort(np.where(there, self.days[:, -2 * DAYS :], np.inf), 1)
@@ -174,13 +176,13 @@ class Month:
         middle = np.concatenate([(count - 1) // 2, count // 2], 1)
         return np.asarray(np.take_along_axis(ordered, middle, 1).mean(1))
 
-    def _sky(self) -> tuple[Exact, Exact]:
+    def _sky(self) -> tuple[Float64Array, Float64Array]:
         """By how much the season has changed the clear sky beside `long`, f64[n, 1], and the clear
         sky, f64[n, slots]. The best days show the season with far less noise than the mean does.
         """
         sign = np.where(_level(self.long) < 0, -1.0, 1.0)  # some inverters count production so
         days = np.where(self.trust > 0, self.days * sign[:, None], -np.inf)
-        skies = list[Exact]()
+        skies = list[Float64Array]()
         for end in range(MONTH_DAYS, CLEAR_DAYS - 1, -CLEAR_DAYS):
             block = np.sort(days[:, end - CLEAR_DAYS : end], 1)
             best = block[:, -2:].mean(1)
@@ -191,19 +193,19 @@ class Month:
         return np.clip(season, 1 / SEASON_MAX, SEASON_MAX), skies[0] * sign
 
 
-_AGES: Final[Exact] = np.arange(MONTH_DAYS - 1, -1, -1, dtype=np.float64)
+_AGES: Final[Float64Array] = np.arange(MONTH_DAYS - 1, -1, -1, dtype=np.float64)
 
 
-def weekdays(slots: Places, per_day: int) -> Places:
+def weekdays(slots: IndexArray, per_day: int) -> IndexArray:
     """0 for Monday to 6 for Sunday.  slots: their numbers since 1970, which began on a Thursday."""
     return (slots // per_day + 3) % 7
 
 
-def _level(day: Exact) -> Exact:
+def _level(day: Float64Array) -> Float64Array:
     return np.asarray(day.mean(1, keepdims=True))
 
 
-def _smooth(day: Exact) -> Exact:
+def _smooth(day: Float64Array) -> Float64Array:
     """f64[n, slots]: a Gaussian mean of the neighbouring times of the day."""
     slots = day.shape[1]
     apart = np.abs(np.arange(slots)[:, None] - np.arange(slots))

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Places
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.kinds import ColumnKind
@@ -25,7 +25,7 @@ MERGED_MIN: Final = 3
 
 def merged_rows(
     timeline: Timeline, step_s: float, kinds: Mapping[str, ColumnKind]
-) -> tuple[Timeline, Places | None]:
+) -> tuple[Timeline, IndexArray | None]:
     """The rows that a slower logger would have written, and their places in the given timeline.
 
     They have the means of levels and the sums of amounts. Other kinds are read less often.
@@ -57,7 +57,9 @@ def merged_rows(
     return found, np.flatnonzero(kept)
 
 
-def _merged(column: Column, firsts: Places, count: int, kind: ColumnKind) -> NDArray[np.float64]:
+def _merged(
+    column: Column, firsts: IndexArray, count: int, kind: ColumnKind
+) -> NDArray[np.float64]:
     """The value of each span among the first `count` rows, without the column's offset."""
     values = column.values[:count]
     there = ~np.isnan(values)

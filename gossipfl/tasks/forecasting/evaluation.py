@@ -8,8 +8,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TrainedModel, UsableModel
-from gossipfl.common.arrays import Indices
+from gossipfl.answers.trained import TrainedModel, UsableModel
+from gossipfl.common.arrays import IndexArray
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
@@ -169,7 +169,7 @@ class ForecastFitter(Fitter):
 
     def split(
         self, readings: Dataset, share: float, rng: np.random.Generator, groups: NDArray[Any] | None
-    ) -> tuple[Indices, Indices]:
+    ) -> tuple[IndexArray, IndexArray]:
         end = len(readings) - count_newest(len(readings), self.schema, share)
         return np.arange(end), np.arange(end, len(readings))
 

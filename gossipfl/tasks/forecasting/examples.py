@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Places
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.known_rows import mixed
 from gossipfl.data.schema import Schema
 from gossipfl.errors import TooFewRows
@@ -30,7 +30,7 @@ DAYS_MIN: Final = 10
 
 def make_pairs(
     series: Series, schema: Schema, source: str, first_row: int = 0
-) -> tuple[Places, Floats, Floats]:
+) -> tuple[IndexArray, Float32Array, Float32Array]:
     """(slots, inputs, targets) of all examples. A target is the difference from the baseline, in
     `Outlook.unit`. Raises TooFewRows.
 
@@ -75,7 +75,9 @@ def make_pairs(
     return slots, outlook.inputs, targets.astype(np.float32)[:, None]
 
 
-def _first_pair(series: Series, schema: Schema, source: str) -> tuple[Places, Floats, Floats]:
+def _first_pair(
+    series: Series, schema: Schema, source: str
+) -> tuple[IndexArray, Float32Array, Float32Array]:
     """One example without an error, for a series that can just be forecast. A node needs an
     example to begin. Raises TooFewRows.
     """

@@ -5,8 +5,8 @@ from typing import Any
 
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.exports import Wrapper
 from gossipfl.tasks.forecasting import baseline, components, limits, outlook, response, trend
@@ -31,7 +31,7 @@ def forecast(
     is_blended: bool,
     share: float,
     errors: tuple[float, float],
-) -> Exact:
+) -> Float64Array:
     """[STEPS, 3]: for each step after the history, the value and the ends of its 90 % interval.
 
     history: [n], the target in successive steps of STEP_S seconds, oldest first. NaN if missing.

@@ -7,8 +7,8 @@ import numpy as np
 from attrs import Factory, field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Places
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cells.zones import Step, steps_at
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.schema import Schema
@@ -66,17 +66,17 @@ class Forecast:
 
     times: NDArray[np.datetime64]
     utc: bool
-    values: Exact
-    low: Exact
-    high: Exact
-    usual: Exact
-    spread: Exact
-    difference: Exact
+    values: Float64Array
+    low: Float64Array
+    high: Float64Array
+    usual: Float64Array
+    spread: Float64Array
+    difference: Float64Array
     day_spread: float
     day: tuple[float, float, float] | None
-    base: Exact
+    base: Float64Array
     steps: tuple[Step, ...]
-    alone: Exact
+    alone: Float64Array
 
 
 @frozen(eq=False)
@@ -90,24 +90,24 @@ class Backtest:
     origins: i64[n], the newest slot that each forecast knew, if they are of a series.
     """
 
-    truth: Exact
-    seasonal: Exact
-    spread: Exact
-    difference: Exact
-    day_spread: Exact
-    base: Exact = field(default=Factory(lambda self: self.seasonal, takes_self=True))
-    origins: Places = field(factory=lambda: np.zeros(0, np.int64))
+    truth: Float64Array
+    seasonal: Float64Array
+    spread: Float64Array
+    difference: Float64Array
+    day_spread: Float64Array
+    base: Float64Array = field(default=Factory(lambda self: self.seasonal, takes_self=True))
+    origins: IndexArray = field(factory=lambda: np.zeros(0, np.int64))
 
     @property
     def counted(self) -> NDArray[np.bool_]:
         """bool[n, steps]: the readings that count for intervals; see `counted`."""
         return counted(self.truth, self.spread)
 
-    def values(self, share: float) -> Exact:
+    def values(self, share: float) -> Float64Array:
         """The forecasts with this share of the model's difference."""
         return self.base + share * self.difference
 
-    def errors(self, share: float) -> Exact:
+    def errors(self, share: float) -> Float64Array:
         """f64[n, steps], in units of their spread. NaN for readings that do not count."""
         found = in_spreads(self.truth - self.values(share), self.spread, share * self.difference)
         return np.where(self.counted, found, np.nan)
@@ -121,23 +121,23 @@ class Backtest:
         """The same of the seasonal baseline."""
         return self._root_mean_square(self.seasonal)
 
-    def _root_mean_square(self, values: Exact) -> float:
+    def _root_mean_square(self, values: Float64Array) -> float:
         apart = (self.truth - values)[np.isfinite(self.truth)]
         return float(np.sqrt(np.square(apart).mean())) if apart.size else 0.0
 
-    def day_errors(self, share: float, per_day: int) -> Exact:
+    def day_errors(self, share: float, per_day: int) -> Float64Array:
         """f64[n], of the mean of the next 24 hours, in units of its spread."""
         apart = (self.truth - self.values(share))[:, :per_day].mean(1)
         moved = share * self.difference[:, :per_day].mean(1)
         found = in_spreads(apart, self.day_spread, moved)
         return found[np.isfinite(found)]
 
-    def counts(self, share: float, per_day: int) -> tuple[Exact, Exact]:
+    def counts(self, share: float, per_day: int) -> tuple[Float64Array, Float64Array]:
         """`Intervals.step_counts` and `day_counts` of these forecasts."""
         return count_errors(self.errors(share)), count_errors(self.day_errors(share, per_day))
 
 
-def counted(truth: Exact, spread: Exact) -> NDArray[np.bool_]:
+def counted(truth: Float64Array, spread: Float64Array) -> NDArray[np.bool_]:
     """The readings at times of the day that have varied, or all if there is no such time.
 
     An interval always holds the nights of solar power. With them, one of 90 % would hold 75 % by
@@ -148,12 +148,12 @@ def counted(truth: Exact, spread: Exact) -> NDArray[np.bool_]:
     return varied if varied.any() else known
 
 
-def widened(spread: Exact, moved: Exact) -> Exact:
+def widened(spread: Float64Array, moved: Float64Array) -> Float64Array:
     """The spread of the errors of forecasts.  moved: their difference from the baseline."""
     return np.asarray(np.hypot(spread, DOUBT * moved))
 
 
-def in_spreads(errors: Exact, spread: Exact, moved: Exact) -> Exact:
+def in_spreads(errors: Float64Array, spread: Float64Array, moved: Float64Array) -> Float64Array:
     """Errors of forecasts in units of their spread. See `widened`."""
     return np.asarray(errors / np.maximum(widened(spread, moved), SPREAD_MIN))
 
@@ -254,7 +254,11 @@ def calibrate_intervals(
 
 
 def with_operators(
-    step_counts: Exact, day_counts: Exact, schema: Schema, share: float, size: float = 1.0
+    step_counts: Float64Array,
+    day_counts: Float64Array,
+    schema: Schema,
+    share: float,
+    size: float = 1.0,
 ) -> Intervals:
     """Prediction intervals from own errors, and those of the baseline in the operator's file.
 
@@ -367,20 +371,20 @@ def forecast(
     )
 
 
-def baseline_after(series: Series, schema: Schema, count: int) -> Exact:
+def baseline_after(series: Series, schema: Schema, count: int) -> Float64Array:
     """f64[count]: the baseline in the steps after a forecast, for which no model is trained."""
     return _baseline(series, schema, schema.ahead + np.arange(count))
 
 
-def _baseline(series: Series, schema: Schema, leads: Places) -> Exact:
+def _baseline(series: Series, schema: Schema, leads: IndexArray) -> Float64Array:
     origins = np.full(len(leads), series.newest)
     base = look_ahead(series, origins, leads, blended=is_blended(schema)).base
     return np.clip(base, *possible_values(series.values, schema.units[0]))
 
 
 def _look(
-    model: UsableModel | None, series: Series, origins: Places, steps: int, *, blended: bool
-) -> tuple[Exact, Exact, Exact, Exact, Exact]:
+    model: UsableModel | None, series: Series, origins: IndexArray, steps: int, *, blended: bool
+) -> tuple[Float64Array, Float64Array, Float64Array, Float64Array, Float64Array]:
     """(usual, spread, difference, day_spread, base); see `Backtest`."""
     shape = len(origins), steps
     leads = np.tile(np.arange(steps), len(origins))

@@ -8,7 +8,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import define, field
 
-from gossipfl.common.arrays import Exact, pack_floats, unpack_floats
+from gossipfl.common.arrays import Float64Array, pack_floats, unpack_floats
 from gossipfl.learning.own.gain import node_gain
 from gossipfl.learning.verdicts import Gain
 from gossipfl.tasks.forecasting.forecasts import Forecast
@@ -18,7 +18,7 @@ from gossipfl.tasks.forecasting.series import Series
 STEPS_MAX: Final = 336
 
 
-def _no_steps() -> Exact:
+def _no_steps() -> Float64Array:
     return np.zeros((2, 0))
 
 
@@ -33,8 +33,8 @@ class RecentGain:
     scored: the number of steps since the node's start.
     """
 
-    errors: Exact = field(factory=_no_steps)
-    waiting: Exact = field(factory=_no_steps)
+    errors: Float64Array = field(factory=_no_steps)
+    waiting: Float64Array = field(factory=_no_steps)
     first: int = 0
     scored: int = 0
 
@@ -76,7 +76,7 @@ def restore_gain(stored: Any) -> RecentGain:
         return RecentGain()
 
 
-def _unpack(packed: bytes) -> Exact:
+def _unpack(packed: bytes) -> Float64Array:
     values = unpack_floats(packed).astype(np.float64).reshape(2, len(packed) // 8)
     if not np.isfinite(values).all():
         raise ValueError("errors are finite")

@@ -5,7 +5,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.resampling.clock import Clock, follows_sun
@@ -113,7 +113,7 @@ def _repaired(
 
 
 def _completing_rows(
-    times: Exact, target: Readings, signal: Signal, edges: Exact
+    times: Float64Array, target: Readings, signal: Signal, edges: Float64Array
 ) -> NDArray[np.int64]:
     """For each slot, the row after which it is complete, or n if that is still to come."""
     rows = np.flatnonzero(np.isfinite(target.values))

@@ -6,8 +6,8 @@ import attrs
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import DeviceRows
 from gossipfl.data.format import FileFormat
@@ -73,7 +73,7 @@ class ForecastHoldout(Holdout):
     def on_node(self, model: TrainedModel, rounds: int) -> TrainedModel:
         return on_new_node(model, rounds)
 
-    def losses(self, model: TrainedModel) -> Exact:
+    def losses(self, model: TrainedModel) -> Float64Array:
         """For each step, the mean squared error of all its forecasts.
 
         So a reading counts once, although many forecasts contain it.

@@ -12,7 +12,7 @@ import msgpack
 import numpy as np
 from attrs import field, frozen
 
-from gossipfl.common.arrays import Exact, pack_floats
+from gossipfl.common.arrays import Float64Array, pack_floats
 
 BINS: Final = 64
 # Narrow near 0, and up to 12 spreads.
@@ -25,23 +25,23 @@ OTHERS: Final = 2.0
 LEVEL: Final = 90.0
 
 
-def count_errors(scores: Exact) -> Exact:
+def count_errors(scores: Float64Array) -> Float64Array:
     """f64[BINS]: the number of errors in each bin."""
     known = scores[np.isfinite(scores)]
     return np.bincount(np.searchsorted(EDGES, known), minlength=BINS).astype(np.float64)
 
 
-def quantile(counts: Exact, share: float) -> float:
+def quantile(counts: Float64Array, share: float) -> float:
     """The error below which this share lies, linear within a bin."""
     return float(np.interp(share, _below(counts) / counts.sum(), LIMITS))
 
 
-def _below(counts: Exact) -> Exact:
+def _below(counts: Float64Array) -> Float64Array:
     """The number of errors below each of LIMITS."""
     return np.concatenate([[0], np.cumsum(counts)])
 
 
-def _counts(values: Iterable[float]) -> Exact:
+def _counts(values: Iterable[float]) -> Float64Array:
     return np.asarray(values, np.float64)
 
 
@@ -56,8 +56,8 @@ class Intervals:
     """
 
     share: float = 1.0
-    step_counts: Exact = field(converter=_counts)
-    day_counts: Exact = field(converter=_counts)
+    step_counts: Float64Array = field(converter=_counts)
+    day_counts: Float64Array = field(converter=_counts)
 
     def __attrs_post_init__(self) -> None:
         if not (math.isfinite(self.share) and 0 <= self.share <= 1):
@@ -91,7 +91,7 @@ def decode_intervals(packed: bytes) -> Intervals:
         raise ValueError("not the errors of forecasts") from None
 
 
-def beside(own: Exact, others: Exact, size: float = 1.0) -> Exact:
+def beside(own: Float64Array, others: Float64Array, size: float = 1.0) -> Float64Array:
     """The own errors with those of others, which count more.
 
     size: of own errors relative to those of others, which are scaled to it.

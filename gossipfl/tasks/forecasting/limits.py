@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 
 # Their 0 is no limit, however long the readings have been above it.
 SIGNED_UNITS: Final = ("°C", "°F")
@@ -15,7 +15,7 @@ OFFSET_SHARE: Final = 0.02
 FAULT_SHARE: Final = 0.002
 
 
-def possible_values(readings: Exact, unit: str) -> tuple[float, float]:
+def possible_values(readings: Float64Array, unit: str) -> tuple[float, float]:
     """The lowest and highest forecast. A load stays above 0, but a net load has no limits.
 
     readings: f64[n], NaN for missing ones. At least one is a number.

@@ -22,8 +22,8 @@ from gossipfl.tasks.live.predictions import Prediction, reading
 from gossipfl.tasks.live.targets import Targets
 
 if TYPE_CHECKING:
+    from gossipfl.answers.trained import TaskState, TrainedModel
     from gossipfl.cluster.manifest import Manifest
-    from gossipfl.cluster.trained import TaskState, TrainedModel
     from gossipfl.tasks.live.predictor import Predictor, Setup
 
 

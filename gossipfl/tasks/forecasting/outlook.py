@@ -11,7 +11,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.recipe import FORECAST_INPUTS
 from gossipfl.data.schema import Schema
@@ -57,13 +57,13 @@ class Outlook:
     inputs: f32[n, c].
     """
 
-    seasonal: Exact
-    base: Exact
-    spread: Exact
-    unit: Exact
-    inputs: Floats
+    seasonal: Float64Array
+    base: Float64Array
+    spread: Float64Array
+    unit: Float64Array
+    inputs: Float32Array
 
-    def put(self, pairs: Places, part: "Outlook") -> None:
+    def put(self, pairs: IndexArray, part: "Outlook") -> None:
         """Replace these pairs."""
         self.seasonal[pairs] = part.seasonal
         self.base[pairs] = part.base
@@ -98,7 +98,7 @@ def days_needed(*, blended: bool) -> int:
     return YOUNG_DAYS if blended else DAYS
 
 
-def usable_origins(series: Series, *, blended: bool = False) -> Places:
+def usable_origins(series: Series, *, blended: bool = False) -> IndexArray:
     """i64: the slots after which a forecast can begin.
 
     blended: whether older days can stand for those of the last week, as after a logger's outage,
@@ -114,7 +114,9 @@ def usable_origins(series: Series, *, blended: bool = False) -> Places:
     return (ends[measured >= MEASURED_MIN * week] - 1).astype(np.int64)
 
 
-def look_ahead(series: Series, origins: Places, leads: Places, *, blended: bool = False) -> Outlook:
+def look_ahead(
+    series: Series, origins: IndexArray, leads: IndexArray, *, blended: bool = False
+) -> Outlook:
     """origins: i64[n], the newest slot that is known.  leads: i64[n], slots after it, from 0.
 
     blended: see `is_blended`.
@@ -129,7 +131,7 @@ def look_ahead(series: Series, origins: Places, leads: Places, *, blended: bool 
     return outlook
 
 
-def last_week(series: Series, origins: Places) -> Exact:
+def last_week(series: Series, origins: IndexArray) -> Float64Array:
     """f64[n, 7, slots], up to each origin. Before a young series begins, it has its mean day."""
     window = origins[:, None] + np.arange(1 - DAYS * series.per_day, 1)
     window = window.reshape(len(origins), DAYS, series.per_day)
@@ -138,14 +140,14 @@ def last_week(series: Series, origins: Places) -> Exact:
     return np.asarray(np.where(window >= 0, days, mean_day))
 
 
-def weighted_days(days: Exact) -> Exact:
+def weighted_days(days: Float64Array) -> Float64Array:
     """f64[n, slots]: the seasonal baseline, from f64[n, 7, slots], oldest first."""
     weights = FADING ** np.arange(DAYS - 1, -1, -1)
-    found: Exact = np.einsum("ndh,d->nh", days, weights / weights.sum())
+    found: Float64Array = np.einsum("ndh,d->nh", days, weights / weights.sum())
     return found
 
 
-def _spread(days: Exact, seasonal: Exact) -> Exact:
+def _spread(days: Float64Array, seasonal: Float64Array) -> Float64Array:
     """f64[n, slots]: how much each time of the day has differed from the seasonal baseline."""
     apart = np.abs(days - seasonal[:, None]).mean(1)
     found = (_near(apart) + SHARED * apart.mean(1, keepdims=True)) / (1 + SHARED)
@@ -153,7 +155,7 @@ def _spread(days: Exact, seasonal: Exact) -> Exact:
     return np.asarray(np.maximum(found, least))
 
 
-def _blended_spread(varied: Exact, seasonal: Exact) -> Exact:
+def _blended_spread(varied: Float64Array, seasonal: Float64Array) -> Float64Array:
     """The same, from `Baseline.varied`."""
     own = (_near(varied) + varied) / 2
     shared = np.minimum(varied.mean(1, keepdims=True), SHARED_MAX * own)
@@ -161,12 +163,16 @@ def _blended_spread(varied: Exact, seasonal: Exact) -> Exact:
     return np.asarray(np.maximum((own + SHARED * shared) / (1 + SHARED), least))
 
 
-def _near(day: Exact) -> Exact:
+def _near(day: Float64Array) -> Float64Array:
     return (np.roll(day, 1, 1) + day + np.roll(day, -1, 1)) / 3
 
 
 def _look(
-    series: Series, origins: Places, places: Places, leads: Places, baseline: Baseline | None
+    series: Series,
+    origins: IndexArray,
+    places: IndexArray,
+    leads: IndexArray,
+    baseline: Baseline | None,
 ) -> Outlook:
     """The same for pairs of a few origins.  places: i64[n], the origin of each pair."""
     slots = series.per_day
@@ -217,13 +223,15 @@ def _look(
     return Outlook(seasonal, base, spread, unit, inputs)
 
 
-def _never_varied(days: Exact) -> NDArray[np.bool_]:
+def _never_varied(days: Float64Array) -> NDArray[np.bool_]:
     """bool[n, slots]: whether that time of the day, and those beside it, were always the same."""
     same = (days == days[:, :1]).all(1)
     return np.asarray(same & np.roll(same, 1, 1) & np.roll(same, -1, 1))
 
 
-def _same_weekday(series: Series, origins: Places, leads: Places, base: Exact) -> Exact:
+def _same_weekday(
+    series: Series, origins: IndexArray, leads: IndexArray, base: Float64Array
+) -> Float64Array:
     """The mean at the same time on the same weekday of the last weeks, or else `base`."""
     week = DAYS * series.per_day
     newest = origins + 1 + leads % week - week

@@ -7,8 +7,8 @@ from typing import Any, Final
 import numpy as np
 from attrs import define, evolve, field, frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, pack_floats, unpack_floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float64Array, pack_floats, unpack_floats
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.forecasting.forecasts import (
     SHARE,
@@ -45,7 +45,7 @@ class Open:
     """
 
     first: int
-    rows: Exact
+    rows: Float64Array
     day_spread: float
 
 
@@ -57,9 +57,9 @@ class PastErrors:
     first_share: see `first_share`.
     """
 
-    step_counts: Exact = field(factory=lambda: np.zeros(BINS))
-    day_counts: Exact = field(factory=lambda: np.zeros(BINS))
-    sums: Exact = field(factory=lambda: np.zeros(8))
+    step_counts: Float64Array = field(factory=lambda: np.zeros(BINS))
+    day_counts: Float64Array = field(factory=lambda: np.zeros(BINS))
+    sums: Float64Array = field(factory=lambda: np.zeros(8))
     open: list[Open] = field(factory=list)
     first_share: float = SHARE
 
@@ -107,7 +107,7 @@ class PastErrors:
                 self._count(each, truth, series.per_day)
         self.open = waiting
 
-    def _count(self, one: Open, truth: Exact, per_day: int) -> None:
+    def _count(self, one: Open, truth: Float64Array, per_day: int) -> None:
         known = np.isfinite(truth)
         if not known.any():
             return
@@ -173,5 +173,5 @@ def _open(waiting: Iterable[Any], steps: int) -> list[Open]:
     return found[-OPEN_MAX:]
 
 
-def _unpack(packed: bytes, count: int) -> Exact:
+def _unpack(packed: bytes, count: int) -> Float64Array:
     return unpack_floats(packed, count).astype(np.float64)

@@ -10,7 +10,7 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TaskState, TrainedModel
+from gossipfl.answers.trained import TaskState, TrainedModel
 from gossipfl.data.cells.zones import local_offsets, steps_at
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError, TooFewRows

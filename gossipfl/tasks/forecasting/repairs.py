@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import HOUR_S, WEEK_S, usual_step
 from gossipfl.data.known_format import Doubt
@@ -27,7 +27,7 @@ NIGHT_S: Final = (2 * HOUR_S, 22 * HOUR_S)
 DUSK_MAX: Final = 0.4
 
 
-def find_glitches(signal: Signal) -> Flags:
+def find_glitches(signal: Signal) -> Mask:
     """Which values are far beyond those of nearly all days."""
     apart = np.abs(signal.values - np.median(signal.values))
     peaks = np.sort(_daily_peaks(signal, apart))
@@ -35,7 +35,7 @@ def find_glitches(signal: Signal) -> Flags:
     return np.asarray(apart > (GLITCH * high or np.inf))
 
 
-def find_frozen(signal: Signal, *, is_total: bool) -> Flags:
+def find_frozen(signal: Signal, *, is_total: bool) -> Mask:
     """Which values a logger has only repeated, as a hanging sensor or a supplier without data does.
 
     is_total: then the rise with which the meter catches up is wrong as well.
@@ -59,7 +59,7 @@ def find_frozen(signal: Signal, *, is_total: bool) -> Flags:
     return found[:-1]
 
 
-def _daily_peaks(signal: Signal, values: Exact) -> Exact:
+def _daily_peaks(signal: Signal, values: Float64Array) -> Float64Array:
     starts = np.flatnonzero(np.diff(signal.starts // DAY_S, prepend=-np.inf))
     return np.maximum.reduceat(values, starts)
 
@@ -91,14 +91,14 @@ def all_gaps(signal: Signal, value: float) -> Signal:
     return Signal(starts, ends, np.full(len(starts), value)).take(ends > starts)
 
 
-def unmeasured_hours(values: Exact, first: int, step_s: float) -> Flags:
+def unmeasured_hours(values: Float64Array, first: int, step_s: float) -> Mask:
     """bool[slots of a day]: times of the day without a reading, in a history of a week or more."""
     per_day = round(DAY_S / step_s)
     counts = np.bincount((first + np.flatnonzero(np.isfinite(values))) % per_day, minlength=per_day)
     return np.asarray((counts < counts.max() / 10) & (counts.max() >= 5))
 
 
-def describe_hours(name: str, hours: Flags, step_s: float) -> str:
+def describe_hours(name: str, hours: Mask, step_s: float) -> str:
     """What to do about times of the day without readings."""
     start = int(np.argmax(hours & ~np.roll(hours, 1)))
     end = start + int(np.argmin(np.roll(hours, -start)))
@@ -109,7 +109,7 @@ def describe_hours(name: str, hours: Flags, step_s: float) -> str:
     )
 
 
-def on_far_future(name: str, values: Exact, newest: int) -> list[str]:
+def on_far_future(name: str, values: Float64Array, newest: int) -> list[str]:
     """A note if a feature that is known in advance is far outside the range of its history."""
     past, future = (each[np.isfinite(each)] for each in np.split(values, [newest + 1]))
     if not past.size or not np.ptp(past):
@@ -122,7 +122,7 @@ def on_far_future(name: str, values: Exact, newest: int) -> list[str]:
     ]
 
 
-def on_possible_ends(local: Exact) -> list[str]:
+def on_possible_ends(local: Float64Array) -> list[str]:
     """A note if rows at these local times fill whole days only if they are ends of periods."""
     step_s = usual_step(local[:100])
     if step_s < ENDS_MIN_S or local[0] % DAY_S != step_s or local[-1] % DAY_S:

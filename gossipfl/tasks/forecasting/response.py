@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Places
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.tasks.forecasting.components import DAYS, TINY
 from gossipfl.tasks.forecasting.series import Series
 
@@ -37,20 +37,20 @@ class Response:
     slopes: of the terms.
     """
 
-    middle: Exact
-    deviation: Exact
-    lowest: Exact
-    highest: Exact
-    bends: Exact
-    shape: Exact
-    slopes: Exact
+    middle: Float64Array
+    deviation: Float64Array
+    lowest: Float64Array
+    highest: Float64Array
+    bends: Float64Array
+    shape: Float64Array
+    slopes: Float64Array
 
-    def effect(self, known: Exact, slots: Places) -> Exact:
+    def effect(self, known: Float64Array, slots: IndexArray) -> Float64Array:
         """f64[n], in the unit of the readings.  known: f64[n, k].  slots: i64[n], since 1970."""
         shape = self.shape[slots % len(self.shape)]
         return np.asarray(_terms(known, self.middle, self.bends, shape) @ self.slopes)
 
-    def novelty(self, known: Exact) -> Exact:
+    def novelty(self, known: Float64Array) -> Float64Array:
         """f64[n]: by how many deviations a feature lies outside all values of these weeks."""
         beyond = np.maximum(self.lowest - known, known - self.highest)
         found = (beyond / (self.deviation + TINY)).max(1, initial=0)
@@ -88,21 +88,23 @@ def fit_response(series: Series, end: int) -> Response:
     return Response(middle, *ranges, bends, shape, slopes)
 
 
-def _terms(known: Exact, middle: Exact, bends: Exact, shape: Exact) -> Exact:
+def _terms(
+    known: Float64Array, middle: Float64Array, bends: Float64Array, shape: Float64Array
+) -> Float64Array:
     """Blocks of f64[n, k] side by side: a slope, a factor as of clouds, and the bends."""
     apart = known - middle
     bent = (np.abs(known - bend) for bend in bends)
     return np.concatenate([apart, apart * (shape[:, None] - 1), *bent], 1)
 
 
-def _centred(rows: Exact, groups: Places) -> Exact:
+def _centred(rows: Float64Array, groups: IndexArray) -> Float64Array:
     sums = np.stack([np.bincount(groups, column) for column in rows.T], 1)
     found = rows - sums[groups] / np.bincount(groups)[groups, None]
     # What rounding leaves of a constant column is no variation.
     return np.asarray(found * (np.abs(found).max(0) > 1e-9 * (np.abs(rows).max(0) + 1)))
 
 
-def _ridge(rows: Exact, penalties: Exact) -> Exact:
+def _ridge(rows: Float64Array, penalties: Float64Array) -> Float64Array:
     """The slopes for the last column.  penalties: relative to the columns' sums of squares."""
     sizes = np.sqrt(np.square(rows).sum(0))
     sizes[sizes == 0] = np.inf

@@ -10,7 +10,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Places
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.resampling.expiry import is_periodic
@@ -37,9 +37,9 @@ class Series:
 
     first: int
     step_s: float
-    values: Exact
-    known: Exact
-    rows: Places
+    values: Float64Array
+    known: Float64Array
+    rows: IndexArray
     utc: bool = False
     standard_s: float | None = None
     notes: tuple[str, ...] = ()
@@ -53,7 +53,7 @@ class Series:
         return round(DAY_S / self.step_s)
 
     @property
-    def times(self) -> Exact:
+    def times(self) -> Float64Array:
         """f64[n]: the start of each slot, in seconds of local time."""
         return np.asarray((self.first + np.arange(len(self))) * self.step_s, np.float64)
 
@@ -70,7 +70,7 @@ class Series:
         # Exported modules contain this class, and have no attrs.
         return Series(self.first + start, self.step_s, *arrays, self.utc, self.standard_s)
 
-    def times_ahead(self, leads: Places) -> NDArray[np.datetime64]:
+    def times_ahead(self, leads: IndexArray) -> NDArray[np.datetime64]:
         """The starts of these slots after the newest reading, from 0, in local time."""
         seconds = (self.first + self.newest + 1 + leads) * self.step_s
         return seconds.astype(np.int64).astype("datetime64[s]")
@@ -83,22 +83,22 @@ class Series:
         return steps - int(np.isfinite(ahead).all(axis=1).sum())
 
     @cached_property
-    def filled(self) -> Exact:
+    def filled(self) -> Float64Array:
         """f64[n]: missing values are those of the nearest day before, or after."""
         return fill_days(self.values[:, None], self.per_day)[:, 0]
 
     @cached_property
-    def filled_known(self) -> Exact:
+    def filled_known(self) -> Float64Array:
         """The same for `known`."""
         return fill_days(self.known, self.per_day)
 
     @cached_property
-    def measured_before(self) -> Places:
+    def measured_before(self) -> IndexArray:
         """i64[n + 1]: number of readings before each slot."""
         return np.concatenate([[0], np.cumsum(np.isfinite(self.values))]).astype(np.int64)
 
 
-def choose_step(times: Exact) -> float | None:
+def choose_step(times: Float64Array) -> float | None:
     """The seconds between the values of a forecast, for readings at these local times. None if they
     are too far apart.
     """
@@ -110,7 +110,7 @@ def choose_step(times: Exact) -> float | None:
     return STEP_MIN_S if is_half_past else step
 
 
-def fill_days(values: Exact, per_day: int) -> Exact:
+def fill_days(values: Float64Array, per_day: int) -> Float64Array:
     """f64[n, k] without gaps. Without any reading at that time of the day, it is the mean."""
     rows, width = values.shape
     days = -(-rows // per_day)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from gossipfl.cluster.trained import TaskState, UsableModel
+from gossipfl.answers.trained import TaskState, UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.schema import Schema

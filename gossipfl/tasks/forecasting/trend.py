@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Flags, Places
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 
 # Weight of a day relative to that of the day after it: in the rate, and in finding a trend.
 RATE_FADING: Final = 0.75
@@ -40,10 +40,10 @@ class Trend:
     A "day" can be any period. Results other than `is_there` only have a meaning where it is true.
     """
 
-    days: Exact
+    days: Float64Array
 
     @cached_property
-    def is_there(self) -> Flags:
+    def is_there(self) -> Mask:
         """bool[n]: whether the readings have a trend, and end with a reading."""
         changes = self._changes
         slots = self.days.shape[2]
@@ -57,11 +57,11 @@ class Trend:
         return np.asarray(is_long & (is_steady | is_better) & np.isfinite(self.days[:, -1, -1]))
 
     @cached_property
-    def rate(self) -> Exact:
+    def rate(self) -> Float64Array:
         """f64[n]: the change in a day without a reset."""
         return _mean(self._changes, self._is_usual, RATE_FADING)
 
-    def values(self, places: Places, leads: Places) -> Exact:
+    def values(self, places: IndexArray, leads: IndexArray) -> Float64Array:
         """f64[m], the forecast.  places: i64[m], origins.  leads: i64[m], slots after them."""
         slots = self.days.shape[2]
         usual = self._usual_steps
@@ -69,7 +69,7 @@ class Trend:
         risen = within + self.rate[places] * (leads + 1) / slots
         return np.asarray(self.days[places, -1, -1] + risen)
 
-    def spread(self, places: Places, leads: Places) -> Exact:
+    def spread(self, places: IndexArray, leads: IndexArray) -> Float64Array:
         """f64[m], the mean size of its errors: the sensor's noise, and a random walk."""
         steps, is_usual = self._steps
         noise = _mean(np.abs(steps - self._usual_steps[:, None]), is_usual, TREND_FADING)
@@ -79,19 +79,19 @@ class Trend:
         return np.asarray(np.sqrt(squares) + SURE_SHARE * np.abs(self.rate[places]))
 
     @cached_property
-    def _changes(self) -> Exact:
+    def _changes(self) -> Float64Array:
         """f64[n, days - 1, slots]."""
         return np.diff(self.days, axis=1)
 
     @cached_property
-    def _way(self) -> Exact:
+    def _way(self) -> Float64Array:
         """f64[n, 1, 1]: 1 if the level mostly rises, and otherwise -1."""
         changes = self._changes
         rises = _mean(changes > 0, np.abs(changes) > 0, TREND_FADING)
         return np.where(rises > 0.5, 1.0, -1.0)[:, None, None]
 
     @cached_property
-    def _is_usual(self) -> Flags:
+    def _is_usual(self) -> Mask:
         """Like `_changes`: whether one is known, and has no reset."""
         along = self._changes * self._way
         usual = _mean(along, along > 0, TREND_FADING)[:, None, None]
@@ -99,18 +99,18 @@ class Trend:
         return along >= np.minimum(usual - RESET_DEVIATIONS * deviation, -RESET_MIN * usual)
 
     @cached_property
-    def _steps(self) -> tuple[Exact, Flags]:
+    def _steps(self) -> tuple[Float64Array, Mask]:
         """Like `_changes`: the change since the slot before, and whether it is a usual one."""
         count, _, slots = self.days.shape
         steps = np.diff(self.days.reshape(count, -1))[:, slots - 1 :].reshape(count, -1, slots)
         return steps, self._is_usual & np.isfinite(steps)
 
     @cached_property
-    def _usual_steps(self) -> Exact:
+    def _usual_steps(self) -> Float64Array:
         """f64[n, slots]."""
         return _mean(*self._steps, RATE_FADING, by_slot=True)
 
-    def _earlier(self) -> Exact:
+    def _earlier(self) -> Float64Array:
         """Like `_changes`: the fading mean of the same time on the days before."""
         is_known = np.isfinite(self.days)
         number = np.arange(self.days.shape[1])
@@ -120,7 +120,9 @@ class Trend:
         return np.asarray(weights @ np.where(is_known, self.days, 0) / np.where(total, total, 1))
 
 
-def _mean(values: Exact | Flags, counts: Flags, fading: float, *, by_slot: bool = False) -> Exact:
+def _mean(
+    values: Float64Array | Mask, counts: Mask, fading: float, *, by_slot: bool = False
+) -> Float64Array:
     """The mean of those values [n, days, slots] that count, or 0. Newer days count more."""
     weights = fading ** np.arange(values.shape[1] - 1, -1, -1.0)
     counted = values * counts if values.dtype == bool else np.where(counts, values, 0)

@@ -6,7 +6,7 @@ from typing import Any
 
 import attrs
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.forecasting.builder import read_series

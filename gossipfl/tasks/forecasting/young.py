@@ -8,8 +8,8 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Flags, Places
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.recipe import FORECAST_INPUTS
 from gossipfl.tasks.forecasting.components import DAYS
 from gossipfl.tasks.forecasting.outlook import YOUNG_DAYS, Outlook, look_ahead, usable_origins
@@ -32,19 +32,19 @@ TEACHING_DAYS: Final = 21
 _WEEKDAY: Final = FORECAST_INPUTS.index("same weekday")
 
 
-def youth(series: Series, origins: Places) -> Exact:
+def youth(series: Series, origins: IndexArray) -> Float64Array:
     """f64[n]: 1 for forecasts from a few days, and 0 for those from a week or more."""
     days = (origins + 1) / series.per_day
     return np.asarray(np.clip((DAYS - days) / (DAYS - WHOLE_DAYS), 0, 1))
 
 
-def young_widening(series: Series, origins: Places) -> Exact:
+def young_widening(series: Series, origins: IndexArray) -> Float64Array:
     """f64[n]: the factor for the spread of forecasts. It is 1 after a week."""
     days = np.minimum((origins + 1) / series.per_day, DAYS)
     return np.asarray(1 + CHANCE * (days**-2 - DAYS**-2))
 
 
-def teaching_share(series: Series, origins: Places) -> Exact:
+def teaching_share(series: Series, origins: IndexArray) -> Float64Array:
     """f64[n]: the factor for the targets of young examples."""
     return np.asarray(np.minimum((origins + 1) / (TEACHING_DAYS * series.per_day), 1))
 
@@ -57,7 +57,7 @@ def has_older_teacher(model: UsableModel) -> bool:
     return model.scale is not None and bool(model.scale.inverse_deviation[_WEEKDAY] != 1)
 
 
-def pretend_young(series: Series, origins: Places, leads: Places, outlook: Outlook) -> Flags:
+def pretend_young(series: Series, origins: IndexArray, leads: IndexArray, outlook: Outlook) -> Mask:
     """Writes to `outlook` what a young series knows of these pairs. Returns which it has written.
 
     The young series begin on the same days in each file.

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 
 # Rows that are predicted at a time, and whose times are remembered.
 ROWS_MAX: Final = 100_000
@@ -25,10 +25,10 @@ class Backlog:
     def __init__(self) -> None:
         self.is_open = False
         self.newest_s = -math.inf
-        self.batches: deque[tuple[Exact, Exact]] = deque(maxlen=BATCHES_MAX)
+        self.batches: deque[tuple[Float64Array, Float64Array]] = deque(maxlen=BATCHES_MAX)
         self._seen = np.zeros(0)
 
-    def choose(self, times: Exact, limit_s: float, *, only_newer: bool) -> NDArray[np.int64]:
+    def choose(self, times: Float64Array, limit_s: float, *, only_newer: bool) -> NDArray[np.int64]:
         """The places of the rows that are new. From now on they are not.
 
         times: f64[n], ascending.  limit_s: later rows are from the future.

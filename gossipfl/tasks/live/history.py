@@ -8,7 +8,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import define
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.tasks.live.predictions import DAY_STEPS, STEP_S
 
 # Each row of a class earns a point for its run, up to this number, and each other row costs two.
@@ -43,7 +43,7 @@ class History:
         self._distance_s = 0.0  # of two rows, usually
         self._first_s = self.newest_s = -math.inf
 
-    def add(self, times: Exact, codes: Exact) -> None:
+    def add(self, times: Float64Array, codes: Float64Array) -> None:
         """Add rows f64[n] with ascending Unix times."""
         known = np.isfinite(codes)
         times = times[known]
@@ -72,7 +72,7 @@ class History:
             if steps[start] > steps[-1] - DAY_STEPS:
                 self._add_to_step(int(steps[start]), codes[start:end])
 
-    def _add_to_step(self, step: int, codes: Exact) -> None:
+    def _add_to_step(self, step: int, codes: Float64Array) -> None:
         if step not in self._steps:
             self._sums[:] = 0
         if self._classes:
@@ -159,7 +159,7 @@ class History:
         self._distance_s = float(distance_s)
 
 
-def _stretches(values: Exact) -> Iterable[tuple[int, int]]:
+def _stretches(values: Float64Array) -> Iterable[tuple[int, int]]:
     """(start, end) of each stretch of equal values."""
     changes = np.flatnonzero(np.diff(values)) + 1
     return pairwise((0, *changes.tolist(), len(values)))

@@ -13,8 +13,8 @@ from gossipfl.tasks.live.targets import Targets
 from gossipfl.tasks.registry import task_name
 
 if TYPE_CHECKING:  # `gossipfl status` needs only the wording
+    from gossipfl.answers.trained import TaskState, TrainedModel
     from gossipfl.cluster.manifest import Manifest
-    from gossipfl.cluster.trained import TaskState, TrainedModel
     from gossipfl.common.arrays import Vector
     from gossipfl.learning.learner import Evaluation
     from gossipfl.tasks.live.predictor import Predictor, Setup

@@ -10,9 +10,9 @@ import numpy as np
 from attrs import Factory
 from numpy.typing import NDArray
 
+from gossipfl.answers.trained import TaskState, TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TaskState, TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import define, frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
@@ -138,7 +138,7 @@ class Predictor(ABC):
         """The unusual events of the last month, the newest last. It can run during other calls."""
         return ()
 
-    def departures(self) -> tuple[tuple[Episode, Floats], ...]:
+    def departures(self) -> tuple[tuple[Episode, Float32Array], ...]:
         """With `LiveTask.has_departures`: episodes, and how far each input of their examples is
         from normal, f32[inputs] in deviations. It can run during other calls.
         """

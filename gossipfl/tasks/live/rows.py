@@ -8,9 +8,9 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.cluster.assessing.out_of_range import RangeCheck
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.answers.assessing.out_of_range import RangeCheck
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.preprocessing.features import readings_of
 from gossipfl.data.store.recent import EXAMPLES_MAX, Recent
 from gossipfl.errors import DataError, TooFewRows
@@ -141,7 +141,7 @@ class RowPredictor(Predictor):
         most = ROWS_MAX if self._feeds else EXAMPLES_MAX
         return self._rows.recent(name, model.row_scale, self._is_enough, most)
 
-    def _is_enough(self, times: Exact) -> bool:
+    def _is_enough(self, times: Float64Array) -> bool:
         """Whether no earlier rows are needed than those with these Unix times."""
         taken_s = self._backlog.newest_s if self._feeds else -math.inf
         wanted_s = taken_s if math.isfinite(taken_s) else math.inf
@@ -195,7 +195,7 @@ class RowPredictor(Predictor):
         self,
         recent: Recent,
         new: NDArray[np.int64],
-        codes: Exact,
+        codes: Float64Array,
         model: TrainedModel,
         now_s: float,
         *,
@@ -218,23 +218,23 @@ class RowPredictor(Predictor):
             self._backlog.batches.append((recent.times[places], own))
 
     def _read_codes(
-        self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
-    ) -> tuple[Exact, Exact]:
+        self, recent: Recent, new: NDArray[np.int64], times: Float64Array, model: TrainedModel
+    ) -> tuple[Float64Array, Float64Array]:
         """See `Targets.read`.  new: places of successive examples.  times: Unix time of each."""
         return self._answer_at(model, recent, new)
 
     def _answer_at(
         self, model: TrainedModel, recent: Recent, places: NDArray[np.int64]
-    ) -> tuple[Exact, Exact]:
+    ) -> tuple[Float64Array, Float64Array]:
         gaps = {name: flags[places] for name, flags in recent.gaps.items()}
         return self._answer(model, recent.values[places], gaps)
 
     def _answer(
-        self, model: TrainedModel, examples: Floats, gaps: Mapping[str, Flags]
-    ) -> tuple[Exact, Exact]:
+        self, model: TrainedModel, examples: Float32Array, gaps: Mapping[str, Mask]
+    ) -> tuple[Float64Array, Float64Array]:
         """See `Targets.read`. With a threshold, the share of a class is its confidence."""
         if self._sure and self._schema.classes:
-            from gossipfl.cluster.assessing.assessment import assess  # few nodes have a threshold
+            from gossipfl.answers.assessing.assessment import assess  # few nodes have a threshold
 
             assessment = assess(model, examples, gaps=gaps, is_live=True)
             assert assessment.confidence is not None
@@ -246,7 +246,7 @@ class RowPredictor(Predictor):
             codes[shares < self._sure] = len(self._targets.classes)
         return codes, shares
 
-    def _add(self, times: Exact, codes: Exact) -> None:
+    def _add(self, times: Float64Array, codes: Float64Array) -> None:
         for place, history in enumerate(self._histories):
             history.add(times, codes[:, place])
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:  # commands that only show or ask start without NumPy
     import numpy as np
     from numpy.typing import NDArray
 
-    from gossipfl.common.arrays import Exact
+    from gossipfl.common.arrays import Float64Array
 
 
 @frozen
@@ -35,7 +35,7 @@ class Targets:
     notable: str = ""
     task: str = ""
 
-    def read(self, outputs: "NDArray[np.float32]") -> "tuple[Exact, Exact]":
+    def read(self, outputs: "NDArray[np.float32]") -> "tuple[Float64Array, Float64Array]":
         """(codes, shares) f64[n, targets] in a model's outputs f32[n, k].
 
         A code is the number of a class, or a value. Shares are the probabilities of these classes.

@@ -9,9 +9,9 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gossipfl.answers.trained import UsableModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
@@ -41,7 +41,7 @@ def _task(schema: Schema) -> "EncodedRegression":
 
 
 class _Builder(ExampleBuilder):
-    def targets(self, table: Table, given: FileFormat) -> tuple[Exact, Flags, list[str]]:
+    def targets(self, table: Table, given: FileFormat) -> tuple[Float64Array, Mask, list[str]]:
         values, known, notes = super().targets(table, given)
         encoded = np.full((len(values), self.schema.values), np.nan)
         if known.any():
@@ -95,7 +95,7 @@ class _Writer(PredictionWriter):
         super().__init__(printer.output, printer.schema.target)
         self._task = _task(printer.schema)
 
-    def columns(self, outputs: Floats) -> list[list[Any]]:
+    def columns(self, outputs: Float32Array) -> list[list[Any]]:
         return super().columns(self._task.decoded(outputs).astype(np.float32))
 
 
@@ -105,7 +105,7 @@ class _Printer(Printer):
 
 
 class _Answers(Answers):
-    def outputs(self, readings: Any) -> Floats:
+    def outputs(self, readings: Any) -> Float32Array:
         found = _task(self.model.manifest.schema).decoded(super().outputs(readings))
         return found.astype(np.float32)
 
@@ -116,9 +116,9 @@ class _Answers(Answers):
 
 @frozen(kw_only=True)
 class _Targets(Targets):
-    decode: Callable[[Floats], Exact]
+    decode: Callable[[Float32Array], Float64Array]
 
-    def read(self, outputs: Floats) -> tuple[Exact, Exact]:
+    def read(self, outputs: Float32Array) -> tuple[Float64Array, Float64Array]:
         return super().read(self.decode(outputs).astype(np.float32))
 
 
@@ -151,26 +151,28 @@ class EncodedRegression(Regression, ABC):
             raise ConfigError(f"{schema.plugin} reads tables, not arrays or fast signals")
 
     @abstractmethod
-    def encode(self, values: Exact) -> Exact:
+    def encode(self, values: Float64Array) -> Float64Array:
         """f64[n, schema.values] from f64[n, targets]. A row with NaN is not learnt."""
 
     @abstractmethod
-    def decode(self, outputs: Exact) -> Exact:
+    def decode(self, outputs: Float64Array) -> Float64Array:
         """The reverse of `encode`, also for outputs that it never returns."""
 
-    def difference(self, predicted: Exact, true: Exact) -> Exact:
+    def difference(self, predicted: Float64Array, true: Float64Array) -> Float64Array:
         """The errors f64[n, targets] that `evaluate` and `train` report."""
         return predicted - true
 
-    def encoded(self, values: NDArray[Any]) -> Exact:
+    def encoded(self, values: NDArray[Any]) -> Float64Array:
         """`encode`, for any precision. Raises ConfigError if its result has another shape."""
         return self._apply(self.encode, values, self.schema.values)
 
-    def decoded(self, outputs: NDArray[Any]) -> Exact:
+    def decoded(self, outputs: NDArray[Any]) -> Float64Array:
         """The same for `decode`."""
         return self._apply(self.decode, outputs, len(self.schema.target))
 
-    def _apply(self, method: Callable[[Exact], Exact], rows: NDArray[Any], width: int) -> Exact:
+    def _apply(
+        self, method: Callable[[Float64Array], Float64Array], rows: NDArray[Any], width: int
+    ) -> Float64Array:
         with np.errstate(all="ignore"):
             found = np.asarray(method(rows.astype(np.float64)), np.float64)
         if found.shape != (len(rows), width):

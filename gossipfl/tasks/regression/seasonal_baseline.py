@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.increases import with_increases
@@ -14,7 +14,7 @@ from gossipfl.tasks.fitter import Fitter
 from gossipfl.tasks.forecasting.components import DAYS, FADING
 
 
-def seasonal_baseline(examples: Examples, schema: Schema, given: FileFormat) -> Exact | None:
+def seasonal_baseline(examples: Examples, schema: Schema, given: FileFormat) -> Float64Array | None:
     """f64[n, k]: the seasonal baseline's forecast for each example. NaN without any earlier day.
 
     None unless the examples are forecasts, and their rows have dates and times.
@@ -48,5 +48,5 @@ class ValueFitter(Fitter):
 
     tuned_training = TUNED_FOR_VALUES
 
-    def reference(self, examples: Examples, given: FileFormat) -> Exact | None:
+    def reference(self, examples: Examples, given: FileFormat) -> Float64Array | None:
         return seasonal_baseline(examples, self.schema, given)

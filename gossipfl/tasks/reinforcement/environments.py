@@ -21,7 +21,7 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.errors import ConfigError, DataError, GossipFLError, TrainingFailed
 from gossipfl.tasks.reinforcement import observations as seen
 
@@ -47,8 +47,8 @@ OLD_API: Final = (
 class State(NamedTuple):
     """An observation f32[inputs], the actions that it allows, and how the step to it went."""
 
-    row: Floats
-    allowed: Flags
+    row: Float32Array
+    allowed: Mask
     reward: float = 0.0
     terminated: bool = False
     truncated: bool = False
@@ -184,7 +184,7 @@ class Environment:
         allowed = self.choices.allowed(()) if terminated else self._allowed(row, info, ends[1])
         return State(row, allowed, float(number.item()), *ends)
 
-    def _allowed(self, row: Floats, info: Any, is_last: bool = False) -> Flags:
+    def _allowed(self, row: Float32Array, info: Any, is_last: bool = False) -> Mask:
         masks = [info["action_mask"]] if info and "action_mask" in info else []
         if self._masks is not None:
             masks.append(self._masks())
@@ -198,7 +198,7 @@ class Environment:
     def measure_scale(self, seed: int) -> tuple[tuple[float, float], ...]:
         """(mean, deviation) of each input. Takes random actions. Raises ConfigError."""
 
-        def rows() -> Iterator[Floats]:
+        def rows() -> Iterator[Float32Array]:
             rng = np.random.default_rng(seed)
             state = self.reset(seed)
             for _ in range(SCALE_STEPS):

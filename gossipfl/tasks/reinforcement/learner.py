@@ -14,7 +14,7 @@ import msgpack
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Flags, Floats, Vector, pack_floats, unpack_floats
+from gossipfl.common.arrays import Float32Array, Mask, Vector, pack_floats, unpack_floats
 from gossipfl.errors import DataError, StateError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 from gossipfl.learning.trainer.execution import StepRunner, forward, forward_each, take_memory
@@ -49,17 +49,17 @@ START_MAX: Final = 20.0
 RECENT_EPISODES: Final = 10
 VERSION: Final = 2
 
-Taken = tuple[Floats, Flags, int, float, bool]
+Taken = tuple[Float32Array, Mask, int, float, bool]
 """A `Step` without the number of earlier steps."""
 
 
-def greedy(manifest: Manifest, parameters: Vector) -> Callable[[Floats, Flags], int]:
+def greedy(manifest: Manifest, parameters: Vector) -> Callable[[Float32Array, Mask], int]:
     """Chooses the allowed action with the highest value, for scaled inputs f32[inputs]."""
     values = forward_each(manifest.model(), parameters)
     return lambda inputs, allowed: int(allowed.nonzero()[0][values(inputs)[allowed].argmax()])
 
 
-def _scaling(manifest: Manifest) -> Callable[[State], Floats]:
+def _scaling(manifest: Manifest) -> Callable[[State], Float32Array]:
     transform = manifest.input_basis().transform
     return lambda state: transform(state.row[None])[0]
 
@@ -77,7 +77,7 @@ def mean_return(
     """
     rng = np.random.default_rng([seed, 1])  # not the numbers that the environment draws
 
-    def blindly(inputs: Floats, allowed: Flags) -> int:
+    def blindly(inputs: Float32Array, allowed: Mask) -> int:
         if isinstance(parameters, int) and allowed[parameters]:
             return parameters
         return int(rng.choice(np.flatnonzero(allowed)))
@@ -218,7 +218,7 @@ class QLearner:
             state = self._environment.step(action)
             yield (inputs, allowed, action, state.reward, action != wanted), state
 
-    def _check_scale(self, row: Floats) -> None:
+    def _check_scale(self, row: Float32Array) -> None:
         """Inputs far beyond the scale are cut off, so the model would be blind to them."""
         for place, (mean, deviation) in enumerate(self._manifest.schema.input_scale):
             if abs(row[place] - mean) > START_MAX * deviation:

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.transforms.basis import SCALED_MAX
 from gossipfl.errors import ConfigError, DataError
 
@@ -93,11 +93,11 @@ class Flattener:
         self._entries = {name.rpartition("=")[0] or name for name in columns}
         self._mask = [place for place, name in enumerate(columns) if MASK.fullmatch(name)]
 
-    def masks(self, row: Floats) -> list[Floats]:
+    def masks(self, row: Float32Array) -> list[Float32Array]:
         """The entry "action_mask" of a row's observation, if it has one."""
         return [row[self._mask]] if self._mask else []
 
-    def __call__(self, observation: Any) -> Floats:
+    def __call__(self, observation: Any) -> Float32Array:
         """Raises DataError. An array with one number for each column is taken as it is."""
         try:
             is_row = isinstance(observation, np.ndarray | list)
@@ -170,7 +170,7 @@ class Actions:
         value = self._values[action]
         return value.astype(self._dtype) if value.ndim else int(value)
 
-    def allowed(self, masks: Sequence[Any], *, may_be_none: bool = False) -> Flags:
+    def allowed(self, masks: Sequence[Any], *, may_be_none: bool = False) -> Mask:
         """The actions that all masks allow. Raises DataError.  may_be_none: none stands for all."""
         found = self._all
         for mask in masks:
@@ -199,7 +199,7 @@ class Actions:
 
 
 def scale_of(
-    columns: Sequence[Column], rows: Floats | None, *, are_true: bool = False
+    columns: Sequence[Column], rows: Float32Array | None, *, are_true: bool = False
 ) -> tuple[tuple[float, float], ...]:
     """(mean, deviation) of each input, from its bounds, or else from the rows f32[n, inputs].
 
@@ -230,7 +230,7 @@ def scale_of(
     return tuple((float(f"{mean:.7g}"), float(f"{each:.3g}")) for mean, each in found)
 
 
-def find_squeezed(columns: Sequence[str], inputs: Floats) -> tuple[str, ...]:
+def find_squeezed(columns: Sequence[str], inputs: Float32Array) -> tuple[str, ...]:
     """The readings that vary, but little on their scale.  inputs: scaled, f32[n, inputs]."""
     pairs = zip(columns, inputs.std(0, dtype=np.float64), strict=True)
     return tuple(name for name, each in pairs if 0 < each < SQUEEZED and "=" not in name)

@@ -6,7 +6,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 
 STEPS_MAX: Final = 50_000
 BYTES_MAX: Final = 16_000_000
@@ -17,7 +17,7 @@ AGE_MAX: Final = 2**32 - 1
 CUT = -1
 TERMINAL = -2
 
-Step = tuple[Floats, Flags, int, float, bool, int]
+Step = tuple[Float32Array, Mask, int, float, bool, int]
 """The inputs of a state, its allowed actions, the action taken, the reward for it, whether it was
 random and not the best one, and the number of earlier steps in the episode.
 """

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.tasks.reinforcement.replay import TERMINAL, Replay
 
 AHEAD: Final = 8
@@ -44,7 +44,7 @@ class Targets:
             discount = float(np.clip(lasting, DISCOUNT_MIN, DISCOUNT_MAX))
         rewards = np.zeros(len(steps))
         rewards[known] = _scaled(steps["reward"][known], 1 - discount + is_final[known + 1])
-        first: Indices = rng.choice(known, count)
+        first: IndexArray = rng.choice(known, count)
         last = first
         goes_on = np.ones(count, np.bool_)
         self._returns = np.zeros(count)
@@ -62,7 +62,9 @@ class Targets:
         self.inputs = np.ascontiguousarray(self._first["inputs"])
         self.actions = self._first["action"]
 
-    def values(self, rows: Indices, model: Callable[[Floats], Floats]) -> Exact:
+    def values(
+        self, rows: IndexArray, model: Callable[[Float32Array], Float32Array]
+    ) -> Float64Array:
         """The targets of some steps, for a model that maps f32[n, inputs] to f32[n, actions]."""
         first = self._first.take(rows)
         last = self._last.take(rows)
@@ -73,20 +75,20 @@ class Targets:
         worth = np.where(last["allowed"], later, -np.inf).max(1)
         # Any constant is right at a time limit, and the mean adds no noise.
         worth[self._is_at_time_limit[rows]] = worth.mean()
-        found: Exact = self._returns[rows] + factors * worth - GAP * gaps
+        found: Float64Array = self._returns[rows] + factors * worth - GAP * gaps
         # Reward centring: subtract from all values the constant that makes the mean error 0.
         found -= (1 - factors) * (found - own).mean() / (1 - factors).mean()
         return found
 
 
-def _scaled(rewards: Floats, ending: Exact) -> Exact:
+def _scaled(rewards: Float32Array, ending: Float64Array) -> Float64Array:
     """The rewards at a scale that suits small networks.
 
     ending: the share of the future that each step loses by the discount, plus 1 if it terminates.
     """
     sizes = np.abs(rewards[rewards != 0])
     usual = np.quantile(sizes.astype(np.float64), USUAL) if len(sizes) else 1.0
-    found: Exact = np.clip(rewards.astype(np.float64) / usual, -REWARD_MAX, REWARD_MAX)
+    found: Float64Array = np.clip(rewards.astype(np.float64) / usual, -REWARD_MAX, REWARD_MAX)
     centred = found - ending * found.mean() / ending.mean()
     spread = np.add.reduceat(centred, np.arange(0, len(found), SUMMED)).std()
     return found * SPREAD / max(float(spread), SPREAD / SCALE_MAX)

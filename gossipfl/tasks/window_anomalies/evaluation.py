@@ -10,8 +10,8 @@ import attrs
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel, UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import TrainedModel, UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.listing import first_names
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
@@ -57,7 +57,7 @@ class WindowReport:
     classes: dict[str, dict[str, Any]]
 
 
-def area_under_curve(normal: Floats, others: Floats) -> float | None:
+def area_under_curve(normal: Float32Array, others: Float32Array) -> float | None:
     """The area under the ROC curve of two sets of scores. None if one is empty."""
     if not (len(normal) and len(others)):
         return None

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import Factory, define
 
-from gossipfl.common.arrays import Floats, pack_floats, unpack_floats
+from gossipfl.common.arrays import Float32Array, pack_floats, unpack_floats
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.window_anomalies.findings import Finding, Kind
 
@@ -39,7 +39,7 @@ class Event:
     count: int = 0
     step: int = 1
     findings: Counter[Finding] = Factory(Counter)
-    windows: list[Floats] = Factory(list)
+    windows: list[Float32Array] = Factory(list)
 
     @property
     def until_s(self) -> float | None:
@@ -53,7 +53,7 @@ class Event:
     def overlaps(self, from_s: float, until_s: float) -> bool:
         return self.since_s <= until_s and (self.until_s or math.inf) >= from_s
 
-    def add(self, time_s: float, level: float, finding: Finding, features: Floats) -> None:
+    def add(self, time_s: float, level: float, finding: Finding, features: Float32Array) -> None:
         self.level = max(self.level, level)
         self.newest_s = time_s
         self.findings = self.findings + Counter([finding])  # other threads read the former
@@ -91,14 +91,14 @@ class Events:
         self._needed = needed
         self.known: list[Event] = []
         self.newest_s = -math.inf
-        self._last: deque[tuple[float, float, Finding, Floats] | None] = deque(maxlen=span)
+        self._last: deque[tuple[float, float, Finding, Float32Array] | None] = deque(maxlen=span)
 
     @property
     def present(self) -> Event | None:
         return self.known[-1] if self.known and not self.known[-1].is_over else None
 
     def add(
-        self, time_s: float, level: float, finding: Finding | None, features: Floats
+        self, time_s: float, level: float, finding: Finding | None, features: Float32Array
     ) -> Event | None:
         """Take the next window, which has a finding if it is unusual.
 

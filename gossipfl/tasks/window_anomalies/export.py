@@ -1,6 +1,6 @@
 """The function of exported C headers that scores a window, as `Scorer.scores` does."""
 
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.trained import UsableModel
 from gossipfl.tasks.exports import Wrapper
 from gossipfl.tasks.window_anomalies.profile import Scorer, extractor_of
 

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.extractor import FeatureExtractor
 from gossipfl.data.signals.plan import band_centres, band_range
@@ -66,12 +66,14 @@ PLACES: Final = (
 )
 
 
-def explain(profile: Profile, extractor: FeatureExtractor, features: Floats, mode: int) -> Finding:
+def explain(
+    profile: Profile, extractor: FeatureExtractor, features: Float32Array, mode: int
+) -> Finding:
     """What sets a window f32[f] apart from a mode, whichever detector has found the window."""
     apart = features - profile.centres[mode]
     sizes = apart / profile.deviations
 
-    def part(values: Floats, name: str) -> Floats:
+    def part(values: Float32Array, name: str) -> Float32Array:
         return values[extractor.places[name]].reshape(extractor.channels, -1)
 
     # Knocks add energy to the bands that they excite, but their rate says more. Two tones also
@@ -95,7 +97,7 @@ def explain(profile: Profile, extractor: FeatureExtractor, features: Floats, mod
     return Finding(Kind.MORE if is_more else Kind.LESS, channel, place)
 
 
-def _knocks(changes: Floats, sizes: Floats) -> Finding | None:
+def _knocks(changes: Float32Array, sizes: Float32Array) -> Finding | None:
     """The rhythm in the envelopes f32[channels, bands], or None if all rates have risen alike."""
     channel = int(sizes.max(1).argmax())
     rises = changes[channel] - np.median(changes[channel])
@@ -163,7 +165,7 @@ def _hertz(value: float) -> str:
 
 
 def spectrum(
-    profile: Profile, schema: Schema, features: Floats, mode: int, finding: Finding | None
+    profile: Profile, schema: Schema, features: Float32Array, mode: int, finding: Finding | None
 ) -> Bands:
     """That of one channel of a window f32[f]: the finding's, or else the first."""
     extractor = schema.extractor
@@ -179,7 +181,7 @@ def spectrum(
     # White noise with a deviation of 1 in the units of the readings has 0 dB in each band.
     base = DECIBELS * math.log(extractor.scale[channel][1] ** 2 / TAPERED)
 
-    def decibels(values: Exact) -> tuple[float, ...]:
+    def decibels(values: Float64Array) -> tuple[float, ...]:
         return tuple(np.round(values + base, 1).tolist())
 
     centres = band_centres(extractor.plan.spectrum) * (schema.rate_hz or 1)

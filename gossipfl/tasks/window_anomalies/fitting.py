@@ -7,8 +7,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Flags, Floats, Indices
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import TooFewRows
 from gossipfl.tasks.window_anomalies.profile import (
@@ -60,7 +60,7 @@ ACCEPTED_WIDTH = 2.0
 
 
 def fit_profile(
-    model: UsableModel, features: Floats, groups: NDArray[Any] | None = None
+    model: UsableModel, features: Float32Array, groups: NDArray[Any] | None = None
 ) -> Profile:
     """The profile of normal windows f32[n, f], in the order of their recording.
 
@@ -110,7 +110,7 @@ def recordings_of(windows: Dataset) -> NDArray[Any] | None:
     return windows.groups if has_groups else windows.recordings
 
 
-def with_accepted(model: UsableModel, profile: Profile, events: Sequence[Floats]) -> Profile:
+def with_accepted(model: UsableModel, profile: Profile, events: Sequence[Float32Array]) -> Profile:
     """The profile with modes for the windows of events that the owner has called normal."""
     usual = profile.limits[0]
     for windows in events[-((MODES_MAX - MODES) // ACCEPTED_MODES) :]:
@@ -127,12 +127,12 @@ def with_accepted(model: UsableModel, profile: Profile, events: Sequence[Floats]
     return profile
 
 
-def evenly(count: int, most: int) -> Indices:
+def evenly(count: int, most: int) -> IndexArray:
     """The places of up to `most` of `count` windows, from the first to the last."""
     return np.linspace(0, count - 1, min(count, most)).round().astype(np.int64)
 
 
-def _measure(model: UsableModel, features: Floats, discount: float) -> Profile:
+def _measure(model: UsableModel, features: Float32Array, discount: float) -> Profile:
     """Modes and deviations, with the lowest thresholds."""
     extractor = extractor_of(model)
     modes = _find_modes(features / (features.std(0) + FLOOR), MODES, MODE_MIN)
@@ -155,17 +155,17 @@ def _measure(model: UsableModel, features: Floats, discount: float) -> Profile:
     )
 
 
-def _deviation(apart: Floats) -> Floats:
+def _deviation(apart: Float32Array) -> Float32Array:
     squares = np.square(apart)
     most = np.sort(squares, 0)[-1 - int(STRAY * len(squares))]
-    found: Floats = np.sqrt(np.minimum(squares, most).mean(0))
+    found: Float32Array = np.sqrt(np.minimum(squares, most).mean(0))
     return found
 
 
-def _find_modes(points: Floats, most: int, least: int) -> list[Indices]:
+def _find_modes(points: Float32Array, most: int, least: int) -> list[IndexArray]:
     """The places of the points in each mode. Modes are cut across their main direction."""
     waiting = [np.arange(len(points), dtype=np.int64)]
-    found = list[Indices]()
+    found = list[IndexArray]()
     while waiting:
         places = waiting.pop(0)
         has_room = len(places) >= 2 * least and len(waiting) + len(found) + 2 <= most
@@ -176,7 +176,7 @@ def _find_modes(points: Floats, most: int, least: int) -> list[Indices]:
     return found
 
 
-def _halves(points: Floats, least: int) -> list[Indices]:
+def _halves(points: Float32Array, least: int) -> list[IndexArray]:
     """The two parts of the best cut, or none if it does not pay."""
     centred = points - points.mean(0, dtype=np.float64)
     squares = np.square(centred).sum(1)
@@ -193,7 +193,9 @@ def _halves(points: Floats, least: int) -> list[Indices]:
     return np.split(order, [sizes[gains.argmax()]]) if pays else []
 
 
-def _find_lone(held: Floats, own: Floats, modes: Indices, recordings: Indices) -> Flags:
+def _find_lone(
+    held: Float32Array, own: Float32Array, modes: IndexArray, recordings: IndexArray
+) -> Mask:
     """The windows of modes that only one recording has, such as the only one of a resting machine.
 
     Their held-back scores are distances between modes, and would raise the thresholds above all

@@ -7,13 +7,13 @@ from pathlib import PurePosixPath
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.tasks.teaching.words import means_normal
 
 Labels = NDArray[np.str_]
 
 
-def find_normal(labels: Labels) -> Flags:
+def find_normal(labels: Labels) -> Mask:
     """Which labels are words such as "normal" and "healthy", or 0."""
     return np.isin(labels, [x for x in np.unique(labels) if x == "0" or means_normal(x)])
 
@@ -43,7 +43,7 @@ def choose_labels(names: Sequence[str], usual: Labels, meant: Mapping[str, str])
     return np.array(["" if word.isdigit() else word for word in words])
 
 
-def find_faults(names: Sequence[str], meant: Mapping[str, str]) -> Flags:
+def find_faults(names: Sequence[str], meant: Mapping[str, str]) -> Mask:
     """Which paths are not normal, although others are. See `choose_labels`."""
     is_normal = find_normal(choose_labels(names, np.full(len(names), ""), meant))
     return ~is_normal & is_normal.any()

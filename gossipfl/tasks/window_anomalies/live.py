@@ -8,8 +8,8 @@ from gossipfl.tasks.live.live_task import LiveTask
 from gossipfl.tasks.live.targets import Targets
 
 if TYPE_CHECKING:
+    from gossipfl.answers.trained import TaskState, TrainedModel
     from gossipfl.cluster.manifest import Manifest
-    from gossipfl.cluster.trained import TaskState, TrainedModel
     from gossipfl.tasks.live.predictor import Predictor, Setup
 
 

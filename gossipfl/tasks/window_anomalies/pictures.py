@@ -15,8 +15,8 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats, pack_floats, unpack_floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, pack_floats, unpack_floats
 from gossipfl.data.dataset import pieces
 from gossipfl.data.pictures.near_equal import near_equal
 from gossipfl.data.transforms.picture_inputs import PATCH_CHANNELS, STATISTICS
@@ -58,10 +58,10 @@ class PictureProfile:
     limit: the threshold.  windows: number of the normal pictures that were measured.
     """
 
-    centres: Floats
-    deviations: Floats
-    directions: Floats
-    whitening: Floats
+    centres: Float32Array
+    deviations: Float32Array
+    directions: Float32Array
+    whitening: Float32Array
     limit: float = 1.0
     windows: int
 
@@ -69,14 +69,14 @@ class PictureProfile:
         *arrays, limit, windows = attrs.astuple(self, recurse=False)
         return bytes(msgpack.packb([*(pack_floats(x.ravel()) for x in arrays), limit, windows]))
 
-    def distances(self, apart: Floats) -> tuple[Floats, Floats]:
+    def distances(self, apart: Float32Array) -> tuple[Float32Array, Float32Array]:
         """The squared ones f32[n] of the statistics, and f32[n, patches], from f32[n, f]."""
         whole = apart[:, :STATISTICS] / self.deviations
         squares = np.square(whole).sum(1) - np.square(whole @ self.directions.T).sum(1)
         patches = apart[:, STATISTICS:].reshape(len(apart), -1, PATCH_CHANNELS) @ self.whitening
         return np.maximum(squares, 0), np.square(patches).sum(2)
 
-    def levels(self, apart: Floats) -> Floats:
+    def levels(self, apart: Float32Array) -> Float32Array:
         """f32[n]: the geometric mean of both distances, 1 at the threshold."""
         whole, patches = self.distances(apart)
         return np.asarray((whole * np.sort(patches)[:, -PATCHES:].mean(1)) ** 0.25 / self.limit)
@@ -106,7 +106,7 @@ class PictureScorer:
     model: UsableModel
     profile: PictureProfile
 
-    def scores(self, features: Floats) -> Scores:
+    def scores(self, features: Float32Array) -> Scores:
         """There is one detector. The modes are the centres."""
         centres = self.profile.centres
         found = np.empty((len(features), len(centres)), np.float32)
@@ -117,14 +117,14 @@ class PictureScorer:
         found[:, 1:] /= math.sqrt(2)  # a picture is so much further from another than from a mean
         return Scores(found.min(1, keepdims=True), found.argmin(1).astype(np.int64))
 
-    def departure(self, features: Floats) -> Floats:
+    def departure(self, features: Float32Array) -> Float32Array:
         """f32[f]: the median distance from the mean, in deviations. Places do not count."""
         apart = np.median(_discounted(self.model, features), axis=0) - self.profile.centres[0]
         apart[:STATISTICS] /= self.profile.deviations
         apart[STATISTICS:] = 0
         return np.asarray(apart)
 
-    def explain(self, features: Floats, mode: int) -> Finding:
+    def explain(self, features: Float32Array, mode: int) -> Finding:
         """Where one picture f32[f] differs."""
         (patches,) = self.profile.distances((features - self.profile.centres[mode])[None])[1]
         if patches.max() < LOCAL * np.median(patches):
@@ -136,9 +136,9 @@ class PictureScorer:
 
 def fit_pictures(
     model: UsableModel,
-    features: Floats,
+    features: Float32Array,
     groups: NDArray[Any] | None = None,
-    accepted: Sequence[Floats] = (),
+    accepted: Sequence[Float32Array] = (),
 ) -> PictureScorer:
     """Measures normal pictures f32[n, f]. Raises TooFewRows.
 
@@ -172,13 +172,13 @@ def fit_pictures(
     return PictureScorer(model, attrs.evolve(profile, centres=centres, limit=limit))
 
 
-def _discounted(model: UsableModel, features: Floats) -> Floats:
+def _discounted(model: UsableModel, features: Float32Array) -> Float32Array:
     found = features.copy()
     found[:, :STATISTICS] -= np.float32(DISCOUNT) * model.outputs(features)
     return found
 
 
-def _measure(pictures: Floats) -> PictureProfile:
+def _measure(pictures: Float32Array) -> PictureProfile:
     """The profile without a threshold."""
     centre = pictures.mean(0, keepdims=True)
     apart = pictures - centre
@@ -198,7 +198,7 @@ def _measure(pictures: Floats) -> PictureProfile:
     )
 
 
-def _main_axes(points: Floats) -> tuple[Floats, Floats]:
+def _main_axes(points: Float32Array) -> tuple[Float32Array, Float32Array]:
     """The variances f32[k] of centred points, the largest first, and their axes f32[k, d]."""
     _, sizes, axes = np.linalg.svd(points, full_matrices=False)
     return np.square(sizes) / len(points), axes

@@ -13,8 +13,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TaskState, TrainedModel
-from gossipfl.common.arrays import Exact, Flags, Floats, pack_floats, unpack_floats
+from gossipfl.answers.trained import TaskState, TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask, pack_floats, unpack_floats
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.store.recent import Recent
@@ -54,7 +54,7 @@ class Normal:
     """
 
     def __init__(self, inputs: int, stored: Any, events: Events | None = None) -> None:
-        self.windows: Floats = np.empty((0, inputs), np.float32)
+        self.windows: Float32Array = np.empty((0, inputs), np.float32)
         self.seen, self.events = 0, events or Events()
         with suppress(ValueError, TypeError):  # nothing yet, or of another release
             seen, packed, encoded = stored
@@ -95,7 +95,7 @@ class WindowPredictor(RowPredictor):
         self._trusted: tuple[int, int] | None = None
         self._learnt = 0.0
         # The newest window that was judged, its rows if they have no dates, and the files then.
-        self._last: Floats = np.full(self._schema.inputs, np.nan, np.float32)
+        self._last: Float32Array = np.full(self._schema.inputs, np.nan, np.float32)
         self._last_rows = b""
         self._last_stamps = self._read
         self._end = "", -math.inf  # the newest file, and the Unix time of its last window
@@ -103,9 +103,9 @@ class WindowPredictor(RowPredictor):
         self._faulty = self.faulty  # with which the day was predicted
         self.find_excluded = self._find_unusual
         # The scorer and the number of windows with which each event was measured, and the result.
-        self._departures: dict[Event, tuple[AnyScorer, int, Floats]] = {}
+        self._departures: dict[Event, tuple[AnyScorer, int, Float32Array]] = {}
 
-    def _find_unusual(self, rows: Dataset) -> Flags:
+    def _find_unusual(self, rows: Dataset) -> Mask:
         scorer = self._scorer
         return scorer.scores(rows.features).levels >= 1 if scorer else np.zeros(len(rows), np.bool_)
 
@@ -194,8 +194,8 @@ class WindowPredictor(RowPredictor):
         return recent
 
     def _read_codes(
-        self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
-    ) -> tuple[Exact, Exact]:
+        self, recent: Recent, new: NDArray[np.int64], times: Float64Array, model: TrainedModel
+    ) -> tuple[Float64Array, Float64Array]:
         codes = np.full((len(new), 1), np.nan if self._scorer is None else 0.0)
         if self._scorer is not None:
             self._judge(self._scorer, *self._unjudged(recent, new, times))
@@ -208,8 +208,8 @@ class WindowPredictor(RowPredictor):
         return codes, np.ones_like(codes)
 
     def _unjudged(
-        self, recent: Recent, new: NDArray[np.int64], times: Exact
-    ) -> tuple[Floats, Exact]:
+        self, recent: Recent, new: NDArray[np.int64], times: Float64Array
+    ) -> tuple[Float32Array, Float64Array]:
         """The windows that no look has had, and their Unix times."""
         if recent.times is not None:
             # `times` end now, so a window from the future has another one in each look.
@@ -218,7 +218,7 @@ class WindowPredictor(RowPredictor):
         windows = self._undated(recent)
         return windows, np.full(len(windows), times[-1])
 
-    def _undated(self, recent: Recent) -> Floats:
+    def _undated(self, recent: Recent) -> Float32Array:
         """The windows after the one that was judged last, which is found by its content."""
         places = np.arange(len(recent.values))[-UNDATED_MAX:]
         windows = recent.values[places]
@@ -239,7 +239,7 @@ class WindowPredictor(RowPredictor):
                 self._last_rows = rows[: ends[-1]][-length:].tobytes()
         return windows[first:]
 
-    def _judge(self, scorer: AnyScorer, windows: Floats, times: Exact) -> None:
+    def _judge(self, scorer: AnyScorer, windows: Float32Array, times: Float64Array) -> None:
         scores = scorer.scores(windows)
         changed = dict[Event, None]()
         rows = zip(
@@ -280,7 +280,7 @@ class WindowPredictor(RowPredictor):
     def episodes(self) -> tuple[Episode, ...]:
         return tuple(map(self._episode, self._open_events()))
 
-    def departures(self) -> tuple[tuple[Episode, Floats], ...]:
+    def departures(self) -> tuple[tuple[Episode, Float32Array], ...]:
         found = self._departures
         return tuple((self._episode(x), found[x][2]) for x in self._open_events() if x in found)
 

@@ -13,8 +13,8 @@ import msgpack
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats, Indices, pack_floats, unpack_floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, IndexArray, pack_floats, unpack_floats
 from gossipfl.data.dataset import pieces
 from gossipfl.data.signals.extractor import FeatureExtractor
 from gossipfl.errors import ConfigError
@@ -38,11 +38,11 @@ class Profile:
     windows: number of the normal windows that were measured.
     """
 
-    centres: Floats
-    limits: Floats
-    deviations: Floats
-    remainders: Floats
-    shapes: Floats
+    centres: Float32Array
+    limits: Float32Array
+    deviations: Float32Array
+    remainders: Float32Array
+    shapes: Float32Array
     discount: float
     windows: int
 
@@ -77,7 +77,7 @@ def extractor_of(model: UsableModel) -> FeatureExtractor:
     return model.manifest.schema.extractor
 
 
-def band_shapes(apart: Floats, extractor: FeatureExtractor) -> Floats:
+def band_shapes(apart: Float32Array, extractor: FeatureExtractor) -> Float32Array:
     """f32[n, channels * (bands + 1)] from differences f32[n, f]: for each channel, those of the
     bands without their mean, and then that mean, which is the difference in loudness.
     """
@@ -87,8 +87,8 @@ def band_shapes(apart: Floats, extractor: FeatureExtractor) -> Floats:
 
 
 def detect(
-    profile: Profile, extractor: FeatureExtractor, apart: Floats, remaining: Floats
-) -> Floats:
+    profile: Profile, extractor: FeatureExtractor, apart: Float32Array, remaining: Float32Array
+) -> Float32Array:
     """f32[n, 3]: the score of each detector, in deviations.
 
     apart, remaining: f32[n, f], differences from one mode, before and after the discount.
@@ -102,7 +102,9 @@ def detect(
     return np.stack(scores, 1)
 
 
-def discounted(network: Callable[[Floats], Floats], share: float, features: Floats) -> Floats:
+def discounted(
+    network: Callable[[Float32Array], Float32Array], share: float, features: Float32Array
+) -> Float32Array:
     """f32[n, f]: the features less this share of what the autoencoder makes of them."""
     return features - np.float32(share) * network(features)
 
@@ -114,13 +116,13 @@ class Scores:
     modes: i64[n], the one that is most alike overall, with which findings compare.
     """
 
-    detectors: Floats
-    modes: Indices
+    detectors: Float32Array
+    modes: IndexArray
 
     @property
-    def levels(self) -> Floats:
+    def levels(self) -> Float32Array:
         """f32[n], the anomaly score of each window. From 1 on it is unusual."""
-        found: Floats = self.detectors.max(1)
+        found: Float32Array = self.detectors.max(1)
         return found
 
 
@@ -141,15 +143,15 @@ class Scorer:
         return cls(model, model.state)
 
     @cached_property
-    def discounted_centres(self) -> Floats:
+    def discounted_centres(self) -> Float32Array:
         return discounted(self.model.outputs, self.profile.discount, self.profile.centres)
 
-    def departure(self, features: Floats) -> Floats:
+    def departure(self, features: Float32Array) -> Float32Array:
         """f32[f]: the median distance of windows f32[n, f] from their modes, in deviations."""
         apart = features - self.profile.centres[self.scores(features).modes]
         return np.asarray(np.median(apart, axis=0) / self.profile.deviations)
 
-    def scores(self, features: Floats) -> Scores:
+    def scores(self, features: Float32Array) -> Scores:
         """features: f32[n, f]."""
         profile = self.profile
         extractor = extractor_of(self.model)

@@ -9,8 +9,8 @@ from typing import Any
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat
@@ -28,7 +28,7 @@ from gossipfl.tasks.window_anomalies.scorers import AnyScorer, explain_score, sc
 from gossipfl.tasks.window_anomalies.subjects import subject_of
 
 
-def judge(scorer: AnyScorer, features: Floats) -> Judgement:
+def judge(scorer: AnyScorer, features: Float32Array) -> Judgement:
     """The scores of windows f32[n, f]. Only unusual ones have a finding."""
     scores = scorer.scores(features)
     model = scorer.model
@@ -48,7 +48,7 @@ def judge(scorer: AnyScorer, features: Floats) -> Judgement:
 
 def whole_recordings(
     model: UsableModel, path: Path, given: FileFormat, note: Callable[[str], object]
-) -> Iterator[tuple[str, Floats]]:
+) -> Iterator[tuple[str, Float32Array]]:
     """The name of each recording, and the features f32[n, f] of its windows. Raises DataError."""
     reading = reading_all(path, model.manifest.schema, given)
     for number, parts in groupby(reading, lambda part: int(part.clips[0])):

@@ -5,8 +5,8 @@ from typing import Any
 
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.tasks.window_anomalies.findings import Finding, explain
 from gossipfl.tasks.window_anomalies.pictures import PictureProfile, PictureScorer
 from gossipfl.tasks.window_anomalies.profile import Scorer, extractor_of
@@ -24,15 +24,15 @@ def scorer_of(model: UsableModel) -> AnyScorer:
 
 def fit_scorer(
     model: UsableModel,
-    features: Floats,
+    features: Float32Array,
     groups: NDArray[Any] | None = None,
-    accepted: Sequence[Floats] = (),
+    accepted: Sequence[Float32Array] = (),
 ) -> AnyScorer:
     """See `fit_profile` and `with_accepted`. Raises TooFewRows."""
     return subject_of(model.manifest.schema).fit_scorer(model, features, groups, accepted)
 
 
-def explain_score(scorer: AnyScorer, features: Floats, mode: int) -> Finding:
+def explain_score(scorer: AnyScorer, features: Float32Array, mode: int) -> Finding:
     """What sets one window or picture f32[f] apart from a mode."""
     if isinstance(scorer, PictureScorer):
         return scorer.explain(features, mode)

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TaskState, UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import TaskState, UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.extractor import FeatureExtractor
 from gossipfl.data.transforms.picture_inputs import STATISTICS, PictureInputs
@@ -47,9 +47,9 @@ class Subject(ABC):
     def fit_scorer(
         self,
         model: UsableModel,
-        features: Floats,
+        features: Float32Array,
         groups: NDArray[Any] | None = None,
-        accepted: Sequence[Floats] = (),
+        accepted: Sequence[Float32Array] = (),
     ) -> "Scorer | PictureScorer":
         """See `fit_profile` and `with_accepted`. Raises TooFewRows."""
 
@@ -92,9 +92,9 @@ class SignalWindows(Subject):
     def fit_scorer(
         self,
         model: UsableModel,
-        features: Floats,
+        features: Float32Array,
         groups: NDArray[Any] | None = None,
-        accepted: Sequence[Floats] = (),
+        accepted: Sequence[Float32Array] = (),
     ) -> Scorer:
         from gossipfl.tasks.window_anomalies.fitting import fit_profile, with_accepted
 
@@ -138,9 +138,9 @@ class Pictures(Subject):
     def fit_scorer(
         self,
         model: UsableModel,
-        features: Floats,
+        features: Float32Array,
         groups: NDArray[Any] | None = None,
-        accepted: Sequence[Floats] = (),
+        accepted: Sequence[Float32Array] = (),
     ) -> "PictureScorer":
         from gossipfl.tasks.window_anomalies.pictures import fit_pictures
 

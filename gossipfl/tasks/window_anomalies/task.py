@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from gossipfl.cluster.trained import TaskState, UsableModel
+from gossipfl.answers.trained import TaskState, UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.schema import Schema

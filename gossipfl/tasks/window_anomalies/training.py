@@ -7,7 +7,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays

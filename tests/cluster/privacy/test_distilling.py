@@ -3,14 +3,14 @@
 import numpy as np
 import pytest
 
-from gossipfl.cluster.batch_rehearsal import rehearse_batch
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch
 from gossipfl.cluster.privacy.batches.distilling import distil
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.cluster.privacy.ledger import ALWAYS
 from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.cluster.summaries.batch_rehearsal import rehearse_batch
+from gossipfl.cluster.summaries.noised_memory import NoisedMemory
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.learning.trainer.execution import forward

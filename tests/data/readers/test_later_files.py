@@ -15,7 +15,7 @@ from gossipfl.data.sources import load
 from gossipfl.data.streaming.stream import stream_rows
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.errors import ConfigError, DataError
-from gossipfl.standalone.baseline import read_for_training
+from gossipfl.offline_training.run import read_for_training
 from gossipfl.tasks.reading import infer_schema, propose_schema, read_inputs
 from gossipfl.tasks.registry import task_of
 from tests.data.small_files import write

@@ -9,7 +9,7 @@ from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.sampling.reservoir import Reservoir
 from gossipfl.data.schema import Schema
 from gossipfl.protocol.devices.uploads import Uploads
-from tests.sources.test_results import start
+from tests.sources.lessons.test_results import start
 
 LIMIT = 1000
 QUOTA = 20

@@ -16,9 +16,9 @@ from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
 from gossipfl.lab.gains.fleet import read_whole_devices
 from gossipfl.lab.studies.devices import manifest_of_devices
 from gossipfl.node.offering import Offering
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.operator.definitions.first_file import with_models
 from gossipfl.operator.definitions.task_list import Task
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.reading import propose_schema
 from gossipfl.tasks.spec import ModelSpec

@@ -11,9 +11,9 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.store.examples import GrowingFile
 from gossipfl.data.store.recent import read_recent
 from gossipfl.errors import ConfigError, DataError, OptionError
+from gossipfl.offline_training.run import train_baseline
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.operator.releases.fitting import fitted
-from gossipfl.standalone.baseline import train_baseline
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.predictions import Stream, predict_stream
 from gossipfl.tasks.reading import propose_schema, read, read_inputs

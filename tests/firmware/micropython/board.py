@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-import gossipfl.node
+import gossipfl.microcontrollers
 from tests.firmware.library import SMALL, Floats, Sizes
 from tests.firmware.look import Look
 
-PACKAGE = Path(gossipfl.node.__path__[0]) / "firmware" / "micropython"
+PACKAGE = Path(gossipfl.microcontrollers.__path__[0]) / "firmware" / "micropython"
 RIG = Path(__file__).parent / "rig" / "main.py"
 _FOLDERS = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", "")])
 MICROPYTHON = shutil.which("micropython", path=_FOLDERS)

@@ -21,7 +21,15 @@ CONNECTS = re.compile(
 )
 # No part of a running node, or they reach only the device's own system.
 LOCAL = (
-    *("cli/", "lab/", "standalone/", "node/checks/", "node/firmware/", "kernels/toolchain/"),
+    *(
+        "cli/",
+        "lab/",
+        "exports/",
+        "offline_training/",
+        "node/checks/",
+        "microcontrollers/firmware/",
+        "kernels/toolchain/",
+    ),
     *("common/systems/", "runtime/conditions/network_manager.py"),
     *("runtime/compiling.py", "runtime/starting.py", "node/opened_device.py", "node/settings.py"),
 )

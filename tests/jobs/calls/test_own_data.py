@@ -14,8 +14,8 @@ from gossipfl.errors import DataError
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.client import encode
 from gossipfl.jobs.calls.reading import Reader
-from gossipfl.sources.result_values import check_value
-from gossipfl.sources.results.joining import Joiner
+from gossipfl.sources.lessons.result_values import check_value
+from gossipfl.sources.lessons.results.joining import Joiner
 from gossipfl.sources.source import Source
 
 

@@ -10,8 +10,8 @@ from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
-from gossipfl.sources.calls.examples import LessonExamples
-from gossipfl.sources.results.joining import Joiner
+from gossipfl.sources.lessons.calls.examples import LessonExamples
+from gossipfl.sources.lessons.results.joining import Joiner
 from gossipfl.sources.source import Source
 
 RULES = {

@@ -18,7 +18,7 @@ from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import decode, read_question, read_time
 from gossipfl.jobs.calls.service import Load
 from gossipfl.jobs.calls.waiting import Asked, WaitingIds
-from gossipfl.sources.results.lot_index import LotIndex
+from gossipfl.sources.lessons.results.lot_index import LotIndex
 
 RULES = {
     "air": ColumnRule(unit="°C", fill=7.0, marked=True),

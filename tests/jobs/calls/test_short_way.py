@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve
 
 import gossipfl
-from gossipfl.cluster.assessing.one_row import RowAssessor, Units
+from gossipfl.answers.assessing.one_row import RowAssessor, Units
 from gossipfl.data.cleaning.codes import CODES
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat

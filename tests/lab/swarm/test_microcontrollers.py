@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.errors import DataError, GossipFLError
 from gossipfl.lab.swarm.chip_forecasts import read_replay, run_forecasts
 from gossipfl.lab.swarm.microcontrollers import (

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import IntegerModel, TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import IntegerModel, TrainedModel
 from gossipfl.data.schema import Schema
 from gossipfl.learning.int8.conversion import rescaling
 from gossipfl.learning.int8.float_runtimes import exact_in_floats, float_factors

@@ -7,7 +7,7 @@ from gossipfl.learning.own.fitting import fit_own
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term
-from gossipfl.learning.own.unmet.classes import keep_classes
+from gossipfl.learning.own.unmet.classes import distil_classes
 from gossipfl.learning.own.unmet.keeping import Elsewhere
 from gossipfl.learning.own.unmet.rare import find_handicaps, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
@@ -102,9 +102,9 @@ def test_a_usual_class_stays_as_it_is_where_the_shared_model_is_unsure_or_the_de
     shared = Term.of(CLASSES, learnt(classes(400, 2)))
     own = shared.plus(np.array([0, 0, 0, -30]))
     rows = classes(200, 1, among=(0, 1, 2)), classes(200, 0, among=(3,))
-    assert keep_classes(own, shared.times(0.05), *rows) is own
-    assert keep_classes(own, shared, *rows) is not own
-    assert keep_classes(own, shared, joined(*rows), rows[1].take(slice(0, None, 2))) is own
+    assert distil_classes(own, shared.times(0.05), *rows) is own
+    assert distil_classes(own, shared, *rows) is not own
+    assert distil_classes(own, shared, joined(*rows), rows[1].take(slice(0, None, 2))) is own
 
 
 def test_an_own_model_leans_on_the_shared_one_only_for_a_rare_class_that_it_misses():

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 import trio
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.files import write_private
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError

@@ -10,8 +10,8 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.pipeline import own_scale

@@ -7,8 +7,8 @@ import pytest
 import trio
 from attrs import evolve
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cli.output.devices import print_devices
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.learning.trainer.training import predict
 from gossipfl.microcontrollers.gateway.status import GatewayStatus

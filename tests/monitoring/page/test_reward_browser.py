@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
-from gossipfl.cluster.assessing.profile import Profile
+from gossipfl.answers.assessing.profile import Profile
 from gossipfl.data.schema import Schema
 from gossipfl.learning.answers.scoring import Scorer
 from gossipfl.learning.answers.table import Answers

@@ -14,7 +14,7 @@ import pytest
 import trio
 from trio.testing import MockClock, memory_stream_pair, wait_all_tasks_blocked
 
-from gossipfl.cluster.trained import TRAINED_BYTES_MAX
+from gossipfl.answers.trained import TRAINED_BYTES_MAX
 from gossipfl.common.systems.connections import user_of
 from gossipfl.errors import ConfigError
 from gossipfl.monitoring.page import connection, server

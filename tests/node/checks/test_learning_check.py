@@ -3,14 +3,14 @@
 import numpy as np
 import pytest
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.schema import Schema
+from gossipfl.exports.model_files import write_model_file
 from gossipfl.node.checks.learning_check import judge_status, judge_stored
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.saved import ModelCheckpoint
 from gossipfl.runtime.state.store import Store
-from gossipfl.standalone.model_files import write_model_file
 from tests.fleet.statuses import status_of
 
 MANIFEST = Manifest(

@@ -5,7 +5,7 @@ from functools import partial
 
 import numpy as np
 
-from gossipfl.common.arrays import Indices, Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.data.transforms.statistics import Moments
 from gossipfl.protocol.compression.sparse import SparseCodec
 from gossipfl.protocol.gossip.replica import Replica
@@ -86,7 +86,7 @@ class Group:
             assert any(self.step() for _ in range(6))
         return self
 
-    def add(self, shares: Sequence[GroupShare]) -> Indices:
+    def add(self, shares: Sequence[GroupShare]) -> IndexArray:
         session = self.seats[0].session
         added = np.sum([session.read(each.body) for each in shares], axis=0)
         return session.read(pack_numbers(added, session.bits))

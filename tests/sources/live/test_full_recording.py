@@ -8,11 +8,11 @@ import pytest
 import trio
 
 from gossipfl.data.results.matching import Result
-from gossipfl.sources.calls.places import early_results_path
+from gossipfl.sources.lessons.calls.places import early_results_path
+from gossipfl.sources.lessons.results.store import open_timed_only
 from gossipfl.sources.live import recording
 from gossipfl.sources.live.needed_rows import Needs
 from gossipfl.sources.live.rows import time_text
-from gossipfl.sources.results.store import open_timed_only
 from tests.sources.live.recorder_rig import START_S, Rig, cells
 
 DAY_S = 86_400

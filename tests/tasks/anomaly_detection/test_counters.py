@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.tasks.anomaly_detection.detectors.scorer import Scorer
 from gossipfl.tasks.anomaly_detection.fitting import fit_profile, normal_readings
 from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts

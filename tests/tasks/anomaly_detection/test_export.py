@@ -9,22 +9,22 @@ import numpy as np
 import pytest
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.format import PLAIN
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError
-from gossipfl.standalone.c_source import c_header
-from gossipfl.standalone.export import export_model
+from gossipfl.exports.c_source import c_header
+from gossipfl.exports.export import export_model
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.scorer import accept, count_width, observe
 from gossipfl.tasks.anomaly_detection.fitting import errors_of
 from gossipfl.tasks.anomaly_detection.readings import example_lanes, scored_names
 from gossipfl.tasks.anomaly_detection.scoring import score_inputs
 from gossipfl.tasks.reading import read, read_inputs
-from tests.standalone import compiled
+from tests.exports import compiled
 from tests.tasks.anomaly_detection.detectors.motor import (
     FAULT,
     UTC,

@@ -14,25 +14,25 @@ import pytest
 from click.testing import CliRunner
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cli.main import gossipfl as command
-from gossipfl.cluster.trained import TrainedModel, UsableModel
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError
+from gossipfl.exports.c_source import c_header
+from gossipfl.exports.export import export_model
+from gossipfl.exports.formats.c_run import COMPILER
+from gossipfl.exports.formats.tflite_file import run_tflite
+from gossipfl.exports.imports.importing import import_model
+from gossipfl.exports.imports.onnx_reader import runtime_for
 from gossipfl.learning.models.layers import Dense, ReLU
-from gossipfl.standalone.c_source import c_header
-from gossipfl.standalone.export import export_model
-from gossipfl.standalone.formats.c_run import COMPILER
-from gossipfl.standalone.formats.tflite_file import run_tflite
-from gossipfl.standalone.imports.importing import import_model
-from gossipfl.standalone.imports.onnx_reader import runtime_for
 from gossipfl.tasks.forecasting.forecasts import forecast
 from gossipfl.tasks.forecasting.intervals import count_errors
 from gossipfl.tasks.forecasting.series import Series
-from tests.standalone.compiled import WARNINGS, has_compiler
-from tests.standalone.formats.models import trained
-from tests.standalone.formats.test_numpy import run_numpy
+from tests.exports.compiled import WARNINGS, has_compiler
+from tests.exports.formats.models import trained
+from tests.exports.formats.test_numpy import run_numpy
 
 MAIN = """
 #include <stdio.h>

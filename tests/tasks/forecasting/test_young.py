@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 import gossipfl
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import check_trainable
 from gossipfl.data.format import PLAIN
 from gossipfl.operator.directory import Operator

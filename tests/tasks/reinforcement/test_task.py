@@ -18,11 +18,12 @@ import pytest
 from gymnasium import spaces
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cli.status import _facts
 from gossipfl.cluster.releases.publishing import Plan
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.exports.model_files import write_model_file
 from gossipfl.jobs.opening import open_job
 from gossipfl.lab.studies import live
 from gossipfl.microcontrollers.gateway.suitability import plan_for
@@ -30,7 +31,6 @@ from gossipfl.monitoring.page.machines import describe_machines
 from gossipfl.node.device import Device, take_join_file
 from gossipfl.operator.directory import Operator
 from gossipfl.runtime.observer import Observer
-from gossipfl.standalone.model_files import write_model_file
 from gossipfl.tasks.reinforcement import task
 from tests.simulation.cluster import MANIFEST, SteadyCluster, until
 from tests.tasks.reinforcement.doors import Doors

@@ -16,7 +16,7 @@ from gossipfl.cluster.privacy.batches.new_rows import LEFT_SHARE_MIN
 from gossipfl.cluster.privacy.ledger import BATCH, OF_DAYS, Entry, Span
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.arrays import Flags, Indices, distinct
+from gossipfl.common.arrays import IndexArray, Mask, distinct
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import file_number
@@ -101,7 +101,7 @@ class NewDays:
         self._share = budget / tasks
         self._random_bytes = random_bytes
 
-    def note_foreign_lines(self, days: Indices, now_s: float) -> None:
+    def note_foreign_lines(self, days: IndexArray, now_s: float) -> None:
         """days: i64[n], of all present rows."""
         lines = len(self._lines(of_days=False))
         noted, first = self._read("foreign") or (0, 0)
@@ -110,7 +110,7 @@ class NewDays:
             blank = {*self._read("blank"), *days[days >= first].tolist()}
             self._write(foreign=[lines, first], blank=sorted(blank))
 
-    def find_open(self, days: Indices, now_s: float, *, recounts: bool = False) -> OpenDays:
+    def find_open(self, days: IndexArray, now_s: float, *, recounts: bool = False) -> OpenDays:
         """The open days. Many of them pay for one noised count, and each later day adds 1 to it.
 
         days: i64[n], of all present rows.  recounts: whether a count of an earlier day is too old.
@@ -127,7 +127,7 @@ class NewDays:
                 count = counted + max(0, end - until)
         return OpenDays(first, end, count, self._left(first))
 
-    def choose(self, days: Indices, among: OpenDays) -> Flags:
+    def choose(self, days: IndexArray, among: OpenDays) -> Mask:
         """bool[n]: the rows that a mechanism may read, once these days have paid for it."""
         chosen = (days >= among.first) & (days < among.end) & ~np.isin(days, self._read("blank"))
         for first_s, last_s in {entry.span for entry in self._lines(of_days=False)}:
@@ -182,7 +182,7 @@ class NewDays:
     def _left(self, first: int) -> float:
         return min(self._share, self._budget - self.most_spent(first))
 
-    def _count(self, days: Indices, among: OpenDays) -> int:
+    def _count(self, days: IndexArray, among: OpenDays) -> int:
         cost = COUNT_SHARE * self._share
         self.pay(COUNT, cost, among)
         sigma = 1 / math.sqrt(cost)

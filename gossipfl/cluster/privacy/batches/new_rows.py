@@ -31,7 +31,7 @@ from gossipfl.cluster.privacy.ledger import (
 from gossipfl.cluster.privacy.measured_rows import are_measured
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.schema import Schema
@@ -61,9 +61,9 @@ class Batch:
     is_drained: bool[n], the lessons whose twins have left them too little.
     """
 
-    counted: Flags
-    chosen: Flags
-    is_drained: Flags
+    counted: Mask
+    chosen: Mask
+    is_drained: Mask
     cost: float
     elsewhere: float
 
@@ -217,7 +217,7 @@ class NewRows:
     def is_of_former_release(self) -> bool:
         return self._read("known").size > 0 and not self._read("early").size
 
-    def newest(self, rows: Present) -> tuple[int, Flags] | None:
+    def newest(self, rows: Present) -> tuple[int, Mask] | None:
         """The last result of `enter`, and the rows of that batch."""
         line = self._newest_line()
         if line is None:
@@ -248,7 +248,7 @@ class NewRows:
             spare=self._spare_after_lines(),
         )
 
-    def _repeat_held(self, rows: Present) -> Flags:
+    def _repeat_held(self, rows: Present) -> Mask:
         """bool[n]: later rows that seem early only because a validation row has their readings."""
         repeats = np.isin(rows.keys, self._read("only_held")) & ~rows.is_dated
         return np.asarray(repeats & self._is_only_task)  # with several, all rows pay alike
@@ -305,7 +305,7 @@ class NewRows:
         is_copy = distinct >= DISTINCT_SHARE and repeats.sum() > by_chance
         return rows.keys[repeats] if is_copy else _NO_KEYS
 
-    def _are_unused(self, rows: Present) -> Flags:
+    def _are_unused(self, rows: Present) -> Mask:
         """bool[n]: the rows that no batch of this task can have read, and that copy no other."""
         entries = self._records.book.account.entries[self._number("first") :]
         batches = [entry for entry in entries if entry.reader == self._reader]
@@ -313,7 +313,7 @@ class NewRows:
         is_used &= ~np.isin(rows.keys, self._read("spare"))
         return np.asarray(~is_used & ~np.isin(rows.keys, self._read("copies")))
 
-    def _spent_elsewhere(self, rows: Present) -> Exact:
+    def _spent_elsewhere(self, rows: Present) -> Float64Array:
         """f64[n], in all other lines than the batches of this task."""
         others = self._other_lines()
         of_early = self._cost(others, rows)
@@ -325,7 +325,7 @@ class NewRows:
         of_later += are_measured(self._records.rows, rows.spans) * self._cost(of_scales, rows)
         return np.where(np.isin(rows.keys, self._read("early")), of_early, of_later)
 
-    def _spent_with(self, rows: Present, twins: Exact | None) -> Exact:
+    def _spent_with(self, rows: Present, twins: Float64Array | None) -> Float64Array:
         """Like `_spent_elsewhere`, for lessons together with these twins. 0 for all other rows."""
         if twins is None or not twins.size:
             return np.zeros(len(rows.keys))
@@ -338,7 +338,7 @@ class NewRows:
         first = self._number("first") or 0
         return entries[:first] + [x for x in entries[first:] if x.reader != self._reader]
 
-    def _cost(self, entries: list[Entry], rows: Present) -> Exact:
+    def _cost(self, entries: list[Entry], rows: Present) -> Float64Array:
         return spent_by(entries, self._records.rows, self._reader, Traces(rows.spans))
 
     def _read(self, name: str) -> Keys:

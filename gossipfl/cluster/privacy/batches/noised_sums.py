@@ -12,7 +12,7 @@ import numpy as np
 
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.units import Units
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.rehearsal.sums import EDGES, Cells
 
@@ -33,7 +33,7 @@ LENGTHS_MAX: Final = 5.0
 USUAL_VARIANCE: Final = 0.4
 
 
-def add_unit_vectors(vectors: Exact, weights: Exact) -> Exact:
+def add_unit_vectors(vectors: Float64Array, weights: Float64Array) -> Float64Array:
     """The weighted sum of f64[n, d], each clipped to length 1. All mechanisms read rows by it."""
     lengths = np.linalg.norm(vectors, axis=1, keepdims=True)
     return np.asarray(weights @ (vectors / np.maximum(lengths, 1)))
@@ -47,7 +47,7 @@ def noised_sums(
     *,
     units: Units | None = None,
     distils: bool = False,
-) -> tuple[Exact, Exact]:
+) -> tuple[Float64Array, Float64Array]:
     """Estimates `Cells.add_up` for this cost of each unit, as mu squared.
 
     The second result f64[cells] has the counts, also those that are too small for sums.
@@ -78,7 +78,9 @@ def noised_sums(
     return sums, np.where(counts > COUNT_THRESHOLD * sigma, counts, unseen)
 
 
-def _divide(cells: Cells, rows: Dataset | None, units: Units | None) -> list[tuple[Exact, Exact]]:
+def _divide(
+    cells: Cells, rows: Dataset | None, units: Units | None
+) -> list[tuple[Float64Array, Float64Array]]:
     """For each cell, the scores f64[n, width] and the weights f64[n] of its rows."""
     if rows is None:
         return [(np.zeros((0, cells.width)), np.zeros(0))] * cells.shape[0]
@@ -87,7 +89,7 @@ def _divide(cells: Cells, rows: Dataset | None, units: Units | None) -> list[tup
     return [(scores[places == cell], weights[places == cell]) for cell in range(cells.shape[0])]
 
 
-def _frame_of(cells: Cells, cell: int) -> tuple[Exact, Exact]:
+def _frame_of(cells: Cells, cell: int) -> tuple[Float64Array, Float64Array]:
     """The origin and the unit f64[width] with which the range of a cell is from -1 to 1."""
     middle = np.zeros(cells.width)
     unit = np.ones(cells.width)
@@ -99,8 +101,12 @@ def _frame_of(cells: Cells, cell: int) -> tuple[Exact, Exact]:
 
 
 def _noised_mean(
-    vectors: Exact, weights: Exact, count: float, cost: float, random_bytes: RandomBytes
-) -> tuple[Exact, float]:
+    vectors: Float64Array,
+    weights: Float64Array,
+    count: float,
+    cost: float,
+    random_bytes: RandomBytes,
+) -> tuple[Float64Array, float]:
     """The mean of f64[n, d], and the deviation of its noise.  count: the noised total weight."""
     sigma = 1 / math.sqrt(cost)
     usual = math.sqrt(vectors.shape[1])
@@ -110,7 +116,7 @@ def _noised_mean(
     return total * limit / count, sigma * limit / count
 
 
-def _plausible(cells: Cells, covariances: Exact, noise: float) -> Exact:
+def _plausible(cells: Cells, covariances: Float64Array, noise: float) -> Float64Array:
     """Shrinks variances towards the usual one, and covariances towards 0, as far as noise asks."""
     variances, others = np.split(covariances, [cells.width])
     trust = USUAL_VARIANCE**2 / (USUAL_VARIANCE**2 + noise**2)

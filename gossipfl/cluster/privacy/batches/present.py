@@ -6,7 +6,7 @@ import numpy as np
 
 from gossipfl.cluster.privacy.spending import Traces
 from gossipfl.cluster.privacy.used_rows import hash_cells
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, are_lessons, file_number, files_of, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
@@ -29,12 +29,12 @@ class Present:
 
     keys: Keys
     unnumbered: Keys
-    spans: Exact
+    spans: Float64Array
     places: Keys
-    is_blank: Flags
+    is_blank: Mask
     held: Keys
-    twins: Exact | None = None
-    public_twins: Exact | None = None
+    twins: Float64Array | None = None
+    public_twins: Float64Array | None = None
 
     @classmethod
     def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> "Present":
@@ -47,17 +47,17 @@ class Present:
         return cls(keys, unnumbered, spans, places, is_blank, np.concatenate([keys[:0], *of_held]))
 
     @property
-    def is_dated(self) -> Flags:
+    def is_dated(self) -> Mask:
         return np.asarray(np.isfinite(self.spans[:, 0]))
 
 
-def have_results(rows: Dataset) -> Flags:
+def have_results(rows: Dataset) -> Mask:
     if rows.stamps is None:
         return np.zeros(len(rows), np.bool_)
     return np.asarray(are_lessons(rows) | (files_of(rows) == file_number(RESULTS)))
 
 
-def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Exact]:
+def _identify(machine: str, rows: Dataset) -> tuple[Keys, Keys, Float64Array]:
     spans = Traces.of(rows).spans
     first, last = spans.T.copy().view(np.uint64)
     of_times = mixed(mixed(first) ^ last)

@@ -14,7 +14,7 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.checks.nonsense import find_nonsense
@@ -54,7 +54,7 @@ class Jump:
         """Whether the newer readings are farther from this size than the former ones."""
         return (usual_size < self.border) == (self.factor > 1)
 
-    def is_former(self, rows: Dataset) -> Flags:
+    def is_former(self, rows: Dataset) -> Mask:
         """Which rows, in the order of time, have the size from before the jump.
 
         A 0 suits both sizes, so an input's 0 stays. A target's 0 goes with the rows around it.
@@ -72,7 +72,7 @@ class Jump:
 class _Sizes:
     """The two sizes of a column, see `Jump`.  is_former: bool[n]."""
 
-    is_former: Flags
+    is_former: Mask
     border: float
     factor: float
     is_lasting: bool
@@ -121,7 +121,7 @@ class Jumps(Check):
                 yield Finding(cause=Cause.CHANGED_UNIT, column=name, text=text, evidence=jump)
 
 
-def _are_former(jumps: Sequence[Jump], rows: Dataset) -> Flags:
+def _are_former(jumps: Sequence[Jump], rows: Dataset) -> Mask:
     return np.asarray(np.any([jump.is_former(rows) for jump in jumps], axis=0))
 
 
@@ -191,7 +191,7 @@ def _jump_in(readings: NDArray[Any]) -> _Sizes | None:
     return _Sizes(is_former, border, 1000.0 ** round(apart / math.log(1000)), is_lasting)
 
 
-def _farthest_block(sizes: Exact) -> Exact:
+def _farthest_block(sizes: Float64Array) -> Float64Array:
     """The successive sizes that are least like the newest ones."""
     blocks = sizes[len(sizes) % END_ROWS :].reshape(-1, END_ROWS)
     levels = np.log(blocks).mean(1)
@@ -208,7 +208,7 @@ def _log_size(readings: NDArray[Any]) -> float:
     return math.log(float(np.square(readings, dtype=np.float64).mean()) + 1e-60) / 2
 
 
-def _follows_former_law(rows: Dataset, jumps: Sequence[Jump], is_former: Flags) -> bool:
+def _follows_former_law(rows: Dataset, jumps: Sequence[Jump], is_former: Mask) -> bool:
     """Whether converted values are sound. Those of a broken meter can be as large by chance."""
     if not any(each.is_target for each in jumps):
         return True
@@ -216,7 +216,7 @@ def _follows_former_law(rows: Dataset, jumps: Sequence[Jump], is_former: Flags) 
     return found is None or bool(found[~is_former].mean() < 0.5)
 
 
-def _is_confirmed(rows: Dataset, jumps: Sequence[Jump], is_former: Flags) -> bool:
+def _is_confirmed(rows: Dataset, jumps: Sequence[Jump], is_former: Mask) -> bool:
     """Whether the law of the other rows explains the former ones, but only if converted."""
     if not rows.is_labelled or rows.features.shape[1] > WIDTH_MAX:
         return False
@@ -232,7 +232,7 @@ def _is_confirmed(rows: Dataset, jumps: Sequence[Jump], is_former: Flags) -> boo
     return bool(after < LAWFUL * min(before, variance))
 
 
-def _converted(rows: Dataset, jumps: Sequence[Jump], is_former: Flags) -> Dataset:
+def _converted(rows: Dataset, jumps: Sequence[Jump], is_former: Mask) -> Dataset:
     converted = evolve(rows, features=rows.features.copy(), targets=rows.targets.copy())
     for each in jumps:
         readings = converted.targets if each.is_target else converted.features

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.quality.finding import Cause, Check, Finding
@@ -66,12 +66,12 @@ class Nonsense:
     band: of the values without nonsense.  jitter: f64[k], see `_jitter`.
     """
 
-    rows: Flags | None = None
+    rows: Mask | None = None
     law: Law | None = None
     fitted: int = 0
     had_law: bool = False
     band: Band | None = None
-    jitter: Exact | None = None
+    jitter: Float64Array | None = None
 
     @property
     def is_slow(self) -> bool:
@@ -166,7 +166,7 @@ class Labels(Check):
         )
 
 
-def _among(law: Law, flags: Flags, moments: Exact | None, other: Dataset) -> Flags:
+def _among(law: Law, flags: Mask, moments: Float64Array | None, other: Dataset) -> Mask:
     """The other rows that lie within the flagged ones, or are wrong beside them."""
     nearness = np.full(len(other), flags.mean())
     if moments is not None and other.stamps is not None:
@@ -230,13 +230,13 @@ class _Judge:
         rows = self._rows.take(spread(np.flatnonzero(~self._is_faulty)))
         return None if rows.classification else Band.fit(rows)
 
-    def jitter(self) -> Exact | None:
+    def jitter(self) -> Float64Array | None:
         if self._rows.classification:
             return None
         return np.array([_jitter(values) for values in self._labels[~self._is_faulty].T])
 
     @property
-    def _is_faulty(self) -> Flags:
+    def _is_faulty(self) -> Mask:
         return self.is_nonsense | (self._is_wild & self._is_doubtful)
 
     def check(self, law: Law, start: int, end: int) -> None:
@@ -308,7 +308,7 @@ class _Judge:
         return bool(should_move and stretch.stop - stretch.start > STUCK_RUNS * longest)
 
 
-def _jitter(values: Exact) -> float:
+def _jitter(values: Float64Array) -> float:
     """The width of the noise from one value to the next, like that of a `Band`.
 
     Repeated values do not count, because a logger can hold each reading for several rows.
@@ -323,7 +323,7 @@ def _jitter(values: Exact) -> float:
     return float(max(usual, gaps.max()))
 
 
-def _after_scaling(labels: Exact, expected: Exact) -> float:
+def _after_scaling(labels: Float64Array, expected: Float64Array) -> float:
     """The variance of the labels that the best factor for the expected ones leaves."""
     labels = labels - labels.mean(0)
     expected = expected - expected.mean(0)

@@ -12,7 +12,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.checks.nonsense import STRETCH_MIN, WILD_MIN, Labels
 from gossipfl.data.quality.finding import Cause, Check, Finding
@@ -65,14 +65,18 @@ class Strays(Check):
         )
 
 
-def _are_codes(sizes: Floats, rows: Dataset) -> Flags:
+def _are_codes(sizes: Float32Array, rows: Dataset) -> Mask:
     """sizes: f32[k], the largest of the right values."""
     return np.asarray((np.abs(rows.targets) / CODE_TIMES > sizes).any(1))
 
 
 def _are_strays(
-    band: Band, lowest: Exact, highest: Exact, rows: Dataset, errors: Exact | None = None
-) -> Flags:
+    band: Band,
+    lowest: Float64Array,
+    highest: Float64Array,
+    rows: Dataset,
+    errors: Float64Array | None = None,
+) -> Mask:
     """lowest, highest: f64[k], the errors that were found right.  errors: the rows', if known."""
     if errors is None:
         errors = band.errors(rows)
@@ -80,7 +84,7 @@ def _are_strays(
     return _are_alone(errors, rows) & is_new.any(1) & band.knows(rows.features)
 
 
-def _are_alone(errors: Exact, rows: Dataset) -> Flags:
+def _are_alone(errors: Float64Array, rows: Dataset) -> Mask:
     """The far errors that are no part of a change. A repeated value confirms nothing."""
     is_alone = np.asarray((np.abs(errors) > FAR).any(1))
     places = np.flatnonzero(is_alone)[:, None]
@@ -95,7 +99,7 @@ def _are_alone(errors: Exact, rows: Dataset) -> Flags:
     return is_alone
 
 
-def _kinds(errors: Exact) -> Iterator[Indices]:
+def _kinds(errors: Float64Array) -> Iterator[IndexArray]:
     """The far errors, grouped by sign and size."""
     for sizes in (errors, -errors):
         places = np.flatnonzero(sizes > FAR)
@@ -104,7 +108,7 @@ def _kinds(errors: Exact) -> Iterator[Indices]:
         yield from np.split(places, gaps + 1)
 
 
-def _follow_inputs(features: Floats, places: Indices) -> bool:
+def _follow_inputs(features: Float32Array, places: IndexArray) -> bool:
     """Whether inputs tell these rows from others. A new habit does so only since it began."""
     if _have_like_inputs(features, places) or _fill_a_range(features, places):
         return True
@@ -112,7 +116,7 @@ def _follow_inputs(features: Floats, places: Indices) -> bool:
     return _fill_a_range(features[first:], places - first)
 
 
-def _have_like_inputs(features: Floats, places: Indices) -> bool:
+def _have_like_inputs(features: Float32Array, places: IndexArray) -> bool:
     """Whether half of these rows lie in a narrow range of some inputs, and are common there."""
     if len(places) < 2:
         return False
@@ -130,7 +134,7 @@ def _have_like_inputs(features: Floats, places: Indices) -> bool:
     return not is_inside.all() and bool(is_inside[places].sum() >= SHARE_MIN * is_inside.sum())
 
 
-def _fill_a_range(features: Floats, places: Indices) -> bool:
+def _fill_a_range(features: Float32Array, places: IndexArray) -> bool:
     """`_have_like_inputs` for a few rows: all of them lie in one narrow range of an input."""
     # Successive rows have like inputs anyway.
     events = 1 + np.count_nonzero(np.diff(np.sort(places)) > AROUND)

@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Indices, distinct
+from gossipfl.common.arrays import IndexArray, Mask, distinct
 from gossipfl.common.records import define
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.timeline import Timeline
@@ -122,7 +122,7 @@ class StuckInputs(Check):
         )
 
 
-def _find_held(rows: Dataset, place: int) -> tuple[Flags, Band] | None:
+def _find_held(rows: Dataset, place: int) -> tuple[Mask, Band] | None:
     """The rows that repeat a sound value after its inputs have moved on, and the others' band."""
     starts, ends = _odd_runs(rows.targets[:, place], HOLD_ROWS)
     is_logged = ~are_lessons(rows)[starts]  # a program that holds a setpoint means it
@@ -140,7 +140,7 @@ def _find_held(rows: Dataset, place: int) -> tuple[Flags, Band] | None:
     return (is_held, band) if holds >= max(HOLDS_MIN, len(starts) / 2) else None
 
 
-def _odd_runs(values: Numbers, times: int) -> tuple[Indices, Indices]:
+def _odd_runs(values: Numbers, times: int) -> tuple[IndexArray, IndexArray]:
     """The starts and ends of runs of `times` the usual length, except for rests and limits."""
     starts = np.flatnonzero(np.diff(values, prepend=np.nan) != 0)
     lengths = np.diff(starts, append=len(values))
@@ -150,11 +150,11 @@ def _odd_runs(values: Numbers, times: int) -> tuple[Indices, Indices]:
     return starts[odd], starts[odd] + lengths[odd]
 
 
-def _are_wrong(band: Band, place: int, rows: Dataset) -> Flags:
+def _are_wrong(band: Band, place: int, rows: Dataset) -> Mask:
     return np.abs(band.errors(rows)[:, place]) > FAR / 2
 
 
-def _among(band: Band, place: int, held: Numbers, rows: Dataset) -> Flags:
+def _among(band: Band, place: int, held: Numbers, rows: Dataset) -> Mask:
     return np.isin(rows.targets[:, place], held) & _are_wrong(band, place, rows)
 
 
@@ -223,7 +223,7 @@ class Runs:
         self._schema = schema
         self._runs: dict[str, Run] = {}
 
-    def read(self, timeline: Timeline, given: FileFormat, fresh: Flags | None = None) -> None:
+    def read(self, timeline: Timeline, given: FileFormat, fresh: Mask | None = None) -> None:
         """Add the rows of a file.  fresh: which ones have not been read before; default: all."""
         columns = measured(timeline.table, self._schema, given)
         times = None if timeline.daily else timeline.times

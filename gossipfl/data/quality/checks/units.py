@@ -14,7 +14,7 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, distinct
+from gossipfl.common.arrays import Float64Array, distinct
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.words import name_key
@@ -217,7 +217,7 @@ class Units(Check):
 class _Conversion:
     """size: the mean and the deviation after it.  here, there: see `OtherUnit`."""
 
-    size: Exact
+    size: Float64Array
     here: str = ""
     there: str = ""
 
@@ -229,7 +229,12 @@ class _Column:
     """
 
     def __init__(
-        self, lane: Lane, readings: Exact, own: Exact, others: Exact, is_target: bool = False
+        self,
+        lane: Lane,
+        readings: Float64Array,
+        own: Float64Array,
+        others: Float64Array,
+        is_target: bool = False,
     ) -> None:
         self.lane = lane
         self.readings = readings
@@ -336,6 +341,6 @@ def _factor(size: float, other: float = 1.0) -> float:
     return float(max(size / other, other / size))
 
 
-def _distance(size: Exact, other: Exact) -> float:
+def _distance(size: Float64Array, other: Float64Array) -> float:
     """Between two pairs of a mean and a deviation, in deviations."""
     return float(np.linalg.norm(size - other) / np.sqrt(size[1] * other[1]))

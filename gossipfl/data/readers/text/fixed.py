@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, stretches
+from gossipfl.common.arrays import Mask, stretches
 from gossipfl.common.patterns import regex
 from gossipfl.data.cells.moments import is_time
 
@@ -66,7 +66,7 @@ def _without_footer(numbered: Sequence[tuple[int, str]]) -> Sequence[tuple[int, 
 
 
 def _columns(
-    header: str, body: Flags, first: str, runs: Sequence[tuple[int, int]]
+    header: str, body: Mask, first: str, runs: Sequence[tuple[int, int]]
 ) -> tuple[int, ...]:
     """Combines stretches that have a header and readings only together.
 

@@ -10,7 +10,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import OTHER_MARK, could_group, is_grouped, unsure_mark
 from gossipfl.data.cells.words import Names, distinct_names
@@ -155,7 +155,7 @@ class LineReader:
         """The same for complete lines that are in memory."""
         return self.read(iter(lines), len(lines), quoted=any('"' in line for line in lines))
 
-    def table(self, read: Sequence[Column], lines: Indices, notes: Iterable[str] = ()) -> Table:
+    def table(self, read: Sequence[Column], lines: IndexArray, notes: Iterable[str] = ()) -> Table:
         """The table of these columns, with what settings and earlier files add."""
         if self.written_s:
             read = [most_recent(column, self.written_s) for column in read]

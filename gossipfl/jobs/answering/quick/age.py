@@ -3,7 +3,7 @@
 import math
 from typing import Final
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.records import frozen
 
 # The usual time between two lessons is the mean of this many, and at least these seconds. So two
@@ -36,7 +36,12 @@ NO_ARRIVAL: Final = Arrival(0, 0.0, 0.0)
 
 
 def age_of(
-    moments: Exact, arrival: Arrival, *, started_s: float, now_s: float, newest_row_s: float | None
+    moments: Float64Array,
+    arrival: Arrival,
+    *,
+    started_s: float,
+    now_s: float,
+    newest_row_s: float | None,
 ) -> float:
     """moments: of the lessons, ascending.  newest_row_s: of any row, also without a label.
 

@@ -6,9 +6,9 @@ from typing import Any, Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.measured.experience import Experience
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import REACH, apply
 from gossipfl.data.transforms.steps import UNLIMITED
@@ -61,14 +61,16 @@ class Folding:
             experience = self._bounded(experience or Experience(), correction.bounds)
         return experience
 
-    def units(self, correction: Correction) -> tuple[Floats, Exact, Floats, Floats]:
+    def units(
+        self, correction: Correction
+    ) -> tuple[Float32Array, Float64Array, Float32Array, Float32Array]:
         """What `corrected` adds to the layers, as `Units`. The numbers can be infinite."""
         with np.errstate(over="ignore"):
             weights, biases, heads = self._added_units(correction, self._width)
             offsets = self._factors * correction.level
             return weights, biases, heads.astype(np.float32, order="C"), offsets.astype(np.float32)
 
-    def _bounded(self, experience: Experience, bounds: Exact) -> Experience:
+    def _bounded(self, experience: Experience, bounds: Float64Array) -> Experience:
         """What the model itself answers for readings that other devices have met stays possible."""
         floor, ceiling = experience.limits or UNBOUNDED
         floor = np.maximum(floor, self._known_answers.min(0, initial=UNLIMITED).clip(max=bounds[0]))
@@ -79,7 +81,7 @@ class Folding:
         )
 
     @cached_property
-    def _known_answers(self) -> Floats:
+    def _known_answers(self) -> Float32Array:
         """f32[n, outputs] for usual rows with one input at an end of the cluster's readings."""
         experience = self.model.experience or Experience()
         # Under privacy, those ends are only assumed.
@@ -89,7 +91,7 @@ class Folding:
         rows = np.where(is_moved, experience.extent[:, None], experience.background)
         return self.model.outputs(rows.reshape(-1, self._width))
 
-    def _parameters(self, correction: Correction) -> Floats:
+    def _parameters(self, correction: Correction) -> Float32Array:
         spec = self._spec
         term = Term.of(spec, self.model.parameters)
         weights, biases, heads = term.weights, term.biases, term.heads
@@ -107,7 +109,9 @@ class Folding:
         )
         return np.concatenate([part.ravel() for part in parts], dtype=np.float32)
 
-    def _added_units(self, correction: Correction, inputs: int) -> tuple[Floats, Exact, Exact]:
+    def _added_units(
+        self, correction: Correction, inputs: int
+    ) -> tuple[Float32Array, Float64Array, Float64Array]:
         """See `Curves.as_units`. The heads have the scale of the last layer."""
         curves = correction.curves
         units = curves.as_units(self._at_scale(curves), inputs, is_once=self._is_tight)
@@ -121,7 +125,9 @@ class Folding:
         is_used = (np.abs(heads) > SILENT).any(1)
         return weights[is_used], biases[is_used], heads[is_used]
 
-    def _clock_units(self, curve: Curve, inputs: int) -> tuple[Floats, Exact, Exact]:
+    def _clock_units(
+        self, curve: Curve, inputs: int
+    ) -> tuple[Float32Array, Float64Array, Float64Array]:
         """See `Curves.as_units`. There are none if the scale mirrors a part of the period."""
         directions, biases, heads = as_bumps(curve.heights[1:-1])
         weights = np.zeros((len(biases), inputs), np.float32)
@@ -135,7 +141,7 @@ class Folding:
                 return weights, biases + directions @ means, heads
         return weights[:0], biases[:0], heads[:0]
 
-    def _at_scale(self, curves: Curves) -> Floats:
+    def _at_scale(self, curves: Curves) -> Float32Array:
         """Their knots as the model sees them. Its first inputs are the columns."""
         model = self.model
         readings = np.zeros((KNOTS, self._width), np.float32)

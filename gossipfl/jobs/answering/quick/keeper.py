@@ -11,11 +11,11 @@ from typing import Any, Final
 import numpy as np
 from attrs import astuple
 
-from gossipfl.cluster.local.definition import is_table
+from gossipfl.answers.local.definition import is_table
+from gossipfl.answers.measured.intervals import find_repeats
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.measured.intervals import find_repeats
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
 from gossipfl.jobs.answering.quick.outputs import ModelOutputs
@@ -70,7 +70,7 @@ class QuickKeeper:
         self._outlook: Outlook | None = None
         self._stored: Outlook | None = None
         self._corrected: tuple[object, Correction | None] = None, None
-        self._judged: tuple[Exact | None, int, Answers | None] = None, 0, None
+        self._judged: tuple[Float64Array | None, int, Answers | None] = None, 0, None
 
     def use(
         self, inputs: TrainingData | None, manifest: Manifest | None, progress: Progress
@@ -245,7 +245,7 @@ class _Feed:
         self,
         model: TrainedModel,
         lessons: Lessons | None,
-        first: dict[int, Exact],
+        first: dict[int, Float64Array],
         without: Dataset | None,
     ) -> None:
         self.layer = QuickLayer(
@@ -268,7 +268,7 @@ class _Feed:
             layer.learn(new)
 
 
-def _first_answers(outlook: Outlook | None) -> dict[int, Exact]:
+def _first_answers(outlook: Outlook | None) -> dict[int, Float64Array]:
     return {} if outlook is None else outlook.first_answers()
 
 
@@ -285,7 +285,7 @@ def _telling_answers(outlook: Outlook, stage: int) -> Answers | None:
     return Answers(np.arange(count), np.zeros(count), targets.astype(np.float32), answers, answers)
 
 
-def _decode(stored: Any) -> tuple[dict[int, Exact], Arrival]:
+def _decode(stored: Any) -> tuple[dict[int, Float64Array], Arrival]:
     """The first answers by their keys, and the newest arrival. Nothing if they are unreadable."""
     with suppress(*UNREADABLE):
         packed_keys, packed_answers, (rows, at_s, gap_s) = stored

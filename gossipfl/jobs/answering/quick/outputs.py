@@ -5,11 +5,11 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array
 
 if TYPE_CHECKING:
-    from gossipfl.cluster.assessing.one_row import RowAssessor
+    from gossipfl.answers.assessing.one_row import RowAssessor
 
 # Of an interval, which is not used.
 LEVEL: Final = 90
@@ -21,7 +21,7 @@ class ModelOutputs:
     def __init__(self, model: TrainedModel) -> None:
         self._model = model
 
-    def __call__(self, readings: Floats) -> Exact:
+    def __call__(self, readings: Float32Array) -> Float64Array:
         if len(readings) == 1 and self._assessor is not None:
             assessed = self._assessor.assess(readings[0].tolist(), LEVEL)
             if assessed is not None:
@@ -32,6 +32,6 @@ class ModelOutputs:
     @cached_property
     def _assessor(self) -> "RowAssessor | None":
         """None for classes, because it gives no logits."""
-        from gossipfl.cluster.assessing.one_row import RowAssessor  # old files need none
+        from gossipfl.answers.assessing.one_row import RowAssessor  # old files need none
 
         return None if self._model.manifest.schema.classes else RowAssessor.of(self._model)

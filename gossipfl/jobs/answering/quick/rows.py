@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
@@ -31,7 +31,7 @@ class NewestRows:
         self._has_classes = bool(schema.classes)
         self._keys = np.zeros(0, np.uint64)
         self._moments = np.zeros(0)  # of their arrival
-        self._usual: Exact | float = -1.0
+        self._usual: Float64Array | float = -1.0
 
     def read(self, without: Dataset | None = None) -> Lessons | None:
         """From all rows that the node keeps, other than these."""
@@ -57,7 +57,7 @@ class NewestRows:
         return evolve(stored, ends=ends_of(np.concatenate(ends)))
 
     def _read_parts(
-        self, choose: Callable[[Dataset], Indices], without: Dataset | None
+        self, choose: Callable[[Dataset], IndexArray], without: Dataset | None
     ) -> list[Lessons]:
         parts = []
         for machine, source in self._inputs.machines.items():
@@ -70,7 +70,7 @@ class NewestRows:
                     parts.append(self._sound(machine, rows.take(places)))
         return [part for part in parts if part is not None]
 
-    def add(self, machine: str, rows: Dataset) -> tuple[Lessons | None, Exact]:
+    def add(self, machine: str, rows: Dataset) -> tuple[Lessons | None, Float64Array]:
         """Those of these new rows that count, and the moments of earlier ones that do not."""
         lessons = self._sound(machine, rows.take(_newest(rows)) if len(rows) > REMEMBERED else rows)
         if lessons is None:
@@ -105,13 +105,13 @@ class NewestRows:
             return lessons
         return evolve(lessons, moments=moments).take(np.argsort(moments, kind="stable"))
 
-    def _stated_times(self, moments: Exact) -> Exact:
+    def _stated_times(self, moments: Float64Array) -> Float64Array:
         for rows in self._inputs.machines.values():
             if isinstance(rows.folder, Source) and (stated := rows.folder.taught.stated):
                 moments = np.array([stated.get(moment, moment) for moment in moments.tolist()])
         return moments
 
-    def _remember(self, new: Lessons) -> tuple[Lessons | None, Exact]:
+    def _remember(self, new: Lessons) -> tuple[Lessons | None, Float64Array]:
         count = len(self._keys)
         may_repeat = len(new) > 1 or new.keys[0] in self._keys
         keys = np.concatenate([self._keys, new.keys])
@@ -124,7 +124,7 @@ class NewestRows:
         return new.take(~is_repeated[count:]) or None, moments[:count][is_repeated[:count]]
 
 
-def _newest(rows: Dataset) -> Indices:
+def _newest(rows: Dataset) -> IndexArray:
     return np.argsort(moments_of_rows(rows), kind="stable")[-REMEMBERED:]
 
 

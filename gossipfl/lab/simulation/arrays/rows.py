@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.datasets.partition import Parts
 from gossipfl.data.transforms.basis import Identity
 from gossipfl.data.transforms.pipeline import prepare
@@ -18,7 +18,7 @@ from gossipfl.learning.trainer.model_rows import ModelRows, model_rows
 NODES_AT_ONCE = 128
 
 
-def stack_rows(population: Population) -> tuple[Floats, Floats, NDArray[np.int64]]:
+def stack_rows(population: Population) -> tuple[Float32Array, Float32Array, NDArray[np.int64]]:
     """(features, targets) in the format of the training kernels, and each node's number of rows.
 
     Raises DataError.
@@ -37,7 +37,7 @@ def stack_rows(population: Population) -> tuple[Floats, Floats, NDArray[np.int64
 
 
 def stack_priors(
-    manifest: Manifest, targets: Floats, counts: NDArray[np.int64]
+    manifest: Manifest, targets: Float32Array, counts: NDArray[np.int64]
 ) -> NDArray[np.float64]:
     """f64[nodes, 3, classes]: see SHARES in `columns`. It has no classes if nodes use no prior."""
     nodes = len(counts)

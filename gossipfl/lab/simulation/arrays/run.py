@@ -9,8 +9,8 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import LocalProtocolError
@@ -125,12 +125,12 @@ class ArrayRun:
         self._lists = self._make_lists()
         start_events(self._run, self._clocks, self._planned, self._agenda)
 
-    def _make_anchors(self, size: int) -> Floats:
+    def _make_anchors(self, size: int) -> Float32Array:
         """Room for the anchors of links, and for one more, which is never used."""
         links = len(self._links)
         nodes = len(self.vectors)
         if 4 * size * links < ANCHOR_BYTES:
-            found: Floats = aligned_zeros((links + 1, size), np.float32)
+            found: Float32Array = aligned_zeros((links + 1, size), np.float32)
             return found
         return np.empty((min(links, nodes) + 1, size), np.float32)
 
@@ -293,7 +293,7 @@ class ArrayRun:
             self._sounds[node] = member.rates.sound
             numbers[c.HAS_SOUND] = 1
 
-    def models(self, node: int) -> tuple[Floats, Floats, Floats, Floats]:
+    def models(self, node: int) -> tuple[Float32Array, Float32Array, Float32Array, Float32Array]:
         """The node's `parameters`, `control`, `anchored` and `average`, as in a `Replica`."""
         parameters, control, anchored, average = self.vectors[node]
         is_steady = self._numbers[node, c.ROUNDS] >= STEADY_ROUNDS
@@ -374,10 +374,10 @@ class _Judged:
     def rows(self) -> Dataset:
         return self._population.member(self._node).rows
 
-    def complete(self, parameters: Floats) -> Floats:
+    def complete(self, parameters: Float32Array) -> Float32Array:
         return parameters
 
-    def adapt(self, parameters: Floats) -> Floats:
+    def adapt(self, parameters: Float32Array) -> Float32Array:
         return self._member.adapt(parameters)
 
     def own_model(self, shared: TrainedModel, rounds: int) -> TrainedModel:

@@ -12,7 +12,7 @@ from functools import partial
 
 import numpy as np
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.baselines.dense import pack, seal, unpack
 from gossipfl.lab.simulation.chance import stream
@@ -35,7 +35,7 @@ class Selection(ABC):
         """The number of a part, below 2**32. The receiver needs nothing else to find the part."""
 
     @abstractmethod
-    def indices(self, name: int, size: int) -> Indices:
+    def indices(self, name: int, size: int) -> IndexArray:
         """The indices of that part, in a vector of length `size`."""
 
 
@@ -53,7 +53,7 @@ class Subsample(Selection):
         """The random seed of a subset."""
         return int(rng.integers(2**32))
 
-    def indices(self, name: int, size: int) -> Indices:
+    def indices(self, name: int, size: int) -> IndexArray:
         """Indices selected with that random seed, without duplicates."""
         count = max(1, round(self._share * size))
         return np.sort(stream(name, "subsample").choice(size, count, replace=False))
@@ -72,7 +72,7 @@ class Partitioned(Selection):
     def draw(self, rng: np.random.Generator) -> int:
         return int(rng.integers(self.parts))
 
-    def indices(self, name: int, size: int) -> Indices:
+    def indices(self, name: int, size: int) -> IndexArray:
         """Every n-th index of a shuffled order, with n parts."""
         return np.sort(stream(0, "parts").permutation(size)[name :: self.parts])
 

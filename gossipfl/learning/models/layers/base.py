@@ -9,7 +9,7 @@ from typing import Final, Protocol
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
@@ -35,7 +35,7 @@ class Tensor:
         """Number of entries."""
         return math.prod(self.shape)
 
-    def initial(self, rng: np.random.Generator) -> Floats:
+    def initial(self, rng: np.random.Generator) -> Float32Array:
         """f32[size], with the same bits on all platforms."""
         if not self.limit:
             return np.full(self.size, self.fill, np.float32)

@@ -10,7 +10,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.unmet.probes import are_apart
 from gossipfl.learning.own.unmet.rare import LOST_SHARE
@@ -29,8 +29,11 @@ PENALTY: Final = 1e-3
 PASSES: Final = 30
 
 
-def keep_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
-    """The own model with a further head, if it needs one.  shared: must have a hidden layer."""
+def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
+    """Distil the shared model's confident classes into an extra output layer of the own model.
+
+    Returns `own` if that is not needed. The shared model must have a hidden layer.
+    """
     drawn = drawn.take(np.flatnonzero(are_apart(drawn.features, sample.features)))
     if not drawn:
         return own
@@ -56,8 +59,12 @@ def keep_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -
 
 
 def _fit_head(
-    units: Exact, outputs: Exact, answers: Indices, wanted: Exact, weights: Exact
-) -> tuple[Exact, Exact]:
+    units: Float64Array,
+    outputs: Float64Array,
+    answers: IndexArray,
+    wanted: Float64Array,
+    weights: Float64Array,
+) -> tuple[Float64Array, Float64Array]:
     """Heads f64[classes, units] and offsets f64[classes] that give each answer its wanted lead.
 
     Each pass raises the leads that fall short, and fits the result by least squares.
@@ -80,7 +87,7 @@ def _fit_head(
     return heads, coefficients[-1] - heads @ middle
 
 
-def _find_leads(outputs: Exact, answers: Indices) -> tuple[Exact, Indices]:
+def _find_leads(outputs: Float64Array, answers: IndexArray) -> tuple[Float64Array, IndexArray]:
     """The lead f64[n] of each answer over the strongest other class, and that class."""
     rows = np.arange(len(outputs))
     others = outputs.copy()

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.unmet.rare import find_rare
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -31,7 +31,7 @@ FOUND_ROWS_MIN: Final = 3
 ROUNDING: Final = 1e-5
 
 
-def is_credible(teacher: Term, alone: Callable[[], Exact], sample: ModelRows) -> bool:
+def is_credible(teacher: Term, alone: Callable[[], Float64Array], sample: ModelRows) -> bool:
     """Whether a teacher tells the usual classes of a device apart, as far as they can be.
 
     alone: returns f64[n, classes], the outputs of a cross-validation without the teacher.
@@ -44,7 +44,7 @@ def is_credible(teacher: Term, alone: Callable[[], Exact], sample: ModelRows) ->
     if not is_judged.any():
         return bool(has_class.any())
 
-    def skill(outputs: Exact) -> float:
+    def skill(outputs: Float64Array) -> float:
         answers = np.where(is_judged, outputs, -np.inf).argmax(1)
         hits = np.bincount(classes, answers == classes, len(is_rare))
         return float((hits[is_judged] / counts[is_judged]).mean() - 1 / is_judged.sum())
@@ -54,7 +54,7 @@ def is_credible(teacher: Term, alone: Callable[[], Exact], sample: ModelRows) ->
     return of_teacher >= SKILL_SHARE * perfect or of_teacher >= SKILL_SHARE * skill(alone())
 
 
-def explains(of_teacher: Exact, alone: Exact, sample: ModelRows) -> bool:
+def explains(of_teacher: Float64Array, alone: Float64Array, sample: ModelRows) -> bool:
     """Whether a teacher explains some of the values that a device can explain alone.
 
     Levels do not count.
@@ -76,7 +76,7 @@ def knows_values(teacher: Term, sample: ModelRows, drawn: ModelRows) -> bool:
     return bool(knows_curve or np.square(errors - level).sum() <= left * np.square(changes).sum())
 
 
-def has_news(teacher: Term, own: Term, sample: ModelRows, probes: Floats) -> bool:
+def has_news(teacher: Term, own: Term, sample: ModelRows, probes: Float32Array) -> bool:
     """Whether a private model of values departs from the own one by more than its imprecision.
 
     Otherwise it confirms the own law at the probes f32[m, inputs], and could only blur it.
@@ -86,13 +86,13 @@ def has_news(teacher: Term, own: Term, sample: ModelRows, probes: Floats) -> boo
     return bool(np.square(by_teacher - by_own).sum() > COARSE_SHARE * np.square(by_teacher).sum())
 
 
-def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rare: Flags) -> Flags:
+def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rare: Mask) -> Mask:
     """bool[classes]: those that a teacher has, but no rare one that it confuses with own rows."""
     is_known = _find_present(teacher)
     if not drawn:
         return is_known
 
-    def leads(rows: ModelRows) -> Exact:
+    def leads(rows: ModelRows) -> Float64Array:
         outputs = teacher.outputs(rows.features)
         return np.asarray(outputs - outputs[:, ~is_rare].max(1, keepdims=True))
 
@@ -104,7 +104,7 @@ def find_known(teacher: Term, sample: ModelRows, drawn: ModelRows | None, is_rar
     return is_known
 
 
-def find_recognised(teacher: Term, drawn: ModelRows) -> Flags:
+def find_recognised(teacher: Term, drawn: ModelRows) -> Mask:
     """bool[classes]: those of which a teacher recognises most drawn rows, without many mistakes."""
     classes = drawn.targets[:, 0].astype(np.int64)
     answers = teacher.outputs(drawn.features).argmax(1)
@@ -113,14 +113,14 @@ def find_recognised(teacher: Term, drawn: ModelRows) -> Flags:
     return np.asarray(hits > RECOGNISED_SHARE * np.maximum(count(classes), count(answers)))
 
 
-def find_missed(teacher: Term, own: Term, sample: ModelRows) -> Flags:
+def find_missed(teacher: Term, own: Term, sample: ModelRows) -> Mask:
     """bool[classes]: those of which the device has rows, and finds far more than the teacher.
 
     Weight decay removes a class with a dozen rows from the shared model of a small cluster.
     """
     classes = sample.targets[:, 0].astype(np.int64)
 
-    def hits(term: Term) -> Exact:
+    def hits(term: Term) -> Float64Array:
         is_right = term.outputs(sample.features).argmax(1) == classes
         return np.asarray(np.bincount(classes, is_right, sample.spec.outputs), np.float64)
 
@@ -128,7 +128,7 @@ def find_missed(teacher: Term, own: Term, sample: ModelRows) -> Flags:
     return (by_own >= FOUND_ROWS_MIN) & (hits(teacher) < FOUND_SHARE * by_own)
 
 
-def _find_present(teacher: Term) -> Flags:
+def _find_present(teacher: Term) -> Mask:
     """bool[classes]: False for one that a translation has added. It follows the mean logit."""
     weights = np.hstack([teacher.heads, teacher.slopes])
     distances = np.abs(weights - weights.mean(0)).max(1)

@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import VALUE_LOSSES
@@ -14,7 +14,7 @@ from gossipfl.learning.own.choice import wrong_classes
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
-from gossipfl.learning.own.unmet.classes import keep_classes
+from gossipfl.learning.own.unmet.classes import distil_classes
 from gossipfl.learning.own.unmet.credible import (
     find_known,
     find_missed,
@@ -43,8 +43,8 @@ class Teacher:
     """
 
     term: Term
-    quantiles: Floats
-    is_known: Flags
+    quantiles: Float32Array
+    is_known: Mask
 
 
 @frozen(eq=False)
@@ -143,7 +143,7 @@ def _keep_faults(
         return own
     # Not `keep_rare`: it needs both models to agree on the usual classes.
     kept = joined(sample, _some(usual)) if usual else sample
-    return keep_classes(own, doubted, kept, _some(faults))
+    return distil_classes(own, doubted, kept, _some(faults))
 
 
 def is_taught(before: Term, after: Term, history: History, elsewhere: Elsewhere) -> bool:
@@ -169,7 +169,7 @@ class _Pupil:
     """
 
     sample: ModelRows
-    is_rare: Flags
+    is_rare: Mask
     can_bend: bool
     table: Pieces | None
 
@@ -177,8 +177,8 @@ class _Pupil:
         self,
         own: Term,
         teacher: Term,
-        probes: Floats,
-        is_known: Flags,
+        probes: Float32Array,
+        is_known: Mask,
         drawn: ModelRows | None = None,
     ) -> Term:
         """probes: f32[m, inputs].  is_known: see `Teacher`."""
@@ -206,7 +206,7 @@ class _Pupil:
             targets = np.ones((len(probes), asked.targets.shape[1]), np.float32)
             targets[:, 0] = teacher.outputs(probes).argmax(1)
             asked = joined(asked, ModelRows(asked.spec, probes, targets, asked.weighted))
-            own = keep_classes(own, teacher, sample, asked) if asked else own
+            own = distil_classes(own, teacher, sample, asked) if asked else own
         if not drawn:
             return own
         kept = None if self.table is None else sample

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, squared_distances
+from gossipfl.common.arrays import Float32Array, Mask, squared_distances
 from gossipfl.data.transforms.pieces import UNIT, Pieces
 
 # Of each kind: those that are drawn, and the most that are kept.
@@ -23,7 +23,7 @@ CHANCE: Final = 5.0
 CORRELATED_ROWS: Final = 10
 
 
-def quantiles_of(table: Pieces) -> Floats:
+def quantiles_of(table: Pieces) -> Float32Array:
     """f32[QUANTILES, readings] of a cluster, as its knots tell them."""
     shares = np.linspace(0, 1, QUANTILES)
     columns = []
@@ -33,20 +33,20 @@ def quantiles_of(table: Pieces) -> Floats:
     return np.asarray(table.size * np.clip(columns, -REACH, REACH).T, np.float32)
 
 
-def draw_probes(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
+def draw_probes(own: Float32Array, table: Pieces, quantiles: Float32Array) -> Float32Array:
     """f32[m, inputs]: ranges and combinations that the rows f32[n, inputs] lack."""
     combinations = table.transform(draw_combinations(quantiles)[: 2 * KEPT])
     unmet = combinations[are_apart(combinations, own)]
     return np.concatenate([draw_ranges(own, table, quantiles), unmet[:KEPT]])
 
 
-def draw_between(own: Floats, table: Pieces) -> Floats:
+def draw_between(own: Float32Array, table: Pieces) -> Float32Array:
     """f32[n - 1, inputs]: the middles of the successive rows f32[n, inputs]."""
     readings = own[:, : len(table.knots)]
     return table.transform((readings[1:] + readings[:-1]) / np.float32(2))
 
 
-def are_apart(drawn: Floats, own: Floats) -> Flags:
+def are_apart(drawn: Float32Array, own: Float32Array) -> Mask:
     """bool[n]: the drawn rows that are much further from the own rows than these lie apart."""
     compared = own[:: math.ceil(len(own) / COMPARED_ROWS)].astype(np.float64)
     to_nearest = np.sort(squared_distances(compared, compared))[:, 1]
@@ -55,7 +55,7 @@ def are_apart(drawn: Floats, own: Floats) -> Flags:
     return np.asarray(distances > APART**2 * usual)
 
 
-def draw_ranges(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
+def draw_ranges(own: Float32Array, table: Pieces, quantiles: Float32Array) -> Float32Array:
     """f32[m, inputs]: own rows f32[n, inputs], each with one reading moved out of its range.
 
     The other readings follow as they do in the own rows, so that the result could be a real row.
@@ -75,13 +75,13 @@ def draw_ranges(own: Floats, table: Pieces, quantiles: Floats) -> Floats:
     return table.transform(np.clip(moved[is_unmet][:KEPT], *limits))
 
 
-def draw_combinations(quantiles: Floats) -> Floats:
+def draw_combinations(quantiles: Float32Array) -> Float32Array:
     """f32[PROBES, readings], of which each is ordinary in the cluster by itself."""
     places = np.random.default_rng(0).integers(QUANTILES, size=(PROBES, quantiles.shape[1]))
     return np.take_along_axis(quantiles, places, 0)
 
 
-def _slopes(readings: Floats) -> Floats:
+def _slopes(readings: Float32Array) -> Float32Array:
     """f32[k, k] for f32[n, k]: row i says how far each reading rises with reading i."""
     centred = readings - readings.mean(0, dtype=np.float64)
     products = centred.T @ centred

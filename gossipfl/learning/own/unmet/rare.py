@@ -10,7 +10,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -32,7 +32,7 @@ SHARED_SHARES: Final = 0.0, 0.1, 0.25, 0.5, 0.75, 1.0
 LOST_SHARE: Final = 0.05
 
 
-def find_rare(spec: Sequential, targets: Floats) -> Flags:
+def find_rare(spec: Sequential, targets: Float32Array) -> Mask:
     """The classes or labels, bool[outputs], of which the device has too few rows to learn them."""
     if spec.loss in VALUE_LOSSES:
         return np.zeros(spec.outputs, np.bool_)
@@ -44,7 +44,7 @@ def find_rare(spec: Sequential, targets: Floats) -> Flags:
     return np.asarray(counts < RARE * min(len(targets), 10 * counts.max()))
 
 
-def raise_small_classes(classes: Indices, weights: Exact) -> Exact:
+def raise_small_classes(classes: IndexArray, weights: Float64Array) -> Float64Array:
     """The weights f64[n] for a correction that votes on these classes i64[n].
 
     Least squares vote against a small class even on its own rows. A device would then stop finding
@@ -53,11 +53,11 @@ def raise_small_classes(classes: Indices, weights: Exact) -> Exact:
     sizes = np.bincount(classes, weights)
     least = min(SMALL_SHARE * sizes.max(), SMALL_ROWS)
     factors = np.divide(least, sizes, out=np.ones(len(sizes)), where=sizes > 0)
-    raised: Exact = weights * np.maximum(factors, 1)[classes]
+    raised: Float64Array = weights * np.maximum(factors, 1)[classes]
     return raised
 
 
-def keep_rare(own: Term, teacher: Term, sample: ModelRows, is_rare: Flags, is_known: Flags) -> Term:
+def keep_rare(own: Term, teacher: Term, sample: ModelRows, is_rare: Mask, is_known: Mask) -> Term:
     """The own model, with the teacher's outputs for the rare classes that it knows."""
     of_own, of_teacher = _share_outputs(own, teacher, sample, is_rare)
     of_own[~is_known] = np.eye(len(is_known))[~is_known]
@@ -66,8 +66,8 @@ def keep_rare(own: Term, teacher: Term, sample: ModelRows, is_rare: Flags, is_kn
 
 
 def _share_outputs(
-    own: Term, shared: Term, sample: ModelRows, is_rare: Flags
-) -> tuple[Exact, Exact]:
+    own: Term, shared: Term, sample: ModelRows, is_rare: Mask
+) -> tuple[Float64Array, Float64Array]:
     """Two matrices f64[outputs, outputs] for the outputs of both terms, whose sum is the answer."""
     of_own = np.diag(~is_rare).astype(np.float64)
     of_shared = np.diag(is_rare).astype(np.float64)
@@ -82,7 +82,7 @@ def _share_outputs(
 
 
 def lean_on_shared(
-    answer: Term, shared: Term, drawn: ModelRows, is_rare: Flags, sample: ModelRows | None = None
+    answer: Term, shared: Term, drawn: ModelRows, is_rare: Mask, sample: ModelRows | None = None
 ) -> Term:
     """The answer, with as much more of the shared model as it needs to know each rare class.
 
@@ -115,45 +115,45 @@ def lean_on_shared(
     return Term.sum([answer.times(1 - share), shared.times(share)])
 
 
-def _are_harmless(outputs: Exact, sample: ModelRows, is_rare: Flags) -> Flags:
+def _are_harmless(outputs: Float64Array, sample: ModelRows, is_rare: Mask) -> Mask:
     """bool[shares] for f64[shares, n, outputs]. The handicaps limit false alarms, so none count."""
     answers = np.where(is_rare, -np.inf, outputs).argmax(2)
     wrong = (answers != sample.targets[:, 0]).mean(1)
     return np.asarray(wrong <= wrong[0] + LOST_SHARE)
 
 
-def find_handicaps(answer: Term, sample: ModelRows, is_rare: Flags) -> Exact:
+def find_handicaps(answer: Term, sample: ModelRows, is_rare: Mask) -> Float64Array:
     """f64[outputs]: what to subtract from rare classes, if they raise too many false alarms."""
     if sample.spec.loss == "binary":
         return np.zeros(len(is_rare))
     return _handicaps_for(answer.outputs(sample.features), sample, is_rare)
 
 
-def _handicaps_for(outputs: Exact, sample: ModelRows, is_rare: Flags) -> Exact:
+def _handicaps_for(outputs: Float64Array, sample: ModelRows, is_rare: Mask) -> Float64Array:
     leads = outputs[:, is_rare].max(1) - outputs[:, ~is_rare].max(1)
     classes = sample.targets[:, 0].astype(np.int64)
     groups = [~is_rare[classes], *(classes == each for each in np.flatnonzero(~is_rare))]
     return np.where(is_rare, max(_excess(leads[rows]) for rows in groups), 0.0)
 
 
-def _excess(leads: Exact) -> float:
+def _excess(leads: Float64Array) -> float:
     """The least handicap after which these rows have no more false alarms than allowed."""
     allowed = max(FALSE_ALARM_ROWS, int(FALSE_ALARMS * len(leads)))
     return max(0.0, float(np.sort(leads)[-1 - allowed])) if allowed < len(leads) else 0.0
 
 
-def _usual_features(sample: ModelRows, is_rare: Flags) -> Floats:
+def _usual_features(sample: ModelRows, is_rare: Mask) -> Float32Array:
     is_usual = ~is_rare[sample.targets[:, 0].astype(np.int64)]
     return sample.features[is_usual] if is_usual.any() else sample.features
 
 
-def _margin(outputs: Exact, is_rare: Flags) -> float:
+def _margin(outputs: Float64Array, is_rare: Mask) -> float:
     """How sure a model is: the mean lead of its answers, f64[n, classes], among usual classes."""
     usual = outputs[:, ~is_rare]
     return float((usual.max(1) - usual.mean(1)).mean()) + 1e-6
 
 
-def _find_rivals(outputs: Exact, is_rare: Flags) -> Exact:
+def _find_rivals(outputs: Float64Array, is_rare: Mask) -> Float64Array:
     """The shares f64[rare, usual] of the usual classes among the rows near each rare class.
 
     A correction takes the rows of a rare class for these rivals, and the more surely the further
@@ -164,5 +164,5 @@ def _find_rivals(outputs: Exact, is_rare: Flags) -> Exact:
     nearest = np.argsort(distances, kind="stable")[:, : math.ceil(NEAR * len(outputs))]
     answers = usual.argmax(1)
     counts = [np.bincount(answers[rows], minlength=usual.shape[1]) for rows in nearest]
-    shares: Exact = np.array(counts) / nearest.shape[1]
+    shares: Float64Array = np.array(counts) / nearest.shape[1]
     return shares

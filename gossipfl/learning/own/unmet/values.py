@@ -9,7 +9,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.regression import ROWS_AT_ONCE, regress
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -33,10 +33,10 @@ def keep_values(
     shared: Term,
     sample: ModelRows,
     drawn: ModelRows,
-    probes: Floats,
+    probes: Float32Array,
     *,
     can_bend: bool,
-    between: Floats | None = None,
+    between: Float32Array | None = None,
 ) -> Term:
     """The own model, moved at each row as far as two estimates both ask.
 
@@ -79,7 +79,9 @@ def keep_values(
     return _close(gaps, gap / noise.mean(), own, further, kept, features)
 
 
-def _find_size(changes: Exact, at_own: Exact, answers: Exact, noise: Exact) -> Exact:
+def _find_size(
+    changes: Float64Array, at_own: Float64Array, answers: Float64Array, noise: Float64Array
+) -> Float64Array:
     """The device's factor f64[k] for the changes f64[m, k] that the shared model expects.
 
     at_own, answers: f64[n, k], its values and the own model's for the own rows.
@@ -95,7 +97,12 @@ def _find_size(changes: Exact, at_own: Exact, answers: Exact, noise: Exact) -> E
 
 
 def _close(
-    gaps: Exact, weight: float, own: Term, further: Term, kept: list[Floats], drawn: Floats
+    gaps: Float64Array,
+    weight: float,
+    own: Term,
+    further: Term,
+    kept: list[Float32Array],
+    drawn: Float32Array,
 ) -> Term:
     """Add the gaps f64[n, outputs] at the drawn rows f32[n, inputs], and nothing at the kept ones.
 
@@ -114,7 +121,7 @@ def _close(
     return attrs.evolve(units, heads=heads, slopes=own.slopes + slopes, offsets=offsets)
 
 
-def _functions(units: Term, parts: list[Floats]) -> Floats:
+def _functions(units: Term, parts: list[Float32Array]) -> Float32Array:
     """f32[n, inputs + units] for the rows of all parts. Copies would raise the peak memory."""
     count, inputs = units.weights.shape
     values = np.empty((sum(map(len, parts)), inputs + count), np.float32)
@@ -125,7 +132,7 @@ def _functions(units: Term, parts: list[Floats]) -> Floats:
     return values
 
 
-def _hinges(sample: ModelRows, drawn: Floats) -> Term:
+def _hinges(sample: ModelRows, drawn: Float32Array) -> Term:
     """Units that are 0 within the device's range, for the inputs in which drawn rows leave it."""
     inputs = drawn.shape[1]
     ordered = np.sort(sample.features, axis=0)

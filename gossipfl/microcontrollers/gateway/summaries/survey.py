@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, round_moments
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary
@@ -36,7 +36,7 @@ class Survey:
             groups = VALUE_GROUPS
         self._messages = groups * self._parts
         self._next = 0
-        self._received: list[Floats] = []
+        self._received: list[Float32Array] = []
         self._paused_rounds = 0
         self._samples = 0
 
@@ -78,7 +78,7 @@ class Survey:
         self._next = part.number + 1
         return None
 
-    def _read(self, group: int, count: int, numbers: Floats) -> Summary | None:
+    def _read(self, group: int, count: int, numbers: Float32Array) -> Summary | None:
         moments, laws = np.split(numbers, [2 * self._inputs])
         exact_mean, exact_variance = moments.reshape(-1, 2).T
         if not np.isfinite(numbers).all() or (exact_variance < 0).any():

@@ -18,7 +18,7 @@ from gossipfl.cluster.privacy.scales import SIGNAL_MIN, cost_of_scales, noised_s
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.files import read_present, write_private
 from gossipfl.data.sampling.days import days_of_times
 from gossipfl.errors import StateError, TooFewRows
@@ -99,7 +99,7 @@ class Mechanisms:
         self._of_rows = np.zeros(0, np.int64)
         self._count = 0
 
-    def open(self, times: Exact, now_s: float) -> Flags:
+    def open(self, times: Float64Array, now_s: float) -> Mask:
         """bool[n]: the rows that may be read.
 
         A history can arrive after the first count. So days are counted once more, on the next one.
@@ -120,7 +120,7 @@ class Mechanisms:
     def _counts_again(self) -> bool:
         return self._book.account.steps(COUNT) == 1
 
-    def _are_later(self, times: Exact) -> Flags:
+    def _are_later(self, times: Float64Array) -> Mask:
         """bool[n]: all but those that a former device or a lost ledger can have spent."""
         start_s = start_of(self._book.account)
         if not math.isfinite(start_s):
@@ -187,7 +187,9 @@ class Mechanisms:
         else:
             self._new_days.pay(SCALES, cost, self._days)
 
-    def counts(self, columns: Sequence[Sequence[Flags]], weight: int = 1) -> tuple[Exact, float]:
+    def counts(
+        self, columns: Sequence[Sequence[Mask]], weight: int = 1
+    ) -> tuple[Float64Array, float]:
         """f64[columns, cases], and their noise. In each column, a row is in one case at most.
 
         weight: the mechanisms that a column counts as.
@@ -217,7 +219,7 @@ class Mechanisms:
             for x in columns
         ]
 
-    def scales(self, columns: Sequence[Exact]) -> list[tuple[float, float]]:
+    def scales(self, columns: Sequence[Float64Array]) -> list[tuple[float, float]]:
         if not columns:
             return []
         cost = min(self._left, cost_of_scales(self.count, len(columns), self._budget))

@@ -15,7 +15,7 @@ from gossipfl.cluster.privacy.measured_rows import note_measured
 from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.counts import DAY_S
@@ -48,9 +48,9 @@ from gossipfl.operator.first_node.private.survey import (
 from gossipfl.operator.first_node.published import NAMED_MAX
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.privacy_ledger import settle_doubt
-from gossipfl.sources.calls.places import lessons_path
-from gossipfl.sources.calls.rows import ROWS_MAX
-from gossipfl.sources.results.store import read_lessons
+from gossipfl.sources.lessons.calls.places import lessons_path
+from gossipfl.sources.lessons.calls.rows import ROWS_MAX
+from gossipfl.sources.lessons.results.store import read_lessons
 from gossipfl.tasks.draft_options import Declared, read_specs, unnamed
 from gossipfl.tasks.manifests import SCALED
 from gossipfl.tasks.private_layers import with_hidden_layer
@@ -67,8 +67,8 @@ class _Machine(NamedTuple):
     """columns: the target first.  counts: bool[n], the rows that make the public number."""
 
     columns: list[Cells]
-    times: Exact
-    counts: Flags
+    times: Float64Array
+    counts: Mask
 
 
 class PrivateModel:
@@ -152,7 +152,7 @@ class PrivateModel:
             columns = useful
         return [column.take(kept) for column in columns]
 
-    def _note_reading(self, times: Exact) -> None:
+    def _note_reading(self, times: Float64Array) -> None:
         if not self._privacy.has_days:
             rows_max = self._config.rows_max // len(self._config.machines)
             note = partial(note_measured, self._records.rows, times, rows_max)
@@ -191,7 +191,7 @@ class PrivateModel:
         header = mechanisms.notes.once("header", lambda: find_header(mechanisms, headers))
         return [column.only(is_new).take(kept) for column in lessons.cells(header)]
 
-    def _are_new(self, machine: str, store: str, lessons: Sequence[Result]) -> Flags:
+    def _are_new(self, machine: str, store: str, lessons: Sequence[Result]) -> Mask:
         marks = {lesson.since_s: mark_of(lesson) for lesson in lessons}
         neighbours = self._config.machines.keys() - {machine}
         history = LessonHistory.read(self._records, store, marks, neighbours)

@@ -7,7 +7,7 @@ from enum import IntEnum
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Flags, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import FLAGS, find_name, name_key
@@ -17,7 +17,7 @@ from gossipfl.data.preprocessing.labels import label_text, labels_of
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.data.schema_inference.header import header_columns
 from gossipfl.data.table import Column
-from gossipfl.sources.calls.rows import LessonRows
+from gossipfl.sources.lessons.calls.rows import LessonRows
 
 
 class Form(IntEnum):
@@ -40,18 +40,18 @@ class Cells:
 
     name: str
     unit: str
-    forms: Indices
-    numbers: Exact
+    forms: IndexArray
+    numbers: Float64Array
     texts: Sequence[str] = ()
 
-    def have(self, *forms: Form) -> Flags:
+    def have(self, *forms: Form) -> Mask:
         return np.isin(self.forms, forms)
 
-    def take(self, kept: Flags) -> "Cells":
+    def take(self, kept: Mask) -> "Cells":
         texts = [text for text, is_kept in zip(self.texts, kept, strict=False) if is_kept]
         return evolve(self, forms=self.forms[kept], numbers=self.numbers[kept], texts=texts)
 
-    def only(self, kept: Flags) -> "Cells":
+    def only(self, kept: Mask) -> "Cells":
         """The other cells become blank, and keep their places."""
         texts = [text if is_kept else "" for text, is_kept in zip(self.texts, kept, strict=False)]
         forms = np.where(kept, self.forms, Form.MISSING)
@@ -62,7 +62,7 @@ class Cells:
         return evolve(self, texts=[meant.get(text, text) for text in self.texts])
 
 
-def times_of(timeline: Timeline) -> Exact:
+def times_of(timeline: Timeline) -> Float64Array:
     """f64[n]: seconds as in the file, or NaN."""
     return np.full(len(timeline.table), np.nan) if timeline.times is None else timeline.times
 
@@ -88,7 +88,7 @@ def cells_of(column: Column, *, has_texts: bool) -> Cells:
     return Cells(column.name, stated_unit(column.measured_in), forms, numbers, texts)
 
 
-def _forms_of_numbers(numbers: Exact) -> Indices:
+def _forms_of_numbers(numbers: Float64Array) -> IndexArray:
     forms = np.where(numbers == np.floor(numbers), Form.WHOLE, Form.VALUE)
     return np.where(np.isnan(numbers), Form.MISSING, forms)
 
@@ -124,7 +124,7 @@ class Lessons:
         self._targets = targets
         self._all = [lesson for _, lessons in parts for lesson in lessons]
         stated = (x.since_s if x.time_s is None else x.time_s for x in self._all)
-        self.times: Exact = np.fromiter(stated, np.float64)
+        self.times: Float64Array = np.fromiter(stated, np.float64)
 
     def headers(self) -> list[str]:
         """The names and units of each lesson's keys, as JSON."""

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.pictures.decoding import Picture, load_pillow, squared
 
 SIDE: Final = 96
@@ -25,7 +25,7 @@ USUAL = 0.25
 CERTAIN = 0.45
 
 
-def contrast(picture: Picture) -> Floats:
+def contrast(picture: Picture) -> Float32Array:
     """f32[SIDE, SIDE]: the local contrast in grey, 0 on plain surfaces and near ±1 at edges."""
     # Light multiplies what surfaces reflect. So it is a sum here, which the band-pass removes.
     grey = np.log(squared(picture, SIDE) @ np.array(LUMA, np.float32) + BLACK)
@@ -33,7 +33,7 @@ def contrast(picture: Picture) -> Floats:
     return np.asarray(band / np.sqrt(_blurred(band**2, WIDE) + CONTRAST_MIN**2), np.float32)
 
 
-def difference(picture: Picture, usual: Picture) -> Floats:
+def difference(picture: Picture, usual: Picture) -> Float32Array:
     """f32[height, width] of `picture`: from 0 where both have the same edges, to 1."""
     apart = np.linalg.norm(_edges(picture) - _edges(usual), axis=0)
     shares = ((apart - USUAL) / (CERTAIN - USUAL)).clip(0, 1).astype(np.float32)
@@ -42,17 +42,17 @@ def difference(picture: Picture, usual: Picture) -> Floats:
     return np.array(pillow.fromarray(shares).resize((width, height), pillow.Resampling.BILINEAR))
 
 
-def _edges(picture: Picture) -> Floats:
+def _edges(picture: Picture) -> Float32Array:
     """f32[2, SIDE, SIDE]: the strength of horizontal and of vertical edges around each pixel."""
     return _blurred(np.abs(np.gradient(contrast(picture))), PATCH)
 
 
-def _blurred(planes: Floats, width: float) -> Floats:
+def _blurred(planes: Float32Array, width: float) -> Float32Array:
     return np.asarray(_gaussian(width) @ planes @ _gaussian(width).T, np.float32)
 
 
 @cache
-def _gaussian(width: float) -> Floats:
+def _gaussian(width: float) -> Float32Array:
     apart = np.subtract.outer(np.arange(SIDE), np.arange(SIDE)) / width
     # The cut keeps subnormal numbers out, which are slow.
     weights = np.exp(-(apart**2) / 2) * (np.abs(apart) < 6)

@@ -7,7 +7,7 @@ from typing import ClassVar, Final
 import numpy as np
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.pictures.decoding import Picture
 from gossipfl.data.pictures.network import open_network
 from gossipfl.sources.front_ends.scene.contrast import SIDE, contrast, difference
@@ -57,7 +57,7 @@ class Scene:
         }
 
 
-def _features(zones: Floats) -> Floats:
+def _features(zones: Float32Array) -> Float32Array:
     """f32[zones, features]: the means of the network's maps for the contrast of each zone.
 
     Each zone is a picture of its own, because the network's attention mixes all parts of its input.
@@ -70,7 +70,7 @@ def _features(zones: Floats) -> Floats:
 
 
 @cache
-def _directions() -> tuple[Floats, Floats]:
+def _directions() -> tuple[Float32Array, Float32Array]:
     """The features of a plain surface, and f32[features, DIRECTIONS].
 
     Vertical stripes read (100, 0), and horizontal ones (0, 100). No scene enters the directions.

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 
 # Rows that are averaged. The newest ones decide when an alarm ends, and their average may be
 # smaller by this factor, because it varies more.
@@ -27,14 +27,16 @@ AMPLITUDES: Final = slice(3, 5)
 CELLS_MAX: Final = 20_000
 
 
-def noise_of(readings: Floats) -> Exact:
+def noise_of(readings: Float32Array) -> Float64Array:
     """f64[n, c]: how far readings f32[n, c] are from the mean of the two before, or NaN."""
     padded = np.pad(readings.astype(np.float64), ((2, 0), (0, 0)), constant_values=np.nan)
-    found: Exact = np.abs(padded[2:] - (padded[1:-1] + padded[:-2]) / 2)
+    found: Float64Array = np.abs(padded[2:] - (padded[1:-1] + padded[:-2]) / 2)
     return found
 
 
-def row_statistics(distances: Exact, noise: Exact, states: Places) -> Exact:
+def row_statistics(
+    distances: Float64Array, noise: Float64Array, states: IndexArray
+) -> Float64Array:
     """f64[n, KINDS, c]: the shift of each reading, its additional noise, whether it has switched,
     its additional amplitude, and what its amplitude and its noise lack.
 
@@ -52,7 +54,7 @@ def row_statistics(distances: Exact, noise: Exact, states: Places) -> Exact:
     return found
 
 
-def averaged(statistics: Exact, states: Places) -> Exact:
+def averaged(statistics: Float64Array, states: IndexArray) -> Float64Array:
     """f64[n, KINDS, c]: the size of the averages of `row_statistics`.  states: i64[n].
 
     It overwrites `statistics`, which are the largest array of a review.
@@ -68,7 +70,7 @@ def averaged(statistics: Exact, states: Places) -> Exact:
     return statistics
 
 
-def _means(statistics: Exact, states: Places) -> tuple[Exact, Exact]:
+def _means(statistics: Float64Array, states: IndexArray) -> tuple[Float64Array, Float64Array]:
     """The means of those of the last LONG and SHORT rows that are in the state of the newest one.
 
     If they are fewer than half, zeros stand for the rest.
@@ -88,7 +90,7 @@ def _means(statistics: Exact, states: Places) -> tuple[Exact, Exact]:
     return found
 
 
-def _totals(values: Exact | Flags) -> Exact:
+def _totals(values: Float64Array | Mask) -> Float64Array:
     """f64[n + 1, ...]: the sums of the first 0 to n rows."""
     found = np.zeros((len(values) + 1, *values.shape[1:]))
     found[1:] = values

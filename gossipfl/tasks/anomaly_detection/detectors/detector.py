@@ -7,7 +7,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 
 # No detector reports more, because a higher score says nothing new.
 SCORE_MAX: Final = 30.0
@@ -31,7 +31,7 @@ FORECASTS: Final = 9
 class _Rows:
     """Arrays with one entry for each row."""
 
-    def take(self, rows: slice | Places | Flags) -> Self:
+    def take(self, rows: slice | IndexArray | Mask) -> Self:
         return type(self)(*(each[rows] for each in attrs.astuple(self, recurse=False)))
 
     @classmethod
@@ -53,11 +53,11 @@ class Observed(_Rows):
     excused: bool[n], whether a row is off in a column of which the owner has accepted that.
     """
 
-    errors: Floats
-    readings: Floats
-    repeats: Places
-    whole: Flags
-    excused: Flags
+    errors: Float32Array
+    readings: Float32Array
+    repeats: IndexArray
+    whole: Mask
+    excused: Mask
 
     def __len__(self) -> int:
         return len(self.errors)
@@ -73,10 +73,10 @@ class Scores(_Rows):
     suspects: bool[n, k], columns that would explain an anomalous row about as well as that one.
     """
 
-    score: Floats
-    column: Places
-    columns: Floats
-    suspects: Flags = attrs.field(
+    score: Float32Array
+    column: IndexArray
+    columns: Float32Array
+    suspects: Mask = attrs.field(
         default=attrs.Factory(lambda self: np.zeros(self.columns.shape, np.bool_), takes_self=True)
     )
 
@@ -87,11 +87,11 @@ class Scores(_Rows):
         return cls(found.max(axis=1), found.argmax(axis=1), found)
 
     @property
-    def is_anomaly(self) -> Flags:
+    def is_anomaly(self) -> Mask:
         """bool[n]: whether each row is anomalous."""
         return np.asarray(self.score >= 1)
 
-    def divided(self, divisors: Floats) -> "Scores":
+    def divided(self, divisors: Float32Array) -> "Scores":
         """Lower by a divisor f32[n] for each row."""
         score = self.score / divisors
         columns = self.columns / divisors[:, None]
@@ -112,7 +112,7 @@ def highest(found: list[Scores]) -> Scores:
     return Scores(scores.max(axis=0), column, columns, suspects)
 
 
-def vector(values: object) -> Floats:
+def vector(values: object) -> Float32Array:
     """Converts the fields of detectors, which are stored as float32. Raises ValueError."""
     found = np.asarray(values, np.float32)
     if not np.isfinite(found).all():

@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, stretches
+from gossipfl.common.arrays import Mask, stretches
 
 # Alarms count as one if they are at most this number of rows apart.
 ALARM_GAP: Final = 60
@@ -32,7 +32,7 @@ class EventReport:
         return self.found / self.events if self.events else 0.0
 
 
-def compare_events(is_anomaly: Flags, events: Flags) -> EventReport:
+def compare_events(is_anomaly: Mask, events: Mask) -> EventReport:
     """The report on rows in the order of time. Each stretch of `events` is one."""
     found = [bool(is_anomaly[start:end].any()) for start, end in stretches(events)]
     alarms = np.flatnonzero(is_anomaly & ~events)

@@ -6,7 +6,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     SPOILS,
@@ -70,7 +70,7 @@ class ForecastErrors:
             profile = _widened(profile, scores.columns[scores.score.argmax()] / ACCEPTED_SCORE)
         return profile
 
-    def _counting(self, rows: Observed) -> Exact:
+    def _counting(self, rows: Observed) -> Float64Array:
         """`_relative`, without the errors that follow from an accepted deviation."""
         profile = self.profile
         relative = self._relative(rows)
@@ -79,7 +79,7 @@ class ForecastErrors:
             relative[np.ix_(spoilt, profile.accepted == 1)] = np.nan
         return relative
 
-    def _causes(self, rows: Observed, cause: int) -> Flags:
+    def _causes(self, rows: Observed, cause: int) -> Mask:
         """bool[c]: the columns that are clearly off in these rows, and spoil other forecasts."""
         profile = self.profile
         places = np.arange(len(profile.size))
@@ -89,13 +89,13 @@ class ForecastErrors:
         is_cause = places == (cause if cause >= 0 else np.square(apart).sum(axis=0).argmax())
         return np.asarray(is_cause & (apart.max(axis=0) > CLEARLY * SPOILS))
 
-    def _apart(self, rows: Observed) -> Exact:
+    def _apart(self, rows: Observed) -> Float64Array:
         """f64[n, c]: the size of the errors, in what was usual before any was accepted."""
         factors = 1 if self.profile.accepted is None else self.profile.accepted
-        found: Exact = np.abs(np.nan_to_num(self._relative(rows))) * factors
+        found: Float64Array = np.abs(np.nan_to_num(self._relative(rows))) * factors
         return found
 
-    def _relative(self, rows: Observed) -> Exact:
+    def _relative(self, rows: Observed) -> Float64Array:
         """f64[n, c]: the errors in usual ones, with NaN for those that do not count."""
         profile = self.profile
         relative = (rows.errors.astype(np.float64) - profile.centre) / profile.size
@@ -112,7 +112,7 @@ class ForecastErrors:
             relative[1:][is_beyond.any(axis=1)] *= BEYOND
         return relative
 
-    def _excused(self, rows: Observed) -> Flags:
+    def _excused(self, rows: Observed) -> Mask:
         """bool[n]: whether a row is off in an accepted column."""
         factors = self.profile.accepted
         assert factors is not None
@@ -122,7 +122,9 @@ class ForecastErrors:
         return np.asarray(is_accepted | np.append(False, rows.excused)[:-1])
 
 
-def forecast_errors(outputs: Floats, measured: Floats, rows: Places) -> Floats:
+def forecast_errors(
+    outputs: Float32Array, measured: Float32Array, rows: IndexArray
+) -> Float32Array:
     """f32[n, c]: measured minus expected readings, in the unit of each column.
 
     outputs: f32[n, c], a model's forecasts from the examples that end with each of these rows. Each

@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, Observed, Scores, vector
 
 # A frozen reading lasts these multiples of the three longest normal runs, and at least ROWS_MIN
@@ -39,9 +39,9 @@ class Frozen:
     rests: f32[c, RESTS], readings that may repeat for any time.
     """
 
-    rows: Floats = attrs.field(converter=vector)
-    steps: Floats = attrs.field(converter=vector)
-    rests: Floats = attrs.field(converter=vector)
+    rows: Float32Array = attrs.field(converter=vector)
+    steps: Float32Array = attrs.field(converter=vector)
+    rests: Float32Array = attrs.field(converter=vector)
 
     def __attrs_post_init__(self) -> None:
         widths = (self.rows, 1 + ROUNDINGS), (self.steps, ROUNDINGS), (self.rests, RESTS)
@@ -63,13 +63,13 @@ class Frozen:
         repeats = np.where(is_rest, 0, rows.repeats[:, :columns])
         return Scores.of_columns(repeats / limits)
 
-    def may_rest(self, readings: Floats) -> Flags:
+    def may_rest(self, readings: Float32Array) -> Mask:
         """Whether each reading of a row f32[w] may repeat for any time, as bool[c]."""
         is_rest = (readings[: len(self.rows), None] == self.rests).any(axis=1)
         is_setting = self.rows[:, 0] >= UNLIMITED
         return np.asarray(is_rest | is_setting)
 
-    def scaled(self, factors: Exact) -> "Frozen":
+    def scaled(self, factors: Float64Array) -> "Frozen":
         """Return a copy that allows runs longer by these factors f64[k]."""
         rows = self.rows * factors[: len(self.rows), None]
         return attrs.evolve(self, rows=np.minimum(rows, UNLIMITED))
@@ -87,7 +87,7 @@ class Repeats:
         self._last = np.full(columns, np.nan, np.float32)
         self._counts = np.zeros(columns, np.int64)
 
-    def count(self, readings: Floats) -> Places:
+    def count(self, readings: Float32Array) -> IndexArray:
         """`Observed.repeats` for readings f32[n, c]. Missing ones neither count nor end a run."""
         repeats = np.zeros(readings.shape, np.int64)
         for place, column in enumerate(readings.T):
@@ -107,7 +107,7 @@ class Repeats:
         return repeats
 
 
-def measure_frozen(readings: Floats, changing: Flags, spacing: float = 1.0) -> Frozen:
+def measure_frozen(readings: Float32Array, changing: Mask, spacing: float = 1.0) -> Frozen:
     """Measure how long normal readings f32[n, c] repeat.
 
     changing: bool[c], the columns that hold changes from row to row, where 0 is no rest.
@@ -130,7 +130,7 @@ def measure_frozen(readings: Floats, changing: Flags, spacing: float = 1.0) -> F
     return Frozen(rows, all_steps, all_rests)
 
 
-def _rounding_steps(values: Floats) -> Exact:
+def _rounding_steps(values: Float32Array) -> Float64Array:
     """ROUNDINGS powers of ten, from COARSER times the resolution of these readings on."""
     gaps = np.diff(np.unique(values))
     # A constant column has no gaps. It gets steps that no reading reaches, and that fit a float32.
@@ -138,11 +138,11 @@ def _rounding_steps(values: Floats) -> Exact:
     # In float32 a resolution such as 0.1 can be slightly too large. That must not add a power.
     power = np.ceil(np.log10(COARSER * resolution) - 0.01)
     power = max(power, -30)  # float32 holds the step
-    steps: Exact = 10.0 ** (power + np.arange(ROUNDINGS))
+    steps: Float64Array = 10.0 ** (power + np.arange(ROUNDINGS))
     return steps
 
 
-def runs(column: Floats) -> tuple[Floats, Places]:
+def runs(column: Float32Array) -> tuple[Float32Array, IndexArray]:
     """The reading and the length of each run. NaN ends one, and is none itself."""
     is_start = np.append(True, column[1:] != column[:-1])
     starts = np.flatnonzero(is_start[: len(column)])  # an empty column has no start
@@ -152,7 +152,7 @@ def runs(column: Floats) -> tuple[Floats, Places]:
     return values[is_run], lengths[is_run]
 
 
-def too_long(column: Floats) -> float:
+def too_long(column: Float32Array) -> float:
     """The number of repeats from which a reading of this column is frozen."""
     _, lengths = runs(column)
     if len(lengths) < CHANGES_MIN:
@@ -161,7 +161,7 @@ def too_long(column: Floats) -> float:
     return float((longest * MULTIPLES).max())
 
 
-def _rests(column: Floats) -> list[float]:
+def _rests(column: Float32Array) -> list[float]:
     """The RESTS readings at which a normal column rests, with UNLIMITED for each that it lacks.
 
     They are 0, both ends of its range, and the other reading that repeats for longest.

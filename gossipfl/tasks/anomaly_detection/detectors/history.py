@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
 from gossipfl.tasks.anomaly_detection.detectors.normal import Layout, measure_readings
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
@@ -45,7 +45,7 @@ class LastFault:
     end: int | None = None
 
 
-def find_last_fault(readings: Floats, layout: Layout, row_s: float = 0) -> LastFault | None:
+def find_last_fault(readings: Float32Array, layout: Layout, row_s: float = 0) -> LastFault | None:
     """The fault that lasts at the end of rows f32[n, w] in the order of time, if there is one.
 
     Rows with a new position of a switch are another way of working, and no fault.
@@ -87,7 +87,7 @@ def find_last_fault(readings: Floats, layout: Layout, row_s: float = 0) -> LastF
     return LastFault(step * max(start, half), column, end)
 
 
-def _has_new_switch(older: Floats, later: Floats, layout: Layout) -> Flags:
+def _has_new_switch(older: Float32Array, later: Float32Array, layout: Layout) -> Mask:
     """Which of the later rows have a switch in a position beyond those of the older rows."""
     first_switch = len(layout.changing)
     known = older[:, first_switch:]
@@ -96,7 +96,7 @@ def _has_new_switch(older: Floats, later: Floats, layout: Layout) -> Flags:
     return np.asarray(is_new.any(axis=1))
 
 
-def _lasting(is_anomaly: Flags, score: Floats, states: Places) -> Places | None:
+def _lasting(is_anomaly: Mask, score: Float32Array, states: IndexArray) -> IndexArray | None:
     """The rows of a fault that lasts to the end, in the states in which it shows, or None."""
     newest_states = states[is_anomaly][-10 * ROWS_MIN :]
     anomalies_by_state = np.bincount(newest_states)
@@ -113,7 +113,7 @@ def _lasting(is_anomaly: Flags, score: Floats, states: Places) -> Places | None:
     return faulty if _is_severe(score[faulty]) else None
 
 
-def _recurring(is_anomaly: Flags, score: Floats, row_s: float) -> Places | None:
+def _recurring(is_anomaly: Mask, score: Float32Array, row_s: float) -> IndexArray | None:
     """The anomalous rows since the last long pause, unless earlier ones were as frequent."""
     anomalous = np.flatnonzero(is_anomaly)
     count = len(is_anomaly)
@@ -131,7 +131,7 @@ def _recurring(is_anomaly: Flags, score: Floats, row_s: float) -> Places | None:
     return faulty if is_frequent and _is_severe(score[faulty]) else None
 
 
-def _passed(is_anomaly: Flags, score: Floats, row_s: float) -> Places | None:
+def _passed(is_anomaly: Mask, score: Float32Array, row_s: float) -> IndexArray | None:
     """The rows of one stretch of some hours that has most anomalies, or None.
 
     Anomalies that return after a pause are a state of the machine.
@@ -147,5 +147,5 @@ def _passed(is_anomaly: Flags, score: Floats, row_s: float) -> Places | None:
     return faulty if is_fault and _is_severe(score[faulty]) else None
 
 
-def _is_severe(scores: Floats) -> bool:
+def _is_severe(scores: Float32Array) -> bool:
     return bool(np.median(scores) >= SCORE_MIN)

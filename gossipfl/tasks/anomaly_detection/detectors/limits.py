@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     UNLIMITED,
@@ -44,9 +44,9 @@ class Limits:
     margin: f32[k]. Readings are anomalous from this distance from the range on.
     """
 
-    low: Floats = attrs.field(converter=vector)
-    high: Floats = attrs.field(converter=vector)
-    margin: Floats = attrs.field(converter=vector)
+    low: Float32Array = attrs.field(converter=vector)
+    high: Float32Array = attrs.field(converter=vector)
+    margin: Float32Array = attrs.field(converter=vector)
 
     def __attrs_post_init__(self) -> None:
         if self.low.ndim != 1 or not self.low.shape == self.high.shape == self.margin.shape:
@@ -57,20 +57,20 @@ class Limits:
     def __len__(self) -> int:
         return len(self.low)
 
-    def beyond(self, readings: Floats) -> Exact:
+    def beyond(self, readings: Float32Array) -> Float64Array:
         """By how much the readings of rows f32[n, w] are above or below the range, f64[n, k]."""
         values = readings[:, : len(self)].astype(np.float64)
-        excess: Exact = values - np.clip(values, self.low, self.high)
+        excess: Float64Array = values - np.clip(values, self.low, self.high)
         return excess
 
     def scores(self, rows: Observed) -> Scores:
         return self.single(rows.readings)
 
-    def single(self, readings: Floats) -> Scores:
+    def single(self, readings: Float32Array) -> Scores:
         """The scores of rows f32[n, w], in any order."""
         return Scores.of_columns(self._distances(readings) / self.margin)
 
-    def scaled(self, factors: Exact) -> "Limits":
+    def scaled(self, factors: Float64Array) -> "Limits":
         """Return a copy with margins that are wider by these factors f64[k]."""
         return attrs.evolve(self, margin=np.minimum(self.margin * factors, UNLIMITED))
 
@@ -81,12 +81,12 @@ class Limits:
         needed = np.minimum(farthest, UNLIMITED) / ACCEPTED_SCORE
         return attrs.evolve(self, margin=np.maximum(self.margin, needed))
 
-    def _distances(self, readings: Floats) -> Exact:
+    def _distances(self, readings: Float32Array) -> Float64Array:
         is_dropout = readings[:, : len(self)] == 0
         return np.abs(self.beyond(readings)) * np.where(is_dropout, DROPOUT, 1)
 
 
-def measure_limits(readings: Floats, drifts: Flags, rare: Sequence[Places] = ()) -> Limits:
+def measure_limits(readings: Float32Array, drifts: Mask, rare: Sequence[IndexArray] = ()) -> Limits:
     """The limits of normal readings f32[n, k].
 
     drifts: bool[c], for the columns that are forecast. The others are switches.
@@ -108,7 +108,7 @@ def measure_limits(readings: Floats, drifts: Flags, rare: Sequence[Places] = ())
     return Limits(low, high, np.clip(margin, MARGIN_MIN, UNLIMITED))
 
 
-def _margin(column: Floats, width: float) -> float:
+def _margin(column: Float32Array, width: float) -> float:
     """The margin of a range of this width. It is small if the readings reach its ends often."""
     values = column[~np.isnan(column)].astype(np.float64)
     if len(values) < BLOCKS:
@@ -121,7 +121,7 @@ def _margin(column: Floats, width: float) -> float:
     return float(max(margin, STEPS * resolution(values)))
 
 
-def _range(column: Floats, *, trims: bool) -> tuple[float, float]:
+def _range(column: Float32Array, *, trims: bool) -> tuple[float, float]:
     """The lowest and highest reading. With `trims`, glitches are left out if a range remains."""
     values = column[~np.isnan(column)]
     if not len(values):
@@ -134,7 +134,7 @@ def _range(column: Floats, *, trims: bool) -> tuple[float, float]:
     return float(values.min()), float(values.max())
 
 
-def _highest(values: Floats) -> float:
+def _highest(values: Float32Array) -> float:
     """The highest reading that lasts or comes back, so that a few glitches do not count."""
     peaks = np.sort([block.max() for block in np.array_split(values, BLOCKS)])
     recurring = peaks[-1 - round(WORST * BLOCKS)]

@@ -6,7 +6,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     DETECTORS,
@@ -71,7 +71,7 @@ class Layout:
         test of a camera's column, and a real change is large. So only its range counts.
     """
 
-    changing: Flags
+    changing: Mask
     scored: int
     clocks: tuple[int, ...] = ()
     rare: str = ""
@@ -79,15 +79,15 @@ class Layout:
     ignored: tuple[int, ...] = ()
     sways: tuple[float, ...] = ()
 
-    def without_ignored(self, readings: Floats) -> Floats:
+    def without_ignored(self, readings: Float32Array) -> Float32Array:
         """Rows f32[n, w] as if these columns had no sensors."""
         return _without(readings, self.ignored)
 
-    def without_cameras(self, readings: Floats) -> Floats:
+    def without_cameras(self, readings: Float32Array) -> Float32Array:
         """The same for the columns that sway."""
         return _without(readings, np.flatnonzero(self.sways).tolist())
 
-    def rare_readings(self, readings: Floats) -> list[RareReadings]:
+    def rare_readings(self, readings: Float32Array) -> list[RareReadings]:
         """Those in rows f32[n, w] in the order of time."""
         count = len(self.changing)
         switches = min(self.clocks, default=readings.shape[1]) - count
@@ -108,7 +108,7 @@ class NormalReadings:
     limits: Limits
     states: States
     stays: Stays
-    seen: Floats = attrs.field(converter=vector)
+    seen: Float32Array = attrs.field(converter=vector)
     schedule: Schedule | None = None
     relations: Relations | None = None
     causes: tuple[int, ...] = ()
@@ -161,7 +161,7 @@ class NormalReadings:
                 found[number] = attrs.evolve(each, column=column)
         return self._explained(found, self.novelty(rows.readings))
 
-    def novelty(self, readings: Floats, rows: int = LONG) -> Floats:
+    def novelty(self, readings: Float32Array, rows: int = LONG) -> Float32Array:
         """f32[n]: how far the causes have been outside of their range in the last rows."""
         found = np.zeros(len(readings) + rows - 1, np.float32)
         causes = list(self.causes)
@@ -174,7 +174,7 @@ class NormalReadings:
         found[rows:][steps.any(axis=1)] = NOVELTY_MAX
         return np.asarray(np.lib.stride_tricks.sliding_window_view(found, rows).max(axis=1))
 
-    def _explained(self, found: dict[int, Scores], novelty: Floats) -> dict[int, Scores]:
+    def _explained(self, found: dict[int, Scores], novelty: Float32Array) -> dict[int, Scores]:
         """Without what new causes can explain. The failure of a cause's own sensor still counts."""
         if not novelty.any():
             return found
@@ -189,7 +189,7 @@ class NormalReadings:
             LIMITS: Scores.of_columns(np.where(is_cause, limits, limits / divisors[:, None])),
         }
 
-    def scaled(self, factors: Exact) -> "NormalReadings":
+    def scaled(self, factors: Float64Array) -> "NormalReadings":
         """With thresholds that are higher by these factors f64[DETECTORS, k]."""
         return attrs.evolve(
             self,
@@ -201,7 +201,9 @@ class NormalReadings:
             relations=self.relations and self.relations.scaled(factors[RELATIONS]),
         )
 
-    def related(self, readings: Floats, rare: Sequence[Floats] = ()) -> "NormalReadings":
+    def related(
+        self, readings: Float32Array, rare: Sequence[Float32Array] = ()
+    ) -> "NormalReadings":
         """With the relations in normal rows f32[n, w].  rare: the rows of each rare state."""
         places = np.arange(self.states.columns)
         own = np.where(np.isin(places, self.ignored), np.nan, readings[:, : len(places)])
@@ -210,11 +212,11 @@ class NormalReadings:
         limits = np.where(is_cause, UNLIMITED, found.limits)
         return attrs.evolve(self, relations=attrs.evolve(found, limits=limits))
 
-    def counted(self, readings: Floats) -> Floats:
+    def counted(self, readings: Float32Array) -> Float32Array:
         """f32[n, c + k]: the values of rows f32[n, w] whose repeats are counted."""
         return np.concatenate([readings[:, : self.columns], self.stays.sides(readings)], axis=1)
 
-    def scores(self, readings: Floats) -> Scores:
+    def scores(self, readings: Float32Array) -> Scores:
         """The highest score of successive rows f32[n, w], without forecasts."""
         own = readings[:, : self.columns]
         flags = np.zeros(len(readings), np.bool_)
@@ -228,7 +230,7 @@ class NormalReadings:
             found.append(scores.take(slice(first - start, None)))
         return Scores.joined(found)
 
-    def single(self, readings: Floats) -> Scores:
+    def single(self, readings: Float32Array) -> Scores:
         """The scores of rows f32[n, w] by the detectors that need no other rows."""
         found = {LIMITS: self.limits.single(readings), STATES: self.states.single(readings)}
         if self.schedule is not None:
@@ -247,7 +249,7 @@ class NormalReadings:
             relations=self.relations and self.relations.including(rows, cause, is_brief=is_brief),
         )
 
-    def offsets(self, readings: Floats) -> Exact:
+    def offsets(self, readings: Float32Array) -> Float64Array:
         """f64[n, k]: measured minus expected readings, for rows f32[n, w]."""
         found = self.limits.beyond(readings)
         found[:, : self.states.columns] = self.states.offsets(readings)
@@ -286,7 +288,7 @@ class NormalReadings:
 
 
 def measure_readings(
-    readings: Floats, layout: Layout, spacing: float = 1.0, changes: Sequence[Places] = ()
+    readings: Float32Array, layout: Layout, spacing: float = 1.0, changes: Sequence[IndexArray] = ()
 ) -> NormalReadings:
     """What is normal for rows f32[n, w] in the order of time, at least ROWS_MIN.
 
@@ -313,7 +315,7 @@ def measure_readings(
     return _without_blame(found, whole[:, : layout.scored]) if layout.causes else found
 
 
-def _seen_range(readings: Floats, drifts: Flags, layout: Layout) -> Exact:
+def _seen_range(readings: Float32Array, drifts: Mask, layout: Layout) -> Float64Array:
     """`NormalReadings.seen` of rows f32[n, k].
 
     An ignored column is still an input of the model, and a counter leaves every range.
@@ -327,7 +329,7 @@ def _seen_range(readings: Floats, drifts: Flags, layout: Layout) -> Exact:
     return np.where(is_bound, [low - margin, high + margin], [[-UNLIMITED], [UNLIMITED]])
 
 
-def _without(readings: Floats, places: Sequence[int]) -> Floats:
+def _without(readings: Float32Array, places: Sequence[int]) -> Float32Array:
     if not places:
         return readings
     return np.where(np.isin(np.arange(readings.shape[1]), places), np.nan, readings)
@@ -338,7 +340,7 @@ def _with_sways(limits: Limits, sways: Sequence[float]) -> Limits:
     return attrs.evolve(limits, margin=np.where(margins, margins, limits.margin))
 
 
-def _without_blame(found: NormalReadings, readings: Floats) -> NormalReadings:
+def _without_blame(found: NormalReadings, readings: Float32Array) -> NormalReadings:
     """A cause is anomalous only if its sensor is frozen or far off.  readings: f32[n, k]."""
     is_cause = np.isin(np.arange(len(found.limits)), found.causes)
     factors = np.ones((DETECTORS, len(is_cause)))
@@ -381,12 +383,12 @@ def of_fields(kind: Any, stored: Any) -> Any:
     return kind(**{field.name: unpack(each) for field, each in fields})
 
 
-def pack(values: Floats) -> tuple[tuple[int, ...], bytes]:
+def pack(values: Float32Array) -> tuple[tuple[int, ...], bytes]:
     """An array as plain values."""
     return np.shape(values), np.asarray(values, "<f4").tobytes()
 
 
-def unpack(stored: Any) -> Floats:
+def unpack(stored: Any) -> Float32Array:
     """The reverse of `pack`. Raises ValueError or TypeError, also for NaN and infinity."""
     shape, content = stored
     return vector(np.frombuffer(content, "<f4").reshape(shape))

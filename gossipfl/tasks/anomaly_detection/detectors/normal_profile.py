@@ -8,7 +8,7 @@ import attrs
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats, pack_floats
+from gossipfl.common.arrays import Float32Array, Float64Array, pack_floats
 from gossipfl.data.windows import LENGTH_MAX
 from gossipfl.tasks.anomaly_detection.detectors.detector import DETECTORS, FORECASTS, vector
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
@@ -59,16 +59,16 @@ class NormalProfile:
     Raises ValueError for numbers out of range.
     """
 
-    centre: Floats = attrs.field(converter=vector)
-    size: Floats = attrs.field(converter=vector)
+    centre: Float32Array = attrs.field(converter=vector)
+    size: Float32Array = attrs.field(converter=vector)
     threshold: float
     rows: int
     readings: NormalReadings | None = None
-    accepted: Floats | None = None
+    accepted: Float32Array | None = None
     window: int = 0
-    typical: Floats | None = None
-    factors: Floats | None = None
-    restless: Floats | None = None
+    typical: Float32Array | None = None
+    factors: Float32Array | None = None
+    restless: Float32Array | None = None
     statistics: bytes = attrs.field(default=b"", validator=attrs.validators.instance_of(bytes))
 
     def __attrs_post_init__(self) -> None:
@@ -99,7 +99,7 @@ class NormalProfile:
         if self.restless is not None and self.restless.shape[1:] != (2,):
             raise ValueError("an hour and a column in each row")
 
-    def scaled(self, factors: Exact) -> "NormalProfile":
+    def scaled(self, factors: Float64Array) -> "NormalProfile":
         """With thresholds that are higher by these factors f64[DETECTORS, k]."""
         readings = self.readings and self.readings.scaled(factors)
         threshold = self.threshold * float(factors[FORECASTS].max())
@@ -150,11 +150,11 @@ def decode_profile(packed: bytes, columns: int) -> NormalProfile:
 
 
 def measure(
-    errors: Floats,
+    errors: Float32Array,
     others: Sequence[NormalProfile] = (),
     *,
-    held: Floats | None = None,
-    least: Floats | None = None,
+    held: Float32Array | None = None,
+    least: Float32Array | None = None,
 ) -> NormalProfile:
     """The normal profile of a device with these forecast errors f32[n, c] of normal rows.
 
@@ -188,14 +188,14 @@ def measure(
     )
 
 
-def _growth(errors: Exact, held: Exact) -> float:
+def _growth(errors: Float64Array, held: Float64Array) -> float:
     """By how much errors are larger on rows that were not used in training, at least 1."""
     found = np.abs(held) / np.maximum(quantiles(np.abs(errors)), SIZE_MIN)
     found = found[np.isfinite(found)]
     return max(1.0, float(np.median(found))) if found.size else 1.0
 
 
-def _spread(errors: Exact) -> Exact:
+def _spread(errors: Float64Array) -> Float64Array:
     """f64[c]: the deviation of centred errors f64[n, c]. Few large errors hardly change it.
 
     It is larger for columns in which large errors are frequent, such as the temperature of a tank

@@ -13,7 +13,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.transforms.constants import rounding_step
 from gossipfl.tasks.anomaly_detection.detectors.states import State, States
 
@@ -46,12 +46,12 @@ class Difference:
     score: float
 
 
-def typical(states: States) -> Floats:
+def typical(states: States) -> Float32Array:
     """f32[s, c]: the rounded mean readings in the main states, for other devices."""
     return np.stack([_rounded_mean(each) for each in _main(states)])
 
 
-def _rounded_mean(state: State) -> Floats:
+def _rounded_mean(state: State) -> Float32Array:
     """The exact mean of a constant column would be its reading."""
     mean = state.mean.astype(np.float64)
     # A column that never changes has a huge deviation, and a size of 0 has no step.
@@ -60,7 +60,7 @@ def _rounded_mean(state: State) -> Floats:
     return np.asarray(steps * np.rint(mean / steps), np.float32)
 
 
-def find_difference(states: States, others: Sequence[Floats]) -> Difference | None:
+def find_difference(states: States, others: Sequence[Float32Array]) -> Difference | None:
     """A machine that differs in several columns works at another load, and has none.
 
     others: `typical` of each.
@@ -77,7 +77,7 @@ def _main(states: States) -> list[State]:
     return [each for each in states.known if each.share >= SHARE_MIN]
 
 
-def _differences(main: Sequence[State], theirs: Floats) -> Iterator[Difference]:
+def _differences(main: Sequence[State], theirs: Float32Array) -> Iterator[Difference]:
     """theirs: f32[s, m, c], the means of each other machine in each of these states."""
     for state, means in zip(main, theirs, strict=True):
         distances = state.distances(means)[0]
@@ -94,7 +94,7 @@ def _differences(main: Sequence[State], theirs: Floats) -> Iterator[Difference]:
             yield Difference(int(column), apart, int(agree.sum()), score)
 
 
-def _paired(main: Sequence[State], means: Floats) -> Floats:
+def _paired(main: Sequence[State], means: Float32Array) -> Float32Array:
     """f32[s, c]: for each state the means that fit it best in most columns.
 
     The best fit is taken first, and is used again only if no other one is left. Otherwise a small
@@ -107,5 +107,5 @@ def _paired(main: Sequence[State], means: Floats) -> Floats:
         places[own] = other
         costs[own] = np.inf
         costs[:, other] = np.inf
-    found: Floats = means[places]
+    found: Float32Array = means[places]
     return found

@@ -11,14 +11,13 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.scores import resolution
 
 # Fewer readings have no bulk.
 ROWS_MIN: Final = 50
-# Readings are far if the gap before them is wider than the bulk, and than STEPS of the resolution,
-# and than a share of the bulk's size by which coarse sensors flicker. PASSING of them may lie in
-# the gap, on their way.
+# A gap separates far readings if it exceeds the bulk's width, STEPS times the resolution, and
+# FLICKER times the median. The share PASSING of the far readings may lie inside the gap.
 STEPS: Final = 3.0
 FLICKER: Final = 0.05
 PASSING: Final = 0.1
@@ -48,8 +47,8 @@ class RareReadings:
     """
 
     column: int
-    rows: Places
-    values: Exact
+    rows: IndexArray
+    values: Float64Array
     is_state: bool
 
     @property
@@ -57,7 +56,9 @@ class RareReadings:
         return len(_firsts(self.rows))
 
 
-def find_rare(readings: Floats, count: int, switches: int, rule: str = "") -> list[RareReadings]:
+def find_rare(
+    readings: Float32Array, count: int, switches: int, rule: str = ""
+) -> list[RareReadings]:
     """The rare readings in rows f32[n, w] in the order of time.
 
     count: number of columns to search.  switches: number of those that follow them.
@@ -79,7 +80,7 @@ def find_rare(readings: Floats, count: int, switches: int, rule: str = "") -> li
     return found
 
 
-def _far(column: Exact) -> Iterator[Places]:
+def _far(column: Float64Array) -> Iterator[IndexArray]:
     """The rows of each group of rare readings, above and below the bulk."""
     known = np.sort(column[~np.isnan(column)])
     if len(known) < ROWS_MIN:
@@ -93,7 +94,7 @@ def _far(column: Exact) -> Iterator[Places]:
                 yield rows
 
 
-def _gaps(ordered: Exact, least: float) -> Iterator[float]:
+def _gaps(ordered: Float64Array, least: float) -> Iterator[float]:
     """The middle of each gap above the bulk of ascending readings."""
     count = len(ordered)
     inner = int(ONCE_SHARE * count)  # the other end can have far readings, too
@@ -108,18 +109,18 @@ def _gaps(ordered: Exact, least: float) -> Iterator[float]:
             yield float(low + high) / 2
 
 
-def _firsts(rows: Places) -> Places:
+def _firsts(rows: IndexArray) -> IndexArray:
     """The first row of each occasion."""
     return rows[np.diff(rows, prepend=-np.inf) > APART]
 
 
-def _is_switched(switches: Floats, rows: Places) -> bool:
+def _is_switched(switches: Float32Array, rows: IndexArray) -> bool:
     """Whether a switch has a position of its own in these rows."""
-    is_same: Flags = switches == np.median(switches[rows], axis=0)
+    is_same: Mask = switches == np.median(switches[rows], axis=0)
     return bool((is_same[rows].sum(axis=0) > np.maximum(is_same.sum(axis=0), len(rows)) / 2).any())
 
 
-def _recurs(column: Exact, rows: Places, *, is_joint: bool) -> bool:
+def _recurs(column: Float64Array, rows: IndexArray, *, is_joint: bool) -> bool:
     """Whether far readings come back as a machine's do.  is_joint: other columns are far, too."""
     firsts = _firsts(rows)
     values = column[rows]

@@ -12,7 +12,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     UNLIMITED,
@@ -59,12 +59,12 @@ class Relations:
     limits: f32[TESTS, c], in the deviations of `residuals`.
     """
 
-    mean: Floats = attrs.field(converter=vector)
-    deviation: Floats = attrs.field(converter=vector)
-    correlation: Floats = attrs.field(converter=vector)
-    slopes: Floats = attrs.field(converter=vector)
-    intercepts: Floats = attrs.field(converter=vector)
-    limits: Floats = attrs.field(converter=vector)
+    mean: Float32Array = attrs.field(converter=vector)
+    deviation: Float32Array = attrs.field(converter=vector)
+    correlation: Float32Array = attrs.field(converter=vector)
+    slopes: Float32Array = attrs.field(converter=vector)
+    intercepts: Float32Array = attrs.field(converter=vector)
+    limits: Float32Array = attrs.field(converter=vector)
 
     def __attrs_post_init__(self) -> None:
         count = self.mean.size
@@ -81,16 +81,16 @@ class Relations:
         return len(self.mean)
 
     @cached_property
-    def precision(self) -> Exact:
+    def precision(self) -> Float64Array:
         """f64[c, c], the inverse of the correlation."""
         return np.linalg.inv(self.correlation.astype(np.float64))
 
     @property
-    def units(self) -> Exact:
+    def units(self) -> Float64Array:
         """f64[2, c]: one deviation of each of the `residuals`, in the unit of each column."""
         return np.stack([self.deviation / np.sqrt(np.diag(self.precision)), self.deviation])
 
-    def residuals(self, readings: Floats) -> Exact:
+    def residuals(self, readings: Float32Array) -> Float64Array:
         """f64[n, 2, c]: of rows f32[n, w], given the others and given the causes. 0 if unknown."""
         alone, among, _ = standardised(
             readings, self.mean, self.deviation, self.correlation, self.precision
@@ -99,7 +99,7 @@ class Relations:
         given = np.where(is_unknown, 0, alone @ self.slopes - self.intercepts)
         return np.stack([among, given], axis=1)
 
-    def tests(self, readings: Floats) -> list[Scores]:
+    def tests(self, readings: Float32Array) -> list[Scores]:
         """The scores of successive rows f32[n, w] by each test."""
         found = []
         for sizes, limits in zip(self._sizes(readings), self.limits, strict=True):
@@ -111,14 +111,14 @@ class Relations:
             )
         return found
 
-    def offsets(self, readings: Floats) -> Exact:
+    def offsets(self, readings: Float32Array) -> Float64Array:
         """f64[n, c]: measured minus expected readings, if they are beyond a limit. Otherwise 0."""
         residuals = self.residuals(readings)
         scores = np.abs(residuals) / self.limits.reshape(2, 2, -1).min(axis=1)
         worst = np.take_along_axis(residuals * self.units, scores.argmax(axis=1)[:, None], axis=1)
         return np.where(scores.max(axis=1) >= 1, worst[:, 0], 0)
 
-    def scaled(self, factors: Exact) -> "Relations":
+    def scaled(self, factors: Float64Array) -> "Relations":
         """With limits that are higher by these factors f64[TESTS, k]."""
         limits = self.limits * factors[:, : self.columns]
         return attrs.evolve(self, limits=np.minimum(limits, UNLIMITED))
@@ -140,23 +140,23 @@ class Relations:
             needed[LASTING_TESTS] = 0
         return attrs.evolve(found, limits=np.maximum(found.limits, needed))
 
-    def _needed(self, rows: Observed) -> Exact:
+    def _needed(self, rows: Observed) -> Float64Array:
         """f64[TESTS, c]: limits for these few rows, which stand for an event that can last."""
         sizes = np.abs(self.residuals(rows.readings)).max(axis=0, initial=0)
         return np.repeat(sizes, 2, axis=0) / ACCEPTED_SCORE
 
-    def _sizes(self, readings: Floats) -> list[Exact]:
+    def _sizes(self, readings: Float32Array) -> list[Float64Array]:
         among, given = self.residuals(readings).swapaxes(0, 1)
         return tested_sizes(among, given)
 
 
-def tested_sizes(among: Exact, given: Exact) -> list[Exact]:
+def tested_sizes(among: Float64Array, given: Float64Array) -> list[Float64Array]:
     """What each test compares with its limit, for both residuals f64[n, c] of successive rows."""
     short = np.maximum(np.abs(among) / SINGLE, _lasting(among, 2))
     return [short, _lasting(among, LASTING), np.abs(given), _lasting(given, LASTING)]
 
 
-def _lasting(residuals: Exact, rows: int) -> Exact:
+def _lasting(residuals: Float64Array, rows: int) -> Float64Array:
     """f64[n, c]: the size that the residuals of this number of rows have, with the same sign."""
     padded = np.pad(residuals, ((rows - 1, 0), (0, 0)))
     low = residuals.copy()
@@ -164,11 +164,13 @@ def _lasting(residuals: Exact, rows: int) -> Exact:
     for start in range(rows - 1):
         np.minimum(low, padded[start : start + len(low)], out=low)
         np.maximum(high, padded[start : start + len(low)], out=high)
-    found: Exact = np.maximum(low, -high).clip(0)
+    found: Float64Array = np.maximum(low, -high).clip(0)
     return found
 
 
-def measure_relations(readings: Floats, causes: Flags, rare: Sequence[Floats] = ()) -> Relations:
+def measure_relations(
+    readings: Float32Array, causes: Mask, rare: Sequence[Float32Array] = ()
+) -> Relations:
     """The relations in normal readings f32[n, c].
 
     causes: bool[c].  rare: the readings of each state that is too rare for a quantile of all rows.
@@ -208,20 +210,22 @@ def measure_relations(readings: Floats, causes: Flags, rare: Sequence[Floats] = 
     return attrs.evolve(found, limits=limits)
 
 
-def on_others(covariance: Exact) -> Exact:
+def on_others(covariance: Float64Array) -> Float64Array:
     """f64[c, c]: centred rows times these weights are their residuals, given the other columns."""
     inverse = np.linalg.inv(covariance)
     return np.asarray(inverse / np.diag(inverse))
 
 
-def on_causes(covariance: Exact, causes: Flags) -> Exact:
+def on_causes(covariance: Float64Array, causes: Mask) -> Float64Array:
     """Like `on_others`, given only the causes bool[c]."""
     weights = np.eye(len(causes))
     weights[causes] -= np.linalg.solve(covariance[np.ix_(causes, causes)], covariance[causes])
     return weights
 
 
-def _fit(rows: Exact, regress: Callable[[Exact], Exact]) -> tuple[Exact, Exact, Exact]:
+def _fit(
+    rows: Float64Array, regress: Callable[[Float64Array], Float64Array]
+) -> tuple[Float64Array, Float64Array, Float64Array]:
     """Mean, covariance and the weights of the residuals, without the outliers of rows f64[n, c].
 
     regress: gives these weights f64[c, c] for a covariance.

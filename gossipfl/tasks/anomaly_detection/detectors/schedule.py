@@ -11,7 +11,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     UNLIMITED,
@@ -47,10 +47,10 @@ class Schedule:
     margin: f32[p, SLOTS, c]. Readings are anomalous from this distance from the range on.
     """
 
-    clocks: Floats = attrs.field(converter=vector)
-    low: Floats = attrs.field(converter=vector)
-    high: Floats = attrs.field(converter=vector)
-    margin: Floats = attrs.field(converter=vector)
+    clocks: Float32Array = attrs.field(converter=vector)
+    low: Float32Array = attrs.field(converter=vector)
+    high: Float32Array = attrs.field(converter=vector)
+    margin: Float32Array = attrs.field(converter=vector)
 
     def __attrs_post_init__(self) -> None:
         if self.clocks.ndim != 1 or not len(self.clocks) or self.low.ndim != 3:
@@ -69,13 +69,13 @@ class Schedule:
     def scores(self, rows: Observed) -> Scores:
         return self.single(rows.readings)
 
-    def single(self, readings: Floats) -> Scores:
+    def single(self, readings: Float32Array) -> Scores:
         """The scores of rows f32[n, w], in any order."""
         index = self._index(readings)
         by_clock = self._beyond(readings, index) / self.margin[index]
         return Scores.of_columns(by_clock.max(axis=0))
 
-    def offsets(self, readings: Floats) -> Exact:
+    def offsets(self, readings: Float32Array) -> Float64Array:
         """Anomalous readings minus the middle of their range, f64[n, c]. NaN for the others."""
         index = self._index(readings)
         scores = self._beyond(readings, index) / self.margin[index]
@@ -86,7 +86,7 @@ class Schedule:
         is_anomaly = scores.max(axis=0) >= 1
         return np.where(is_anomaly, offsets, np.nan)
 
-    def scaled(self, factors: Exact) -> "Schedule":
+    def scaled(self, factors: Float64Array) -> "Schedule":
         """Return a copy with margins that are wider by these factors f64[k]."""
         margin = self.margin * factors[: self.columns]
         return attrs.evolve(self, margin=np.minimum(margin, UNLIMITED))
@@ -104,28 +104,30 @@ class Schedule:
         widest = lacking.max(axis=1, initial=0)
         return attrs.evolve(self, margin=np.maximum(self.margin, widest[:, None]))
 
-    def _index(self, readings: Floats) -> tuple[Places, Places]:
+    def _index(self, readings: Float32Array) -> tuple[IndexArray, IndexArray]:
         """The index into `low`, `high` and `margin` for each clock and row."""
         row_slots = np.stack([slots(readings, int(clock)) for clock in self.clocks])
         clock_numbers = np.arange(len(row_slots))[:, None]
         return clock_numbers, row_slots
 
-    def _beyond(self, readings: Floats, index: tuple[Places, Places]) -> Exact:
+    def _beyond(self, readings: Float32Array, index: tuple[IndexArray, IndexArray]) -> Float64Array:
         """The distance of each reading from its range, f64[p, n, c]. It is 0 for missing ones."""
         values = readings[:, : self.columns].astype(np.float64)
         return _outside(values, self.low[index], self.high[index])
 
 
-def slots(readings: Floats, clock: int) -> Places:
+def slots(readings: Float32Array, clock: int) -> IndexArray:
     """The slot of each row f32[n, w], as i64[n]. `clock` is the place of the sine."""
     sine = readings[:, clock]
     cosine = readings[:, clock + 1]
     turns = np.nan_to_num(np.arctan2(sine, cosine)) / (2 * np.pi)
-    row_slots: Places = np.floor(turns * SLOTS + EARLY).astype(np.int64) % SLOTS
+    row_slots: IndexArray = np.floor(turns * SLOTS + EARLY).astype(np.int64) % SLOTS
     return row_slots
 
 
-def measure_schedule(readings: Floats, clocks: Sequence[int], drifts: Flags) -> Schedule | None:
+def measure_schedule(
+    readings: Float32Array, clocks: Sequence[int], drifts: Mask
+) -> Schedule | None:
     """The schedule of normal rows f32[n, w] in the order of time, or None without a clock.
 
     drifts: bool[c], the columns that have not shown their range. They are not scored.
@@ -139,7 +141,7 @@ def measure_schedule(readings: Floats, clocks: Sequence[int], drifts: Flags) -> 
     return Schedule(clocks, low, high, margin)
 
 
-def _measure(values: Exact, row_slots: Places) -> Exact:
+def _measure(values: Float64Array, row_slots: IndexArray) -> Float64Array:
     """Low, high and margin, f64[3, SLOTS, c], for readings f64[n, c] in these slots."""
     spans = np.fmax.reduce(values, axis=0) - np.fmin.reduce(values, axis=0)
     steps = [STEPS * resolution(column) for column in values.T]
@@ -157,7 +159,9 @@ def _measure(values: Exact, row_slots: Places) -> Exact:
     return np.stack([low, high, margin])
 
 
-def _needed_margin(values: Exact, row_slots: Places, margin_min: Exact) -> Exact:
+def _needed_margin(
+    values: Float64Array, row_slots: IndexArray, margin_min: Float64Array
+) -> Float64Array:
     """How far the second worst period leaves the ranges of other periods, f64[c].
 
     A load that comes at random times has missed some by chance. Other periods show that. Even
@@ -171,11 +175,13 @@ def _needed_margin(values: Exact, row_slots: Places, margin_min: Exact) -> Exact
         held_slots = row_slots[is_held_out]
         distances = _outside(values[is_held_out], low[held_slots], high[held_slots])
         np.maximum.at(farthest, periods[is_held_out], distances)
-    second_worst: Exact = np.sort(farthest, axis=0)[-2]
+    second_worst: Float64Array = np.sort(farthest, axis=0)[-2]
     return second_worst
 
 
-def _ranges(values: Exact, row_slots: Places, margin_min: Exact) -> tuple[Exact, Exact, Exact]:
+def _ranges(
+    values: Float64Array, row_slots: IndexArray, margin_min: Float64Array
+) -> tuple[Float64Array, Float64Array, Float64Array]:
     """Low, high and margin, each f64[SLOTS, c]. A time without readings allows any reading."""
     by_slot = [values[_is_near(row_slots, slot)] for slot in range(SLOTS)]
     lowest = np.array([np.fmin.reduce(rows, axis=0, initial=UNLIMITED) for rows in by_slot])
@@ -186,12 +192,14 @@ def _ranges(values: Exact, row_slots: Places, margin_min: Exact) -> tuple[Exact,
     return low, high, np.maximum(MARGIN * (high - low), margin_min)
 
 
-def _is_near(row_slots: Places, slot: int) -> Flags:
+def _is_near(row_slots: IndexArray, slot: int) -> Mask:
     """Which rows are at most LATE slots before or after this one."""
     return np.asarray((row_slots - slot + LATE) % SLOTS <= 2 * LATE)
 
 
-def _outside(values: Exact, low: Exact | Floats, high: Exact | Floats) -> Exact:
+def _outside(
+    values: Float64Array, low: Float64Array | Float32Array, high: Float64Array | Float32Array
+) -> Float64Array:
     nearest = np.clip(values, low, high)
-    distances: Exact = np.nan_to_num(np.abs(values - nearest))
+    distances: Float64Array = np.nan_to_num(np.abs(values - nearest))
     return distances

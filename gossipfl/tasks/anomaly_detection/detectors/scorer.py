@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     FORECASTS,
@@ -47,7 +47,7 @@ class Scorer:
         self._held = 0
 
     def scores(
-        self, errors: Floats, readings: Floats | None = None, whole: Flags | None = None
+        self, errors: Float32Array, readings: Float32Array | None = None, whole: Mask | None = None
     ) -> Scores:
         """The scores of successive rows. See `Observed` for the arguments.
 
@@ -60,7 +60,7 @@ class Scorer:
         return Scores.joined(found)
 
     def by_detector(
-        self, errors: Floats, readings: Floats | None = None, whole: Flags | None = None
+        self, errors: Float32Array, readings: Float32Array | None = None, whole: Mask | None = None
     ) -> Iterator[dict[int, Scores]]:
         """The scores of each detector by its number, for successive blocks of these rows."""
         size = min(max(1, BLOCK // errors.shape[1]), BLOCK_ROWS)
@@ -117,7 +117,7 @@ def context_rows(profile: NormalProfile) -> int:
     )
 
 
-def counted(profile: NormalProfile, readings: Floats) -> Floats:
+def counted(profile: NormalProfile, readings: Float32Array) -> Float32Array:
     """The values of rows f32[n, w] whose repeats are counted, see `Observed`."""
     if profile.readings is None:
         return readings[:, : len(profile.centre)]
@@ -131,10 +131,10 @@ def count_width(profile: NormalProfile) -> int:
 
 def observe(
     profile: NormalProfile,
-    errors: Floats,
-    readings: Floats,
-    repeats: Places,
-    whole: Flags | None = None,
+    errors: Float32Array,
+    readings: Float32Array,
+    repeats: IndexArray,
+    whole: Mask | None = None,
 ) -> Observed:
     """Rows as the detectors take them."""
     excused = np.zeros(len(errors), np.bool_)
@@ -144,7 +144,7 @@ def observe(
     return Observed(errors, readings, repeats, whole, excused)
 
 
-def frozen_rows(profile: NormalProfile, readings: Floats, repeats: Places) -> Places:
+def frozen_rows(profile: NormalProfile, readings: Float32Array, repeats: IndexArray) -> IndexArray:
     """i64[n, w]: the repeats of readings that are frozen within their limits, and otherwise 0."""
     found = np.zeros(readings.shape, np.int64)
     count = len(profile.centre)
@@ -173,7 +173,7 @@ def accept(
     return ForecastErrors(profile).including(rows, cause, window)
 
 
-def expected_of(readings: Exact, off: Exact) -> Exact:
+def expected_of(readings: Float64Array, off: Float64Array) -> Float64Array:
     """Readings minus their `offsets`, or NaN where rounding would decide the result.
 
     Offsets have the seven digits of float32. That of a reading of 2e8 is a multiple of 16.
@@ -184,8 +184,8 @@ def expected_of(readings: Exact, off: Exact) -> Exact:
 
 
 def offsets(
-    profile: NormalProfile, scores: Scores, errors: Floats, readings: Floats | None
-) -> Exact:
+    profile: NormalProfile, scores: Scores, errors: Float32Array, readings: Float32Array | None
+) -> Float64Array:
     """f64[n, k]: measured minus expected readings, or NaN.
 
     Forecasts follow a fault that lasts. So a column that is blamed can be further from what is

@@ -5,7 +5,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 
 # The signed errors of this number of rows are averaged. Noise then cancels, and lasting shifts
 # remain.
@@ -32,12 +32,12 @@ TAIL_MAX: Final = 0.06
 STEEP: Final = 5
 
 
-def limited(relative: Exact) -> Exact:
+def limited(relative: Float64Array) -> Float64Array:
     """The errors within -ERROR_MAX to ERROR_MAX."""
     return np.clip(relative, -ERROR_MAX, ERROR_MAX)
 
 
-def smooth(relative: Exact) -> Exact:
+def smooth(relative: Float64Array) -> Float64Array:
     """f64[n, c]: the mean of the last SPAN rows in each row. Unknown errors do not count.
 
     relative: NaN for unknown errors.
@@ -46,7 +46,7 @@ def smooth(relative: Exact) -> Exact:
     return _sums(np.nan_to_num(relative)) / np.maximum(_sums(known), 1)
 
 
-def faded(relative: Exact) -> Exact:
+def faded(relative: Float64Array) -> Float64Array:
     """Like `smooth`, but a faulty row does not make the sound rows after it anomalous.
 
     Means of fewer rows, such as the first ones, are scaled so that they are no noisier.
@@ -57,24 +57,24 @@ def faded(relative: Exact) -> Exact:
     bound = np.abs(errors) + FADED
     for back in range(1, SPAN):
         sums[back:] += np.clip(errors[:-back], -bound[back:], bound[back:])
-    found: Exact = sums / np.sqrt(SPAN * np.maximum(counts, 1))
+    found: Float64Array = sums / np.sqrt(SPAN * np.maximum(counts, 1))
     return found
 
 
-def _sums(rows: Exact) -> Exact:
+def _sums(rows: Float64Array) -> Float64Array:
     """f64[n, c]: the sum of the last SPAN rows."""
     sums = rows.cumsum(axis=0)
     sums[SPAN:] = sums[SPAN:] - sums[:-SPAN]
     return sums
 
 
-def quantiles(values: Exact, share: float = 0.5) -> Exact:
+def quantiles(values: Float64Array, share: float = 0.5) -> Float64Array:
     """f64[c]: a quantile of the known values f64[n, c] of each column, or 0 without any."""
     known = (np.sort(column[np.isfinite(column)]) for column in values.T)
     return np.array([_quantile(each, share) if len(each) else 0.0 for each in known])
 
 
-def _quantile(ordered: Exact, share: float) -> float:
+def _quantile(ordered: Float64Array, share: float) -> float:
     """`np.quantile` of ascending values, whose checks take longer than sorting a week of rows."""
     place, fraction = divmod((len(ordered) - 1) * share, 1)
     low: float = ordered[int(place)]
@@ -90,13 +90,13 @@ def resolution(column: NDArray[np.floating]) -> float:
     return float(steps.min()) if len(steps) else 0.0
 
 
-def score(relative: Exact) -> Exact:
+def score(relative: Float64Array) -> Float64Array:
     """f64[n]: the root mean square over the columns of smoothed errors f64[n, c]."""
-    found: Exact = np.sqrt(np.square(smooth(relative)).mean(axis=1))
+    found: Float64Array = np.sqrt(np.square(smooth(relative)).mean(axis=1))
     return found
 
 
-def tail_threshold(scores: Exact) -> float:
+def tail_threshold(scores: Float64Array) -> float:
     """The score that normal rows exceed with the probability RATE.
 
     scores: f64[n], in the order of time. Their tail is taken as exponential.

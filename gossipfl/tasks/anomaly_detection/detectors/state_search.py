@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.columns import SWINGS_MIN, count_swings
 from gossipfl.tasks.anomaly_detection.detectors.averages import (
     AMPLITUDES,
@@ -118,22 +118,26 @@ class _Cut(NamedTuple):
 
     switch: int
     level: float
-    is_above: Flags
+    is_above: Mask
 
 
 @attrs.frozen(eq=False)
 class _Part:
     """The rows of one state.  rows: their places.  low, high, is_rare: see `State`."""
 
-    rows: Places
-    low: Exact
-    high: Exact
+    rows: IndexArray
+    low: Float64Array
+    high: Float64Array
     is_rare: bool = False
 
 
 def find_states(
-    readings: Floats, columns: int, scored: int, spacing: float, rare: Sequence[Places] = ()
-) -> tuple[States, Flags]:
+    readings: Float32Array,
+    columns: int,
+    scored: int,
+    spacing: float,
+    rare: Sequence[IndexArray] = (),
+) -> tuple[States, Mask]:
     """The states in normal rows f32[n, w], in the order of time, and which columns drift bool[c].
 
     columns: number of columns that are forecast. The others are switches.
@@ -170,7 +174,7 @@ def find_states(
     return limited, np.append(drifts, np.zeros(columns - count, np.bool_))
 
 
-def _searched_rows(count: int, rare: Sequence[Places]) -> Places:
+def _searched_rows(count: int, rare: Sequence[IndexArray]) -> IndexArray:
     """A sample of this number of rows, with enough of each rare state, which it could miss."""
     rows = _stretches(count)
     for rare_rows in rare:
@@ -179,7 +183,7 @@ def _searched_rows(count: int, rare: Sequence[Places]) -> Places:
     return rows
 
 
-def _without_loose_relations(states: list[State], drifts: Flags) -> list[State]:
+def _without_loose_relations(states: list[State], drifts: Mask) -> list[State]:
     """Remove the correlations of columns that drift bool[c], and that no other column explains.
 
     Such a drift would spoil what the column implies for the others.
@@ -191,7 +195,7 @@ def _without_loose_relations(states: list[State], drifts: Flags) -> list[State]:
     return [attrs.evolve(state, correlation=state.correlation * is_related) for state in states]
 
 
-def drifting(series: Exact) -> Flags:
+def drifting(series: Float64Array) -> Mask:
     """Which series of deviations f64[n, k] move too slowly to show their range, as bool[k]."""
     clipped = np.clip(series, -OUTLYING, OUTLYING)
     blocks = np.array_split(clipped, min(BLOCKS, len(series)))
@@ -206,7 +210,7 @@ def drifting(series: Exact) -> Flags:
     return np.asarray(is_correlated & is_gradual & crosses_seldom & swings_seldom)
 
 
-def _crossings(values: Exact) -> int:
+def _crossings(values: Float64Array) -> int:
     """How often values go from one end of their range to the other."""
     end_width = END * np.ptp(values)
     is_high = values >= values.max() - end_width
@@ -215,7 +219,7 @@ def _crossings(values: Exact) -> int:
     return int(np.count_nonzero(np.diff(sides[sides != 0])))
 
 
-def _stretches(count: int) -> Places:
+def _stretches(count: int) -> IndexArray:
     """At most SEARCHED_MAX of this number of rows, in stretches from all parts."""
     length = 100
     if count <= SEARCHED_MAX:
@@ -224,7 +228,7 @@ def _stretches(count: int) -> Places:
     return (starts[:, None] + np.arange(length)).reshape(-1)
 
 
-def _floor(column: Exact, is_usual: Flags) -> float:
+def _floor(column: Float64Array, is_usual: Mask) -> float:
     """The smallest deviation of a column. A machine that is off can always report exactly 0."""
     step = resolution(column)
     if not step:  # left to the limits
@@ -237,7 +241,9 @@ def _floor(column: Exact, is_usual: Flags) -> float:
     return float(max(floors))
 
 
-def _split_all(values: Exact, switches: Floats, floor: Exact, rare: list[Flags]) -> list[_Part]:
+def _split_all(
+    values: Float64Array, switches: Float32Array, floor: Float64Array, rare: list[Mask]
+) -> list[_Part]:
     """Split the rows into parts: first the rare states, then always with the highest gain.
 
     rare: bool[n] for each rare state.
@@ -264,7 +270,7 @@ def _split_all(values: Exact, switches: Floats, floor: Exact, rare: list[Flags])
     return parts
 
 
-def _at_their_times(parts: list[_Part], switches: Floats, first: int) -> list[_Part]:
+def _at_their_times(parts: list[_Part], switches: Float32Array, first: int) -> list[_Part]:
     """Allow parts that always come at the same time only at that time.
 
     first: place of the first switch that can be a clock.
@@ -298,7 +304,7 @@ def _covers(outer: _Part, inner: _Part) -> bool:
 
 
 def _best_split(
-    values: Exact, switches: Floats, floor: Exact, part: _Part
+    values: Float64Array, switches: Float32Array, floor: Float64Array, part: _Part
 ) -> tuple[float, list[_Part]]:
     """The gain in nats and both halves, or no halves if no split is worth it."""
     rows = values[part.rows]
@@ -326,7 +332,7 @@ def _halves(part: _Part, cut: _Cut) -> list[_Part]:
     return [lower, upper]
 
 
-def _set_apart(part: _Part, rare_flags: Flags, switches: Floats) -> list[_Part]:
+def _set_apart(part: _Part, rare_flags: Mask, switches: Float32Array) -> list[_Part]:
     """Split the rows of a rare state bool[n] from a part: at its switch, if it has one."""
     is_rare = rare_flags[part.rows]
     if part.is_rare or is_rare.all():  # another column has shown it
@@ -342,7 +348,7 @@ def _set_apart(part: _Part, rare_flags: Flags, switches: Floats) -> list[_Part]:
     return [usual, attrs.evolve(rare, is_rare=True)]
 
 
-def _cuts(values: Exact, switches: Floats) -> Iterator[_Cut]:
+def _cuts(values: Float64Array, switches: Float32Array) -> Iterator[_Cut]:
     """The best cut at each switch, and at each reading whose two levels come back."""
     for place, column in enumerate(switches.T):
         level = divide(column.astype(np.float64), ROWS_MIN // 2)
@@ -360,7 +366,7 @@ def _cuts(values: Exact, switches: Floats) -> Iterator[_Cut]:
             yield _Cut(NO_SWITCH, level, is_above)
 
 
-def divide(column: Exact, least: int) -> float | None:
+def divide(column: Float64Array, least: int) -> float | None:
     """The level between the two groups that differ most (Otsu), of `least` rows or more."""
     ordered = np.sort(column)
     rows_below = np.arange(1, len(column))
@@ -376,13 +382,13 @@ def divide(column: Exact, least: int) -> float | None:
     return float(ordered[place : place + 2].mean())
 
 
-def _gain(values: Exact, floor: Exact, cut: _Cut, *, related: bool) -> float:
+def _gain(values: Float64Array, floor: Float64Array, cut: _Cut, *, related: bool) -> float:
     """Nats for each row by which two normal distributions fit better than one.
 
     related: whether the distributions have correlations between the columns.
     """
 
-    def cost(rows: Exact) -> float:
+    def cost(rows: Float64Array) -> float:
         if not related:
             variances = rows.var(axis=0) + floor**2
             return float(np.log(variances).sum()) / 2
@@ -401,18 +407,18 @@ def _gain(values: Exact, floor: Exact, cut: _Cut, *, related: bool) -> float:
     return gain
 
 
-def _shrink(rows: Exact) -> float:
+def _shrink(rows: Float64Array) -> float:
     """The share by which correlations shrink. With few rows, chance makes columns look related."""
     return min(1.0, SHRINK + float(rows.shape[1] / len(rows)) ** 2)
 
 
-def _covariance(rows: Exact, floor: Exact) -> Exact:
+def _covariance(rows: Float64Array, floor: Float64Array) -> Float64Array:
     centred = rows - rows.mean(axis=0)
-    covariance: Exact = centred.T @ centred / len(rows) + np.diag(floor**2)
+    covariance: Float64Array = centred.T @ centred / len(rows) + np.diag(floor**2)
     return covariance
 
 
-def _state(readings: Exact, noise: Exact, part: _Part, floor: Exact) -> State:
+def _state(readings: Float64Array, noise: Float64Array, part: _Part, floor: Float64Array) -> State:
     """The distribution of a part of the readings f64[n, c], without its limits."""
     values = readings[part.rows]
     middle = quantiles(values)
@@ -438,9 +444,11 @@ def _state(readings: Exact, noise: Exact, part: _Part, floor: Exact) -> State:
     )
 
 
-def _typical_offsets(values: Exact, middle: Exact, floor: Exact) -> Exact:
+def _typical_offsets(
+    values: Float64Array, middle: Float64Array, floor: Float64Array
+) -> Float64Array:
     """The rows f64[n, c] minus `middle`, without outlying and incomplete ones if enough remain."""
-    offsets: Exact = np.nan_to_num(values - middle)
+    offsets: Float64Array = np.nan_to_num(values - middle)
     sizes = np.abs(offsets)
     # Nine tenths of a normal distribution are within 1.645 deviations.
     spread = np.maximum(np.quantile(sizes, 0.9, axis=0) / 1.645, floor)
@@ -452,7 +460,9 @@ def _typical_offsets(values: Exact, middle: Exact, floor: Exact) -> Exact:
     return offsets[is_kept]
 
 
-def _with_limits(states: States, readings: Floats, margins: Exact, spacing: float) -> States:
+def _with_limits(
+    states: States, readings: Float32Array, margins: Float64Array, spacing: float
+) -> States:
     """Give each state limits that its normal rows hardly reach.  margins: f64[2, c].
 
     Of each pair of distances and limits, the first is for a column alone. The second is for what
@@ -498,7 +508,7 @@ def _with_limits(states: States, readings: Floats, margins: Exact, spacing: floa
     return States(tuple(limited))
 
 
-def _oscillates(state: State, alone: Exact) -> Flags:
+def _oscillates(state: State, alone: Float64Array) -> Mask:
     """Which columns of a state's rows f64[n, c] swing smoothly within each average, as bool[c]."""
     swings = np.array([count_swings(column) if len(column) else 0 for column in alone.T])
     is_smooth = state.noise < SMOOTH * state.deviation
@@ -506,21 +516,21 @@ def _oscillates(state: State, alone: Exact) -> Flags:
     return np.asarray(is_smooth & is_fast)
 
 
-def _reached(scores: Exact) -> Exact:
+def _reached(scores: Float64Array) -> Float64Array:
     """What successive normal scores f64[n, ...] seldom exceed."""
     return np.apply_along_axis(tail_threshold, 0, scores) if len(scores) else scores.sum(axis=0)
 
 
-def _shifts(distances: Exact) -> Exact:
+def _shifts(distances: Float64Array) -> Float64Array:
     """The deviation f64[2, c] of the means of successive parts of these rows f64[n, 2, c]."""
     if len(distances) < TENTHS:
         return np.ones(distances.shape[1:])
     parts = np.array_split(np.clip(distances, -OUTLYING, OUTLYING), TENTHS)
-    deviations: Exact = np.std([part.mean(axis=0) for part in parts], axis=0)
+    deviations: Float64Array = np.std([part.mean(axis=0) for part in parts], axis=0)
     return deviations
 
 
-def _brief(places: Places, count: int) -> Flags:
+def _brief(places: IndexArray, count: int) -> Mask:
     """Which of `count` states the rows i64[n] never stay in for long, also all of them together."""
     is_brief = np.zeros(count, np.bool_)
     rarest_first = np.argsort(np.bincount(places, minlength=count))

@@ -18,7 +18,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.averages import (
     CELLS_MAX,
     KINDS,
@@ -73,15 +73,15 @@ class State:
     is_rare: whether it is too rare, and too far from the others, for a model to forecast.
     """
 
-    low: Floats = attrs.field(converter=vector)
-    high: Floats = attrs.field(converter=vector)
-    mean: Floats = attrs.field(converter=vector)
-    deviation: Floats = attrs.field(converter=vector)
-    correlation: Floats = attrs.field(converter=vector)
-    limits: Floats = attrs.field(converter=vector)
-    peaks: Floats = attrs.field(converter=vector)
-    noise: Floats = attrs.field(converter=vector)
-    averages: Floats = attrs.field(converter=vector)
+    low: Float32Array = attrs.field(converter=vector)
+    high: Float32Array = attrs.field(converter=vector)
+    mean: Float32Array = attrs.field(converter=vector)
+    deviation: Float32Array = attrs.field(converter=vector)
+    correlation: Float32Array = attrs.field(converter=vector)
+    limits: Float32Array = attrs.field(converter=vector)
+    peaks: Float32Array = attrs.field(converter=vector)
+    noise: Float32Array = attrs.field(converter=vector)
+    averages: Float32Array = attrs.field(converter=vector)
     share: float = attrs.field(converter=float)
     is_brief: bool = attrs.field(default=False, converter=bool)
     is_rare: bool = attrs.field(default=False, converter=bool)
@@ -101,7 +101,7 @@ class State:
         np.linalg.cholesky(self.correlation.astype(np.float64))  # LinAlgError is a ValueError
 
     @cached_property
-    def precision(self) -> Exact:
+    def precision(self) -> Float64Array:
         """f64[c, c], the inverse of the correlation."""
         return np.linalg.inv(self.correlation.astype(np.float64))
 
@@ -117,16 +117,16 @@ class State:
         return self.is_brief and self.share < PASSAGE_SHARE
 
     @property
-    def units(self) -> Exact:
+    def units(self) -> Float64Array:
         """f64[2, c]: one deviation alone and among the others, in the unit of each column."""
         return np.stack([self.deviation, self.deviation / np.sqrt(np.diag(self.precision))])
 
-    def allows(self, readings: Floats) -> Flags:
+    def allows(self, readings: Float32Array) -> Mask:
         """bool[n]: whether the switches of rows f32[n, w] fit. Missing ones do."""
         switches = readings[:, readings.shape[1] - len(self.low) :]
         return np.asarray(~((switches <= self.low) | (switches > self.high)).any(axis=1))
 
-    def distances(self, readings: Floats) -> tuple[Exact, Exact]:
+    def distances(self, readings: Float32Array) -> tuple[Float64Array, Float64Array]:
         """f64[n, 2, c]: signed deviations alone and among the others, and 0 for missing readings.
         f64[n]: the squared Mahalanobis distance of each row.
         """
@@ -135,7 +135,7 @@ class State:
         )
         return np.stack([alone, among], axis=1), np.einsum("ij,ij->i", alone, pulls)
 
-    def scaled(self, factors: Exact) -> "State":
+    def scaled(self, factors: Float64Array) -> "State":
         """With limits that are higher by these factors f64[c]."""
         limits, peaks, averages = (
             np.minimum(each * factors, UNLIMITED)
@@ -145,8 +145,12 @@ class State:
 
 
 def standardised(
-    readings: Floats, mean: Floats, deviation: Floats, correlation: Floats, precision: Exact
-) -> tuple[Exact, Exact, Exact]:
+    readings: Float32Array,
+    mean: Float32Array,
+    deviation: Float32Array,
+    correlation: Float32Array,
+    precision: Float64Array,
+) -> tuple[Float64Array, Float64Array, Float64Array]:
     """Each f64[n, c], with 0 for missing readings: the deviations of rows f32[n, w] alone and among
     the others, and the former multiplied by the precision.
     """
@@ -166,7 +170,7 @@ def standardised(
     return alone, among, pulls
 
 
-def _gaps(missing: Flags) -> Iterator[tuple[Places, Places]]:
+def _gaps(missing: Mask) -> Iterator[tuple[IndexArray, IndexArray]]:
     """The rows that lack the same readings, and the columns that they have.  missing: bool[n, c]"""
     if not missing.any():
         return
@@ -183,9 +187,9 @@ class Placed:
     excused: bool[n], see `Observed`.
     """
 
-    states: Places
-    distances: Exact
-    excused: Flags
+    states: IndexArray
+    distances: Float64Array
+    excused: Mask
 
 
 @attrs.frozen(eq=False)
@@ -205,7 +209,7 @@ class States:
             raise ValueError("accepted columns are those of the states")
 
     @property
-    def directions(self) -> Flags:
+    def directions(self) -> Mask:
         """bool[2, c]: `accepted` for lower and for higher readings."""
         places = range(self.columns)
         return np.array([[(place, sign) in self.accepted for place in places] for sign in (-1, 1)])
@@ -215,12 +219,12 @@ class States:
         """Number of columns that are scored."""
         return len(self.known[0].mean)
 
-    def scaled(self, factors: Exact) -> "States":
+    def scaled(self, factors: Float64Array) -> "States":
         """With limits that are higher by these factors f64[k]."""
         known = tuple(each.scaled(factors[: self.columns]) for each in self.known)
         return States(known, self.accepted)
 
-    def place(self, readings: Floats) -> Placed:
+    def place(self, readings: Float32Array) -> Placed:
         """Put each row f32[n, w] into the most likely state that its switches allow.
 
         If a row is off as the owner has accepted, its other columns are scored on their own.
@@ -240,7 +244,7 @@ class States:
         found[excused] = np.where(is_accepted, whole, others)[excused]
         return Placed(places, found, excused)
 
-    def spoils(self, readings: Floats, window: int, placed: Placed | None = None) -> Flags:
+    def spoils(self, readings: Float32Array, window: int, placed: Placed | None = None) -> Mask:
         """bool[n]: whether a row f32[n, w], or the window before it, is in a rare state.
 
         placed: the result of `place`, if the caller has it.
@@ -250,7 +254,7 @@ class States:
             return np.zeros(len(readings), np.bool_)
         return lasts(is_rare[(placed or self.place(readings)).states], window)
 
-    def _nearest(self, readings: Floats) -> tuple[Places, Exact]:
+    def _nearest(self, readings: Float32Array) -> tuple[IndexArray, Float64Array]:
         places, found = self._among(readings, range(len(self.known)))
         is_brief = np.array([each.is_brief for each in self.known])
         late = np.flatnonzero(streaks(is_brief[places]) > PATIENCE)
@@ -260,7 +264,9 @@ class States:
             found[late[other >= 0]] = distances[other >= 0]
         return np.maximum(places, 0), found
 
-    def _among(self, readings: Floats, states: Iterable[int]) -> tuple[Places, Exact]:
+    def _among(
+        self, readings: Float32Array, states: Iterable[int]
+    ) -> tuple[IndexArray, Float64Array]:
         """The nearest of these states, or -1 if none is allowed, and the distances in it."""
         places = np.full(len(readings), -1)
         least = np.full(len(readings), np.inf)
@@ -280,7 +286,9 @@ class States:
                 )
         return places, found
 
-    def _without(self, readings: Floats, columns: Flags) -> tuple[Places, Exact, Exact]:
+    def _without(
+        self, readings: Float32Array, columns: Mask
+    ) -> tuple[IndexArray, Float64Array, Float64Array]:
         """The nearest states without these columns, and the distances without and with them."""
         others = readings.copy()
         others[:, np.flatnonzero(columns)] = np.nan
@@ -290,7 +298,9 @@ class States:
             whole[places == place] = self.known[place].distances(readings[places == place])[0]
         return places, found, whole
 
-    def statistics(self, placed: Placed, readings: Floats, whole: Flags) -> tuple[Exact, Places]:
+    def statistics(
+        self, placed: Placed, readings: Float32Array, whole: Mask
+    ) -> tuple[Float64Array, IndexArray]:
         """The `row_statistics` of successive rows f32[n, w], and the state for which each counts.
 
         That is the last one that is no passage, because noisy rows can resemble a start.
@@ -331,7 +341,7 @@ class States:
         ] = True
         return attrs.evolve(found, column=blamed, suspects=suspects)
 
-    def single(self, readings: Floats) -> Scores:
+    def single(self, readings: Float32Array) -> Scores:
         """The scores of rows f32[n, w] that are not successive."""
         places, distances = self._among(readings, range(len(self.known)))
         peaks = np.stack([each.peaks for each in self.known])[places]
@@ -341,7 +351,7 @@ class States:
         among[is_excused.any(axis=1, keepdims=True) & ~is_excused] = 0
         return Scores.of_columns(among / peaks)
 
-    def offsets(self, readings: Floats) -> Exact:
+    def offsets(self, readings: Float32Array) -> Float64Array:
         """f64[n, c]: measured minus expected readings, alone or among the others."""
         placed = self.place(readings)
         offsets = placed.distances * np.stack([each.units for each in self.known])[placed.states]
@@ -366,7 +376,7 @@ class States:
             found = found._wherever_placed(widened, rows.readings)
         return found._with_averages(rows, cause) if len(rows) else found
 
-    def _wherever_placed(self, columns: Flags, readings: Floats) -> "States":
+    def _wherever_placed(self, columns: Mask, readings: Float32Array) -> "States":
         """With limits for these columns that fit the rows in each state that they can be put in.
 
         If several columns are accepted, those that are left hardly show the state. Equal rows
@@ -402,7 +412,7 @@ class States:
             known[place] = attrs.evolve(state, averages=np.where(is_off, needed, state.averages))
         return States(tuple(known), self.accepted)
 
-    def _widened(self, column: int, readings: Floats) -> "States":
+    def _widened(self, column: int, readings: Float32Array) -> "States":
         """By the same amount in each state that the switches of these rows allow."""
         left_out = self.directions.any(axis=0) | (np.arange(self.columns) == column)
         places, _, whole = self._without(readings, left_out)
@@ -421,20 +431,20 @@ class States:
         return States(tuple(known), tuple(sorted({*self.accepted, *signs})))
 
 
-def _further(values: Exact, distances: Exact) -> Exact:
+def _further(values: Float64Array, distances: Float64Array) -> Float64Array:
     """f64[n, c]: of values f64[n, 2, c], those in which each reading is further off."""
     is_alone = np.abs(distances[:, 0]) >= np.abs(distances[:, 1])
     return np.where(is_alone, values[:, 0], values[:, 1])
 
 
-def streaks(flags: Flags) -> Places:
+def streaks(flags: Mask) -> IndexArray:
     """i64[n]: the number of successive rows that are set, up to each one."""
     places = np.arange(len(flags))
-    found: Places = places - np.maximum.accumulate(np.where(flags, -1, places))
+    found: IndexArray = places - np.maximum.accumulate(np.where(flags, -1, places))
     return found
 
 
-def lasting(distances: Exact, readings: Floats) -> Exact:
+def lasting(distances: Float64Array, readings: Float32Array) -> Float64Array:
     """The size of the winsorised mean of the last SPAN rows, with zeros before the first one.
 
     Unlike a plain mean, it hardly sees the two rows in which a machine starts or stops. It is
@@ -454,12 +464,12 @@ def lasting(distances: Exact, readings: Floats) -> Exact:
     return found
 
 
-def _lasting(distances: Exact, readings: Floats) -> Exact:
+def _lasting(distances: Float64Array, readings: Float32Array) -> Float64Array:
     known = np.where(np.isnan(readings[:, None, : distances.shape[2]]), np.nan, distances)
     padded = np.concatenate([np.zeros((SPAN - 1, *distances.shape[1:])), known])
     windows = np.lib.stride_tricks.sliding_window_view(padded, SPAN, axis=0)
     windows = np.where(np.isnan(windows), distances[..., None] / 2, windows)
     middle = np.sort(windows, axis=-1)[..., SPAN // 2, None]
     mean = np.clip(windows, middle - TRIM, middle + TRIM).mean(axis=-1)
-    found: Exact = np.nan_to_num(np.minimum(np.abs(mean), np.abs(known) + LAG))
+    found: Float64Array = np.nan_to_num(np.minimum(np.abs(mean), np.abs(known) + LAG))
     return found

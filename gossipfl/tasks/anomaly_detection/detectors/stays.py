@@ -14,7 +14,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, Observed, Scores, vector
 from gossipfl.tasks.anomaly_detection.detectors.frozen import ROWS_MIN, runs
 from gossipfl.tasks.anomaly_detection.detectors.rare import LONG_OCCASIONS
@@ -47,8 +47,8 @@ class Stays:
     rows: f32[2, k], number of rows from which a stay below and above it is anomalous.
     """
 
-    cuts: Floats = attrs.field(converter=vector)
-    rows: Floats = attrs.field(converter=vector)
+    cuts: Float32Array = attrs.field(converter=vector)
+    rows: Float32Array = attrs.field(converter=vector)
 
     def __attrs_post_init__(self) -> None:
         if self.cuts.ndim != 1 or self.rows.shape != (2, len(self.cuts)):
@@ -56,7 +56,7 @@ class Stays:
         if not (self.rows > 0).all():
             raise ValueError("stays are above 0")
 
-    def sides(self, readings: Floats) -> Floats:
+    def sides(self, readings: Float32Array) -> Float32Array:
         """f32[n, k]: 1 above the cut, 0 below it, or NaN, for rows f32[n, w]."""
         own = readings[:, : len(self.cuts)]
         is_unknown = np.isnan(own) | (self.cuts >= np.float32(UNLIMITED))
@@ -66,7 +66,7 @@ class Stays:
         most = np.where(self.sides(rows.readings) == 1, self.rows[1], self.rows[0])
         return Scores.of_columns(rows.repeats[:, -len(self.cuts) :] / most)
 
-    def scaled(self, factors: Exact) -> "Stays":
+    def scaled(self, factors: Float64Array) -> "Stays":
         """With stays that are longer by these factors f64[k]."""
         return Stays(self.cuts, np.minimum(self.rows * factors, UNLIMITED))
 
@@ -79,7 +79,9 @@ class Stays:
         return Stays(self.cuts, np.where(is_free, UNLIMITED, self.rows))
 
 
-def measure_stays(readings: Floats, changing: Flags, spacing: float = 1.0, rare: str = "") -> Stays:
+def measure_stays(
+    readings: Float32Array, changing: Mask, spacing: float = 1.0, rare: str = ""
+) -> Stays:
     """How long normal readings f32[n, k] stay on a level. See `measure_frozen` for the rest.
 
     rare: see `Schema`.
@@ -108,7 +110,7 @@ def measure_stays(readings: Floats, changing: Flags, spacing: float = 1.0, rare:
     return Stays(cuts, rows)
 
 
-def _limit(lengths: Places, spacing: float) -> float:
+def _limit(lengths: IndexArray, spacing: float) -> float:
     """Number of repeats from which a stay is anomalous, if the normal ones have these lengths."""
     longest = int(lengths.max())
     if spacing <= 1 and longest >= TIMED_ROWS and (lengths == longest).mean() >= TIMED_SHARE:
@@ -116,11 +118,11 @@ def _limit(lengths: Places, spacing: float) -> float:
     return max(spacing * _too_long(lengths), ROWS_MIN)
 
 
-def _too_long(lengths: Places) -> float:
+def _too_long(lengths: IndexArray) -> float:
     return float(np.clip(IRREGULAR * lengths.max() / np.median(lengths), *LONGER) * lengths.max())
 
 
-def _without_rare(lengths: Places) -> Places:
+def _without_rare(lengths: IndexArray) -> IndexArray:
     """Without the longest stays if they are too long for all others, and too few for a habit.
 
     Otherwise, a door that was once left open for two hours could stay so for sixteen.
@@ -132,7 +134,7 @@ def _without_rare(lengths: Places) -> Places:
     return ordered
 
 
-def _activity(known: Floats) -> tuple[float, int] | None:
+def _activity(known: Float32Array) -> tuple[float, int] | None:
     """The cut and the active side of a column that rests at one end of its range.
 
     Its other readings need no level of their own. Those of a switch that is recorded as the share
@@ -145,7 +147,7 @@ def _activity(known: Floats) -> tuple[float, int] | None:
     return None
 
 
-def _cut(known: Floats) -> float | None:
+def _cut(known: Float32Array) -> float | None:
     """The reading between two clear levels, if the column has them."""
     values = known.astype(np.float64)
     if (at := divide(values, STAYS_MIN)) is None:

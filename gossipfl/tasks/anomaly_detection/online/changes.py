@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import WEEK_S
 from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
@@ -112,7 +112,7 @@ def repaired(events: Events, now_s: float) -> list[Event]:
 
 
 def without_frozen(
-    rows: Measured, times: Exact, events: Events, faulty: Faulty, window: int
+    rows: Measured, times: Float64Array, events: Events, faulty: Faulty, window: int
 ) -> Measured:
     """A frozen sensor that has been reported counts as missing, until its reading moves.
 

@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.anomaly_detection.readings import SLOW
 from gossipfl.tasks.live.predictions import AHEAD_S
@@ -22,7 +22,7 @@ def is_set_back(judged_s: float, now_s: float) -> bool:
     return judged_s > now_s + SET_BACK_S
 
 
-def since_return(times: Exact, lines: NDArray[np.int64]) -> Exact:
+def since_return(times: Float64Array, lines: NDArray[np.int64]) -> Float64Array:
     """The Unix times that a logger has written since its clock went back, or else its last one.
 
     times: ascending.  lines: the place of each in its file.
@@ -44,7 +44,7 @@ def agree(written_s: float, now_s: float, judged_s: float, step_s: float) -> boo
     return abs(now_s - written_s) <= allowed_s
 
 
-def was_ahead(times: Exact, written_s: float, judged_s: float) -> bool:
+def was_ahead(times: Float64Array, written_s: float, judged_s: float) -> bool:
     """Whether the rows that are later than the last line have a wrong date.
 
     They have if they are the minority, and last for less time than the leap to them.

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.trained import UsableModel
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema

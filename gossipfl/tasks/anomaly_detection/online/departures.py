@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Floats, stretches
+from gossipfl.common.arrays import Float32Array, Float64Array, stretches
 from gossipfl.data.cells.wallclock import PAUSE_STEPS
 from gossipfl.tasks.anomaly_detection.detectors.stays import RESTING_SHARE
 
@@ -26,13 +26,13 @@ class Departure:
     rest: float
 
 
-def first_after_pause(times: Exact, step_s: float) -> int:
+def first_after_pause(times: Float64Array, step_s: float) -> int:
     """The place of the first row after the last pause, or 0. No departure spans a pause."""
     pauses = np.flatnonzero(np.diff(times) > PAUSE_STEPS * step_s)
     return int(pauses[-1]) + 1 if len(pauses) else 0
 
 
-def find_departure(normal: Floats, last: Floats) -> Departure | None:
+def find_departure(normal: Float32Array, last: Float32Array) -> Departure | None:
     """The longest unusual one that lasts until the end of the rows `last`. Both are f32[n, k]."""
     found = []
     for column, (usual, own) in enumerate(zip(normal.T, last.T, strict=True)):

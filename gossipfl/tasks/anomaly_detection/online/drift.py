@@ -8,7 +8,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.anomaly_detection.dated import DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal import fields_of, of_fields
@@ -48,11 +48,11 @@ class Drift:
     """
 
     first: Relations
-    margin: Exact
-    usual: Exact
-    told: Exact
-    calm_s: Exact
-    off_s: Exact
+    margin: Float64Array
+    usual: Float64Array
+    told: Float64Array
+    calm_s: Float64Array
+    off_s: Float64Array
 
     @classmethod
     def measure(cls, first: Relations, rows: DatedRows) -> "Drift":
@@ -66,7 +66,7 @@ class Drift:
         now_s = np.full(margin.shape, rows.times[-1])
         return cls(first, margin, usual, usual.copy(), now_s, np.zeros_like(now_s))
 
-    def add(self, lanes: Floats, now_s: float) -> Drifted | None:
+    def add(self, lanes: Float32Array, now_s: float) -> Drifted | None:
         """Take the rows f32[n, w] of a day. Returns the column that has newly drifted most."""
         day = _median(self.first.residuals(lanes))
         offsets = day - day.clip(*self.usual)
@@ -115,7 +115,7 @@ def decode_drift(stored: Any) -> Drift:
     return Drift(of_fields(Relations, first), *(np.array(each, np.float64) for each in arrays))
 
 
-def _median(residuals: Exact) -> Exact:
+def _median(residuals: Float64Array) -> Float64Array:
     """Of the known ones f64[n, 2, c]. It is 0 if most are unknown."""
     known = np.where(residuals == 0, np.nan, residuals).reshape(len(residuals), -1)
     found = np.where(np.isnan(known).mean(axis=0) <= 0.5, quantiles(known), 0)

@@ -7,8 +7,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.format import FileFormat
 from gossipfl.data.store.recent import Recent
 from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
@@ -63,9 +63,9 @@ class Judge:
         model: UsableModel,
         recent: Recent,
         new: NDArray[np.int64],
-        times: Exact,
+        times: Float64Array,
         given: FileFormat,
-    ) -> Exact:
+    ) -> Float64Array:
         """f64[n, 1]: for each new row 1 if it is an anomaly, 0 if not, and NaN if that is unknown.
 
         new: places of their examples, successive ones.  times: Unix time of each.
@@ -137,7 +137,7 @@ class Judge:
 
     def read_history(
         self, model: UsableModel, history: Recent, now_s: float, given: FileFormat
-    ) -> tuple[Exact, Exact]:
+    ) -> tuple[Float64Array, Float64Array]:
         """Find the events in the rows from before the first look. Only one that lasts is news.
 
         Returns the times of these rows, and what `read` does for them.
@@ -155,7 +155,9 @@ class Judge:
             self.news.append(present)
         return history.times[new], codes
 
-    def _read_early(self, model: UsableModel, recent: Recent, new: NDArray[np.int64]) -> Exact:
+    def _read_early(
+        self, model: UsableModel, recent: Recent, new: NDArray[np.int64]
+    ) -> Float64Array:
         """Like `read`, but a row that is unlike the earlier ones is unknown, and is learnt.
 
         Before a whole day has passed, nothing tells a fault from the first defrost or night.

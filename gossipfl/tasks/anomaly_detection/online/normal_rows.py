@@ -8,8 +8,8 @@ import attrs
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Flags, Floats, Places, pack_floats, unpack_floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask, pack_floats, unpack_floats
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
@@ -48,18 +48,18 @@ class Forecasts:
     event_s: Unix time at which their event began, if the owner has accepted it.
     """
 
-    features: Floats
-    targets: Floats
+    features: Float32Array
+    targets: Float32Array
     held: int = 0
     repeats: tuple[int, ...] = ()
     cause: int = -1
     event_s: float | None = None
 
-    def errors(self, model: UsableModel) -> Floats:
+    def errors(self, model: UsableModel) -> Float32Array:
         """f32[n, c]: measured minus expected readings."""
         return errors_of(model, self)
 
-    def lanes(self, schema: Schema) -> Floats:
+    def lanes(self, schema: Schema) -> Float32Array:
         """f32[n, w], see `Measured`."""
         return example_lanes(self.features, self.targets, schema)
 
@@ -67,7 +67,7 @@ class Forecasts:
         """Only what `lanes` needs, so that copies are small."""
         return Forecasts(self.features[:, -schema.width :], self.targets)
 
-    def take(self, chosen: Flags) -> "Forecasts":
+    def take(self, chosen: Mask) -> "Forecasts":
         """Some of the rows."""
         held = int(chosen[len(chosen) - self.held :].sum())
         return Forecasts(self.features[chosen], self.targets[chosen], held)
@@ -87,7 +87,7 @@ class Forecasts:
         return len(self.targets), self.held, _pack(self.features), _pack(self.targets), *more
 
 
-def _pack(vectors: Floats) -> bytes:
+def _pack(vectors: Float32Array) -> bytes:
     return zlib.compress(pack_floats(vectors))
 
 
@@ -126,7 +126,7 @@ def choose_normal(readings: Readings) -> Forecasts | None:
     )
 
 
-def recent_normal(rows: DatedRows, sound: Flags, least: int = STRETCH) -> Forecasts | None:
+def recent_normal(rows: DatedRows, sound: Mask, least: int = STRETCH) -> Forecasts | None:
     """A sample of those sound rows bool[n] that follow a sound one. None if they are few."""
     places = np.flatnonzero(sound[1:] & sound[:-1] & rows.measured.has_window[1:]) + 1
     if len(places) < least:
@@ -139,13 +139,13 @@ def _sample(rows: Dataset, share: float) -> Dataset:
     return rows.take(_stretches(len(rows), rows.features.shape[1], share))
 
 
-def _stretches(rows: int, inputs: int, share: float) -> Places:
+def _stretches(rows: int, inputs: int, share: float) -> IndexArray:
     """Stretches of this number of rows, spread evenly if there are many.  share: of ROWS_MAX."""
     most = share * min(ROWS_MAX, BYTES_MAX // (4 * inputs))
     if rows <= most:
         return np.arange(rows)
     starts = np.linspace(0, rows - STRETCH, max(1, int(most) // STRETCH)).astype(np.int64)
-    places: Places = (starts[:, None] + np.arange(STRETCH)).reshape(-1)
+    places: IndexArray = (starts[:, None] + np.arange(STRETCH)).reshape(-1)
     return places[(places >= 0) & (places < rows)]
 
 

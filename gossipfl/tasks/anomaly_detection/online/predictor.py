@@ -9,8 +9,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TaskState, TrainedModel
-from gossipfl.common.arrays import Exact
+from gossipfl.answers.trained import TaskState, TrainedModel
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import without_unit
@@ -260,7 +260,7 @@ class AnomalyPredictor(RowPredictor):
             if now != before:
                 self._keep(renews_rows=False)  # they change no score
 
-    def _is_enough(self, times: Exact) -> bool:
+    def _is_enough(self, times: Float64Array) -> bool:
         later = times[self.condition.profiles.context_rows :]
         return len(later) > 0 and super()._is_enough(later)
 
@@ -292,8 +292,8 @@ class AnomalyPredictor(RowPredictor):
             self._keep(renews_rows=False)
 
     def _read_codes(
-        self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
-    ) -> tuple[Exact, Exact]:
+        self, recent: Recent, new: NDArray[np.int64], times: Float64Array, model: TrainedModel
+    ) -> tuple[Float64Array, Float64Array]:
         self._has_dates = recent.times is not None
         if self._has_missed(recent):
             self._catch_up(model, float(times[-1]))
@@ -316,8 +316,8 @@ class AnomalyPredictor(RowPredictor):
             self._judge(history, missed, history.times[missed], model)
 
     def _judge(
-        self, recent: Recent, new: NDArray[np.int64], times: Exact, model: TrainedModel
-    ) -> Exact:
+        self, recent: Recent, new: NDArray[np.int64], times: Float64Array, model: TrainedModel
+    ) -> Float64Array:
         """`Condition.read`, with each renewal before the row at which it is due."""
         condition = self.condition
         codes = np.empty((len(new), 1))
@@ -339,7 +339,7 @@ class AnomalyPredictor(RowPredictor):
             start = min(part.stop, count_before_due())  # an alarm in these rows can end early
         return codes
 
-    def _with_unusual(self, times: Exact, codes: Exact) -> Exact:
+    def _with_unusual(self, times: Float64Array, codes: Float64Array) -> Float64Array:
         for since_s, until_s in self._unusual():
             codes[(since_s <= times) & (times <= until_s)] = 1
         return codes

@@ -8,8 +8,8 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.tasks.anomaly_detection.calibration import (
     YOUNG_FACTOR,
     Calibration,
@@ -193,7 +193,7 @@ class Profiles:
             return None
         return profile.scaled(YOUNG_FACTOR * self._without_peaks().factors)
 
-    def shared(self, restless: Floats) -> NormalProfile | None:
+    def shared(self, restless: Float32Array) -> NormalProfile | None:
         """What other machines get, after the learning phase.  restless: see `Together.own`."""
         upkeep = self._stored.upkeep
         if self.plain is None or upkeep.phase in ANY_LEARNING:

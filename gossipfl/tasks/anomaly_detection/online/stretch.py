@@ -9,8 +9,8 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Flags, Places
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import readings_of
 from gossipfl.data.schema import Schema
@@ -55,8 +55,8 @@ class NewRows:
     recent: Recent
     part: slice
     measured: Measured
-    places: Places
-    times: Exact
+    places: IndexArray
+    times: Float64Array
     given: FileFormat
 
 
@@ -89,14 +89,14 @@ class ScoredStretch:
         self._frozen_s = self._schema.step_s * frozen_rows(profile, rows.measured.lanes, repeats)
         self._spikes: list[tuple[ScoredRow, Callable[[], Explained]]] = []
         self._hold = hold_rows(self._schema.step_s)
-        self.is_anomaly: Flags = lasts(self.scores.is_anomaly | self._find_spikes(), self._hold)
+        self.is_anomaly: Mask = lasts(self.scores.is_anomaly | self._find_spikes(), self._hold)
 
     def _scored_by(self, profile: NormalProfile) -> Scores:
         measured = self._rows.measured
         scorer = Scorer(profile, deepcopy(self._before))
         return scorer.scores(self._errors, measured.lanes.copy(), measured.whole)
 
-    def anomalous_alone(self, profile: NormalProfile | None) -> Flags:
+    def anomalous_alone(self, profile: NormalProfile | None) -> Mask:
         """The anomalies without any discount.  profile: replaces the one that scored the rows."""
         scores = self._undiscounted if profile is None else self._scored_by(profile)
         return scores.is_anomaly
@@ -158,7 +158,7 @@ class ScoredStretch:
         targets = self._rows.measured.inputs[start : place + 1]
         return Forecasts(self._values[start - 1 : place], targets, repeats=last)
 
-    def _find_spikes(self) -> Flags:
+    def _find_spikes(self) -> Mask:
         """Keep the anomalous rows between the examples. Returns the examples before them."""
         rows = self._rows
         found = np.zeros(len(self._values), np.bool_)

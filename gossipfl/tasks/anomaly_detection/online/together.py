@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
 
@@ -27,10 +27,10 @@ class Together:
     """
 
     def __init__(self) -> None:
-        self.own: Floats = np.zeros((0, 2), np.float32)
+        self.own: Float32Array = np.zeros((0, 2), np.float32)
         self.shared: int | None = None
 
-    def add(self, times: Exact, scores: Scores, others: Sequence[Floats]) -> None:
+    def add(self, times: Float64Array, scores: Scores, others: Sequence[Float32Array]) -> None:
         """Take the scores of rows with these Unix times.  others: `own` of each other machine."""
         rows, columns = np.nonzero(scores.columns >= RESTLESS)
         found = np.stack([times[rows] // HOUR_S, columns], axis=1).astype(np.float32)
@@ -41,7 +41,7 @@ class Together:
         self.shared = column if is_shared else None
 
 
-def discounted(times: Exact, scores: Scores, others: Sequence[Floats]) -> Scores:
+def discounted(times: Float64Array, scores: Scores, others: Sequence[Float32Array]) -> Scores:
     """The scores, without the anomalies that most other machines have too. Gross ones stay."""
     rows = np.flatnonzero(scores.is_anomaly & (scores.score < GROSS))
     score = scores.score.copy()
@@ -49,7 +49,7 @@ def discounted(times: Exact, scores: Scores, others: Sequence[Floats]) -> Scores
     return evolve(scores, score=score)
 
 
-def _are_shared(times: Exact, columns: Places, others: Sequence[Floats]) -> Flags:
+def _are_shared(times: Float64Array, columns: IndexArray, others: Sequence[Float32Array]) -> Mask:
     """bool[n]: whether each column is restless on most others, in this hour or the one before."""
     counts = Counter[tuple[float, float]]()
     for each in others if len(times) else ():

@@ -11,8 +11,8 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.common.arrays import Exact, Flags, Floats, Places
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.calibration import (
@@ -208,7 +208,7 @@ class Upkeep:
         rows: DatedRows,
         model: UsableModel,
         plain: NormalProfile,
-        factors: Exact,
+        factors: Float64Array,
         faulty: Faulty,
         now_s: float,
     ) -> list[Event]:
@@ -251,7 +251,7 @@ class Upkeep:
         self._forget_learnt(faulty)
         return news
 
-    def _note_first(self, times: Exact) -> None:
+    def _note_first(self, times: Float64Array) -> None:
         """Rows that turn up long before the known first one have a wrong date."""
         if math.isfinite(self.first_s):
             times = times[times >= self.first_s - MEMORY_DAYS * DAY_S]
@@ -264,7 +264,7 @@ class Upkeep:
         return attrs.evolve(rows, measured=found)
 
     def _note_shown(
-        self, rows: DatedRows, start: int, levels: Exact, faulty: Faulty, now_s: float
+        self, rows: DatedRows, start: int, levels: Float64Array, faulty: Faulty, now_s: float
     ) -> None:
         """Find the changes that the rows from `start` on still show."""
         has_medians = self.schema.step_s <= DAY_S / 2  # `_follow_drift` skips a day of one row
@@ -293,7 +293,7 @@ class Upkeep:
         gone = {x.since_s for x in self.events.known if x.way and not (x.is_accepted or x in open_)}
         self.normal.accepted = tuple(x for x in self.normal.accepted if x.event_s not in gone)
 
-    def _settle(self, levels: Exact, faulty: Faulty, now_s: float) -> list[Event]:
+    def _settle(self, levels: Float64Array, faulty: Faulty, now_s: float) -> list[Event]:
         """Make changes of events.  levels: f64[DETECTORS, k], the peaks of the last rows."""
         news = self._end_too_long(faulty, now_s)
         for own in changes.returning(self.events, faulty, now_s):
@@ -367,7 +367,7 @@ class Upkeep:
         self.is_stale = False
 
     def _renew_guidance(
-        self, rows: DatedRows, sound: Flags, layout: Layout, faulty: Faulty, age_s: float = 0.0
+        self, rows: DatedRows, sound: Mask, layout: Layout, faulty: Faulty, age_s: float = 0.0
     ) -> None:
         lanes = rows.lanes[sound]
         self.guidance.renew(lanes, layout, _days_of(rows, sound), age_s)
@@ -421,7 +421,7 @@ class Upkeep:
 
     def _sound(
         self, rows: DatedRows, layout: Layout, faulty: Faulty, *, is_unjudged: bool
-    ) -> tuple[Flags, Flags, list[Places]]:
+    ) -> tuple[Mask, Mask, list[IndexArray]]:
         """bool[n]: the rows to learn from, and those for the relations. And the places among the
         former of each new way of working.
 
@@ -477,13 +477,13 @@ class Upkeep:
         self.advance()
 
 
-def _days_of(rows: DatedRows, chosen: Flags) -> float:
+def _days_of(rows: DatedRows, chosen: Mask) -> float:
     """The days that the chosen rows bool[n] would cover without their pauses."""
     steps = np.diff(rows.times)
     return float(chosen.sum() * (np.median(steps) or steps.mean())) / DAY_S
 
 
-def _is_like_alarm(readings: Floats, change: Event, rows: DatedRows) -> bool:
+def _is_like_alarm(readings: Float32Array, change: Event, rows: DatedRows) -> bool:
     """Whether new readings of a change's column are nearer to its alarm than to the rows before."""
     own = rows.lanes[:, change.cause]
     is_alarm = rows.within([(change.since_s, change.newest_s)])

@@ -7,7 +7,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
@@ -67,7 +67,7 @@ class Guidance:
         if age_s < GUIDED_S and len(siblings) >= min(len(self.siblings), BACK_MIN):
             self.siblings = sorted(siblings)
 
-    def share(self, lanes: Floats, layout: Layout, days: float, now_s: float) -> None:
+    def share(self, lanes: Float32Array, layout: Layout, days: float, now_s: float) -> None:
         """Measure `own` if it is due.  lanes: f32[n, w], the normal rows of this number of days."""
         if abs(now_s - self._shared_s) >= SHARED_S:
             self.own = measure_statistics(*self._related(lanes, layout), days).encode()
@@ -78,7 +78,7 @@ class Guidance:
         if age_s >= GUIDED_S:
             self._loads = self.relations = None
 
-    def renew(self, lanes: Floats, layout: Layout, days: float, age_s: float = 0.0) -> None:
+    def renew(self, lanes: Float32Array, layout: Layout, days: float, age_s: float = 0.0) -> None:
         """Compare the siblings with the machine's normal rows, see `share`.
 
         age_s: that of a machine whose learning phase is over.
@@ -93,7 +93,7 @@ class Guidance:
         if siblings:
             self.differs = prior is None or prior.misfit > MISFIT_MAX
 
-    def allow(self, lanes: Floats, is_habit: Flags) -> None:
+    def allow(self, lanes: Float32Array, is_habit: Mask) -> None:
         """Widen `relations` until some of successive rows f32[n, w] are normal.
 
         Their moments alone do not if they are few.
@@ -102,7 +102,7 @@ class Guidance:
             peaks = [test.columns[is_habit].max(axis=0) for test in self.relations.tests(lanes)]
             self.relations = self.relations.scaled(np.maximum(1, np.array(peaks) / ACCEPTED_SCORE))
 
-    def _related(self, lanes: Floats, layout: Layout) -> tuple[Floats, Flags]:
+    def _related(self, lanes: Float32Array, layout: Layout) -> tuple[Float32Array, Mask]:
         """The readings that can have relations, and which of them are causes."""
         newest = lanes[-(READINGS_MAX // self._columns) :]
         readings = layout.without_cameras(layout.without_ignored(newest))
@@ -130,7 +130,7 @@ class Guidance:
             relations=self.relations,
         )
 
-    def explained(self, lanes: Floats, normal: NormalReadings) -> Flags:
+    def explained(self, lanes: Float32Array, normal: NormalReadings) -> Mask:
         """bool[n, w]: the readings f32[n, w] of a load that only the siblings have met."""
         explained = np.zeros(lanes.shape, np.bool_)
         if self._loads is not None and self.relations is not None:
@@ -138,7 +138,7 @@ class Guidance:
             explained[:, : self._columns] = own
         return explained
 
-    def excused(self, scores: Scores, lanes: Floats, normal: NormalReadings) -> Scores:
+    def excused(self, scores: Scores, lanes: Float32Array, normal: NormalReadings) -> Scores:
         """The scores of rows f32[n, w], without the anomalies that are `explained`."""
         if self._loads is None or not scores.is_anomaly.any():
             return scores
@@ -173,7 +173,7 @@ class Guidance:
             self._loads = of_fields(Loads, loads)
 
 
-def only_guided(factors: Exact) -> Exact:
+def only_guided(factors: Float64Array) -> Float64Array:
     """The factors f64[DETECTORS, k] that silence all detectors of which siblings say nothing."""
     guided = np.full_like(factors, SILENT)
     guided[FROZEN] = factors[FROZEN]

@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Flags, Floats
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, vector
 from gossipfl.tasks.anomaly_detection.detectors.normal import NormalReadings
@@ -34,13 +34,15 @@ class Loads:
     weights, intercepts: f32[2, c, c] and f32[2, c], the mean of the siblings' `regressions`.
     """
 
-    low: Floats = attrs.field(converter=vector)
-    high: Floats = attrs.field(converter=vector)
-    tolerance: Floats = attrs.field(converter=vector)
-    weights: Floats = attrs.field(converter=vector)
-    intercepts: Floats = attrs.field(converter=vector)
+    low: Float32Array = attrs.field(converter=vector)
+    high: Float32Array = attrs.field(converter=vector)
+    tolerance: Float32Array = attrs.field(converter=vector)
+    weights: Float32Array = attrs.field(converter=vector)
+    intercepts: Float32Array = attrs.field(converter=vector)
 
-    def explained(self, readings: Floats, relations: Relations, normal: NormalReadings) -> Flags:
+    def explained(
+        self, readings: Float32Array, relations: Relations, normal: NormalReadings
+    ) -> Mask:
         """bool[n, c]: the columns of successive rows f32[n, w] that such a load has moved.
 
         relations: those of the prior.  normal: the machine's own detectors.

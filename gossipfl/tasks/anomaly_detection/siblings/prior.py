@@ -10,7 +10,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED
 from gossipfl.tasks.anomaly_detection.detectors.relations import (
     EXPLAINED,
@@ -55,9 +55,9 @@ class Prior:
     rows: f64[n, u], the machine's own.  causes: bool[u].  siblings: those that fit these rows.
     """
 
-    used: Flags
-    causes: Flags
-    rows: Exact
+    used: Mask
+    causes: Mask
+    rows: Float64Array
     own: Statistics
     siblings: Sequence[Statistics]
 
@@ -98,22 +98,24 @@ class Prior:
         limits[:, self.causes] = UNLIMITED
         return attrs.evolve(relations, limits=self.widened(limits.clip(0, UNLIMITED), UNLIMITED))
 
-    def widened(self, values: Exact, other: float) -> Exact:
+    def widened(self, values: Float64Array, other: float) -> Float64Array:
         """f64[..., c]: values f64[..., u], with `other` in the columns that are not used."""
         whole = np.full((*values.shape[:-1], len(self.used)), float(other))
         whole[..., self.used] = values
         return whole
 
-    def _margins(self, unexplained: Exact) -> Exact:
+    def _margins(self, unexplained: Float64Array) -> Float64Array:
         """f64[TESTS, u], in spreads.  unexplained: f64[u], what the causes leave of a deviation."""
         peaks = [sibling.peaks for sibling in self.siblings]
-        margins: Exact = np.maximum(MARGINS, PEAK_MARGINS * _lower_median(np.array(peaks)))
+        margins: Float64Array = np.maximum(MARGINS, PEAK_MARGINS * _lower_median(np.array(peaks)))
         unseen = max(0.0, 1 - self.own.days**2)
         margins[2:, unexplained > EXPLAINED] *= FIRST_DAY_FACTOR**unseen
         margins *= max(1, np.count_nonzero(~self.causes) / SYMPTOMS) ** (1 / 3)
         return margins
 
-    def _spreads(self, weights: Exact, deviation: Exact, share: float) -> Exact:
+    def _spreads(
+        self, weights: Float64Array, deviation: Float64Array, share: float
+    ) -> Float64Array:
         """f64[2, u]: of the residuals in the coming rows.  deviation, share: of the siblings."""
         theirs = np.median([sibling.spreads(weights) for sibling in self.siblings], axis=0)
         centred = self.rows - self.own.mean
@@ -128,7 +130,7 @@ class Prior:
 
 
 def find_prior(
-    readings: Floats, causes: Flags, days: float, siblings: Sequence[Statistics]
+    readings: Float32Array, causes: Mask, days: float, siblings: Sequence[Statistics]
 ) -> Prior | None:
     """None if no symptom can be compared. See `measure_statistics` for the arguments."""
     own = measure_statistics(readings, causes, days)
@@ -145,12 +147,12 @@ def find_prior(
     return Prior(used=used, causes=causes[used], rows=rows, own=own, siblings=fitting)
 
 
-def _lower_median(values: Exact) -> Exact:
+def _lower_median(values: Float64Array) -> Float64Array:
     """Along the first axis, or 0 without values. One wild value of two does not raise it."""
     return np.asarray(np.sort(values, axis=0)[(len(values) - 1) // 2] if len(values) else 0.0)
 
 
-def _filled(sibling: Statistics, mean: Exact, deviation: Exact) -> Statistics:
+def _filled(sibling: Statistics, mean: Float64Array, deviation: Float64Array) -> Statistics:
     """With these moments in the columns that it lacks."""
     is_known = sibling.deviation > 0
     return attrs.evolve(
@@ -160,18 +162,18 @@ def _filled(sibling: Statistics, mean: Exact, deviation: Exact) -> Statistics:
     )
 
 
-def _costs(own: Statistics, other: Statistics, causes: Flags) -> Exact:
+def _costs(own: Statistics, other: Statistics, causes: Mask) -> Float64Array:
     """How badly the other's relations predict each symptom, as a logarithm.
 
     A spread that is too wide costs as much as one that is too narrow.
     """
     weights = regressions(other.covariance, causes)
     claimed = other.spreads(weights)
-    costs: Exact = np.log(claimed + own.spreads(weights) ** 2 / claimed)
+    costs: Float64Array = np.log(claimed + own.spreads(weights) ** 2 / claimed)
     return costs[:, ~causes].ravel()
 
 
-def _fitting(own: Statistics, siblings: Sequence[Statistics], causes: Flags) -> list[Statistics]:
+def _fitting(own: Statistics, siblings: Sequence[Statistics], causes: Mask) -> list[Statistics]:
     """The siblings whose relations hold best here."""
     costs = np.array([_costs(own, sibling, causes) for sibling in siblings])
     excess = costs - costs[costs.mean(axis=1).argmin()]

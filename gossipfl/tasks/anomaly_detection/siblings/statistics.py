@@ -6,7 +6,7 @@ import attrs
 import msgpack
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags, Floats, pack_floats
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask, pack_floats
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS
 from gossipfl.tasks.anomaly_detection.detectors.frozen import too_long
 from gossipfl.tasks.anomaly_detection.detectors.relations import (
@@ -43,18 +43,18 @@ class Statistics:
     """
 
     days: float
-    mean: Exact
-    deviation: Exact
-    correlation: Exact
-    tails: Exact
-    peaks: Exact
-    repeats: Exact
+    mean: Float64Array
+    deviation: Float64Array
+    correlation: Float64Array
+    tails: Float64Array
+    peaks: Float64Array
+    repeats: Float64Array
 
     @property
-    def covariance(self) -> Exact:
+    def covariance(self) -> Float64Array:
         return self.correlation * np.outer(self.deviation, self.deviation)
 
-    def of_columns(self, chosen: Flags) -> "Statistics":
+    def of_columns(self, chosen: Mask) -> "Statistics":
         return Statistics(
             days=self.days,
             mean=self.mean[chosen],
@@ -65,10 +65,10 @@ class Statistics:
             repeats=self.repeats[chosen],
         )
 
-    def spreads(self, weights: Exact) -> Exact:
+    def spreads(self, weights: Float64Array) -> Float64Array:
         """f64[2, c]: the `spread` that the residuals of any `regressions` have on this machine."""
         variances = (weights * (self.covariance @ weights)).sum(axis=1)
-        spreads: Exact = self.tails * np.sqrt(variances.clip(SHRINK * self.deviation**2))
+        spreads: Float64Array = self.tails * np.sqrt(variances.clip(SHRINK * self.deviation**2))
         return spreads
 
     def encode(self) -> bytes:
@@ -119,7 +119,7 @@ def _check(statistics: Statistics) -> None:
     np.linalg.cholesky(statistics.correlation - SHRINK / 2 * np.eye(len(deviation)))
 
 
-def measure_statistics(readings: Floats, causes: Flags, days: float) -> Statistics:
+def measure_statistics(readings: Float32Array, causes: Mask, days: float) -> Statistics:
     """readings: f32[n, c], normal ones in the order of time.  causes: bool[c]."""
     rows = cleaned(readings)
     mean = rows.mean(axis=0)
@@ -146,7 +146,7 @@ def measure_statistics(readings: Floats, causes: Flags, days: float) -> Statisti
     )
 
 
-def _peaks(residuals: Exact) -> Exact:
+def _peaks(residuals: Float64Array) -> Float64Array:
     """f64[TESTS, c]: of residuals f64[2, n, c], as the ratio of their fifth and fourth moments."""
     peaks = []
     for column in range(residuals.shape[2]):  # all at once would be the peak of a node's memory
@@ -156,7 +156,7 @@ def _peaks(residuals: Exact) -> Exact:
     return np.hstack(peaks)
 
 
-def cleaned(readings: Floats) -> Exact:
+def cleaned(readings: Float32Array) -> Float64Array:
     """f64[m, c]: rows without gaps and glitches. Columns that hardly vary or show are all 0."""
     rows = np.zeros(readings.shape)
     is_sound = np.ones(len(rows), np.bool_)
@@ -173,7 +173,7 @@ def cleaned(readings: Floats) -> Exact:
     return rows[is_sound] if is_sound.mean() > 0.5 else rows
 
 
-def regressions(covariance: Exact, causes: Flags) -> Exact:
+def regressions(covariance: Float64Array, causes: Mask) -> Float64Array:
     """f64[2, c, c]: centred rows times these are their residuals, see `Relations.residuals`."""
     deviation = np.sqrt(np.diag(covariance))
     correlation = covariance / np.outer(deviation, deviation)
@@ -181,7 +181,7 @@ def regressions(covariance: Exact, causes: Flags) -> Exact:
     return np.asarray(weights * deviation / deviation[:, None])
 
 
-def spread(residuals: Exact) -> Exact:
+def spread(residuals: Float64Array) -> Float64Array:
     """f64[2, c]: the root of the fourth moment of residuals f64[2, n, c].
 
     Unlike a deviation it shows short peaks, and unlike a quantile it is no single row.

@@ -2,7 +2,7 @@
 
 import attrs
 
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from gossipfl.learning.own.gain import counted_gain
 from gossipfl.learning.verdicts import Gain, Helped
 
@@ -19,7 +19,7 @@ class Tally:
     spared: int = 0
     pending: int = 0
 
-    def add(self, is_spared: Flags, *, is_learning: bool) -> None:
+    def add(self, is_spared: Mask, *, is_learning: bool) -> None:
         """Count rows bool[n] that are judged for the first time."""
         self.rows += len(is_spared)
         if is_learning:

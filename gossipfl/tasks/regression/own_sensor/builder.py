@@ -5,7 +5,7 @@ from pathlib import Path
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
@@ -30,10 +30,10 @@ from gossipfl.tasks.regression.own_sensor.steps import (
 class Present:
     """What turns the model's output for each example into a reading; see `Steps.output_units`."""
 
-    readings: Exact
-    typical: Exact
+    readings: Float64Array
+    typical: Float64Array
 
-    def take(self, rows: Indices) -> "Present":
+    def take(self, rows: IndexArray) -> "Present":
         return Present(self.readings[rows], self.typical[rows])
 
 
@@ -90,7 +90,7 @@ class SensorBuilder(ExampleBuilder):
 
     def _steps(
         self, timeline: Timeline, given: FileFormat
-    ) -> tuple[Indices, Exact, Steps, list[str]]:
+    ) -> tuple[IndexArray, Float64Array, Steps, list[str]]:
         """The accepted rows, their readings, their steps, and notes for the user."""
         forecast = self._forecast
         table = timeline.table

@@ -1,10 +1,10 @@
-"""Tells a sensor's readings from its faults, as node/firmware/src/forecast.c does."""
+"""Tells a sensor's readings from its faults, as microcontrollers/firmware/src/forecast.c does."""
 
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.transforms.chip_forecast import ChipForecast
 
 REPEATS: Final = 4
@@ -12,7 +12,7 @@ DOUBTS: Final = 8
 TRUSTED: Final = 120
 
 
-def find_plausible(readings: Exact, forecast: ChipForecast) -> Flags:
+def find_plausible(readings: Float64Array, forecast: ChipForecast) -> Mask:
     """Which readings a chip accepts."""
     judge = _Judge(forecast)
     found = (readings >= forecast.low) & (readings <= forecast.high)

@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 from attrs import evolve
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Flags, Floats
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.store.recent import Recent
 from gossipfl.tasks.live.predictor import Setup
 from gossipfl.tasks.live.rows import RowPredictor
@@ -36,8 +36,8 @@ class SensorPredictor(RowPredictor):
         return evolve(recent, values=values.astype(np.float32))
 
     def _answer(
-        self, model: TrainedModel, examples: Floats, gaps: Mapping[str, Flags]
-    ) -> tuple[Exact, Exact]:
+        self, model: TrainedModel, examples: Float32Array, gaps: Mapping[str, Mask]
+    ) -> tuple[Float64Array, Float64Array]:
         changes, shares = super()._answer(model, np.ascontiguousarray(examples[:, :-2]), gaps)
         later = examples[:, -2:-1] + changes.clip(-LIMIT, LIMIT) * examples[:, -1:]
         return later.clip(self._forecast.low, self._forecast.high), shares

@@ -1,4 +1,4 @@
-"""Makes the examples of node/firmware/src/forecast.c from a whole log.
+"""Makes the examples of microcontrollers/firmware/src/forecast.c from a whole log.
 
 docs/reference/chip-forecasts.md has the rules, and that file the reasons for the constants.
 """
@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.transforms.chip_forecast import INPUTS, ChipForecast
 
 AHEAD = 4
@@ -30,13 +30,13 @@ class Steps:
     target_rows: i64[m], the row that completes the target, where it is known.
     """
 
-    rows: Indices
-    inputs: Floats
-    targets: Floats
-    typical: Exact
-    target_rows: Indices
+    rows: IndexArray
+    inputs: Float32Array
+    targets: Float32Array
+    typical: Float64Array
+    target_rows: IndexArray
 
-    def output_units(self) -> Exact:
+    def output_units(self) -> Float64Array:
         """f64[m]: the change that an output of 1 predicts. It is 0 for a reading at rest."""
         signs = [INPUTS.index(each) for each in ("last step", "last change", "usual next change")]
         return np.where(self.inputs[:, signs].any(axis=1), self.typical, 0)
@@ -51,7 +51,7 @@ def history_s(forecast: ChipForecast) -> float:
     return history_steps(forecast) * forecast.ahead_s / AHEAD
 
 
-def make_steps(times_s: Exact, readings: Exact, forecast: ChipForecast) -> Steps:
+def make_steps(times_s: Float64Array, readings: Float64Array, forecast: ChipForecast) -> Steps:
     """times_s: ascending.  readings: plausible ones, at least one.
 
     Steps are at multiples of their duration, so every part of a log gives the same ones.
@@ -71,18 +71,18 @@ def make_steps(times_s: Exact, readings: Exact, forecast: ChipForecast) -> Steps
     return Steps(rows, np.ascontiguousarray(scaled[:, :-1]), scaled[:, -1], typical, rows[later])
 
 
-def _changes(numbers: Exact, levels: Exact, forecast: ChipForecast) -> Exact:
+def _changes(numbers: Float64Array, levels: Float64Array, forecast: ChipForecast) -> Float64Array:
     """f64[m, 9]: the inputs, with the last step in place of the own trend, and the target."""
     day = DAY_S * AHEAD // forecast.ahead_s
     history = history_steps(forecast)
     days = range(day, (DAYS + 1) * day, day)
 
-    def before(steps: int) -> Exact:
+    def before(steps: int) -> Float64Array:
         found = np.minimum(np.searchsorted(numbers, numbers - steps), len(numbers) - 1)
         is_kept = (numbers[found] == numbers - steps) & (steps < history)
         return np.where(is_kept, levels[found], np.nan)
 
-    def mean(spans: list[tuple[int, int]], prior: float = 0.5) -> Exact:
+    def mean(spans: list[tuple[int, int]], prior: float = 0.5) -> Float64Array:
         total = np.zeros(len(levels))
         count = np.zeros(len(levels))
         for later, earlier in spans:
@@ -109,7 +109,7 @@ def _changes(numbers: Exact, levels: Exact, forecast: ChipForecast) -> Exact:
     )
 
 
-def _scale(columns: Exact, numbers: Exact, history: int) -> Exact:
+def _scale(columns: Float64Array, numbers: Float64Array, history: int) -> Float64Array:
     """Scales the columns in place, a chip's history at a time. Returns the typical changes."""
     typical = np.zeros(len(numbers))
     parts = (numbers[-1:] - numbers) // history

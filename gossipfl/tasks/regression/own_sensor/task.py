@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
-from gossipfl.cluster.trained import UsableModel
+from gossipfl.answers.trained import UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.tasks.conflicts import refuse

@@ -11,8 +11,8 @@ import attrs
 import numpy as np
 
 import gossipfl
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, stretches
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float64Array, stretches
 from gossipfl.data.preprocessing.inputs import Inputs
 from gossipfl.tasks.anomaly_detection.detectors.events import compare_events
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
@@ -48,7 +48,7 @@ class Subject:
 class Outcome:
     """delays: in rows for each event, or NaN if it is missed. See LEGEND for the others."""
 
-    delays: Exact
+    delays: Float64Array
     false: int
     faulty: float
     normal: float

@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.datasets.cold_rooms import FAULTS, STEP_S, UNITS, ColdRoom
 from scripts.bench.common.figures import small
 from scripts.bench.subjects.anomaly_detection.published import Machine, Recording
@@ -69,7 +69,7 @@ def fridges(seed: int) -> Iterator[Machine]:
 
 
 def _machine(
-    names: Sequence[str], readings: Exact, is_faulty: Flags, step_s: int, days: int
+    names: Sequence[str], readings: Float64Array, is_faulty: Mask, step_s: int, days: int
 ) -> Machine:
     rows = [[START + step_s * place, *row] for place, row in enumerate(readings.tolist())]
     whole = Recording(names, rows, is_faulty)

@@ -10,7 +10,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.tasks.anomaly_detection.detectors.events import compare_events
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.scorer import Scorer

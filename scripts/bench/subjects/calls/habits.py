@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 import numpy as np
 import trio
 
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.common.arrays import Float64Array, Mask
 from scripts.bench.common.figures import Figures, small
 from scripts.bench.subjects.calls.rivers import Step, run_river
 from scripts.bench.subjects.calls.taught import Log, add_node, ask, simulate, teach
@@ -39,10 +39,10 @@ class Habit(NamedTuple):
 
     story: list[Step]
     probes: Log
-    is_changed: Flags
+    is_changed: Mask
     change: float
 
-    def judge(self, answers: Sequence[Exact]) -> Exact:
+    def judge(self, answers: Sequence[Float64Array]) -> Float64Array:
         """The percent that is followed at each of LOOKS, and then `elsewhere`."""
         looks = np.array([own for own in answers if len(own)])
         followed = (looks[1:] - looks[0])[:, self.is_changed].mean(1) / self.change
@@ -51,7 +51,7 @@ class Habit(NamedTuple):
         return np.append(100 * followed, after / before)
 
 
-def _most_telling(log: Log) -> Exact:
+def _most_telling(log: Log) -> Float64Array:
     columns = [column for column in log.readings.T if len(np.unique(column)) > VALUES_MIN]
     return np.asarray(max(columns, key=lambda column: abs(np.corrcoef(column, log.truth)[0, 1])))
 
@@ -75,7 +75,7 @@ def _plant(log: Log) -> Habit:
     return Habit(story, probes, is_changed[places], change)
 
 
-async def _answers_of_node(story: Sequence[Step], cluster: Drafted) -> list[Exact]:
+async def _answers_of_node(story: Sequence[Step], cluster: Drafted) -> list[Float64Array]:
     node = add_node(cluster, story[0].lessons.target)
     answers = []
     async with cluster.open():

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.environments import environment
 from scripts.bench.subjects.calls.taught import Log
 
@@ -25,8 +25,8 @@ class Step(NamedTuple):
 class Outcome(NamedTuple):
     """Of each step of one story."""
 
-    answers: list[Exact]
-    processor_s: Exact
+    answers: list[Float64Array]
+    processor_s: Float64Array
 
 
 def run_river(

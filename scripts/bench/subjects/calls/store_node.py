@@ -24,7 +24,7 @@ from gossipfl.common.systems.memory import peak_bytes
 from gossipfl.data.results.matching import Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.waiting import APART_S
-from gossipfl.sources.results.store import open_lessons, open_timed
+from gossipfl.sources.lessons.results.store import open_lessons, open_timed
 from scripts.bench.common.figures import small
 
 NAMES: Final = [f"sensor.ground_floor_room_{number}_air_temperature" for number in range(30)]

@@ -16,7 +16,7 @@ from typing import Final
 import numpy as np
 import trio
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.figures import Figures, small
 from scripts.bench.subjects.calls.rivers import Step, run_river
 from scripts.bench.subjects.calls.taught import Log, add_node, ask, simulate, teach
@@ -39,10 +39,12 @@ def _story_of(log: Log) -> list[Step]:
     return story
 
 
-async def _answers_of_nodes(stories: Sequence[Sequence[Step]], cluster: Drafted) -> list[Exact]:
+async def _answers_of_nodes(
+    stories: Sequence[Sequence[Step]], cluster: Drafted
+) -> list[Float64Array]:
     """For each device, f64[rows - 1, 2]."""
     nodes = [add_node(cluster, story[0].lessons.target) for story in stories]
-    answers: list[list[Exact]] = [[] for _ in nodes]
+    answers: list[list[Float64Array]] = [[] for _ in nodes]
     async with cluster.open():
         for steps in zip(*stories, strict=True):
             for node, step, own in zip(nodes, steps, answers, strict=True):
@@ -52,7 +54,7 @@ async def _answers_of_nodes(stories: Sequence[Sequence[Step]], cluster: Drafted)
     return [np.array(own[1:]) for own in answers]
 
 
-def _errors_of_device(log: Log, answers: Exact) -> list[float]:
+def _errors_of_device(log: Log, answers: Float64Array) -> list[float]:
     rows = len(log.truth)
     earlier_means = log.truth.cumsum()[:-1] / np.arange(1, rows)
     now, ahead = np.where(np.isnan(answers.T), earlier_means, answers.T)
@@ -63,7 +65,7 @@ def _errors_of_device(log: Log, answers: Exact) -> list[float]:
     ]
 
 
-def _errors(logs: Sequence[Log], answers: Sequence[Exact]) -> Exact:
+def _errors(logs: Sequence[Log], answers: Sequence[Float64Array]) -> Float64Array:
     """f64[3] in the order of TARGETS, as geometric means of the devices."""
     return np.asarray(np.exp(np.log([*map(_errors_of_device, logs, answers)]).mean(0)))
 

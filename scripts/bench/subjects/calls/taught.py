@@ -11,9 +11,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.config import NodeConfig
-from gossipfl.sources.calls.places import with_calls
+from gossipfl.sources.lessons.calls.places import with_calls
 from scripts.bench.common.figures import progress
 from scripts.bench.subjects.fleets.marked import Marked
 from tests.simulation.drafted import NOW_S, Drafted, Machine
@@ -27,13 +27,13 @@ class Log(NamedTuple):
 
     inputs: Sequence[str]
     target: str
-    readings: Exact
-    truth: Exact
+    readings: Float64Array
+    truth: Float64Array
 
     def part(self, first: int, end: int) -> "Log":
         return self._replace(readings=self.readings[first:end], truth=self.truth[first:end])
 
-    def take(self, rows: Indices) -> "Log":
+    def take(self, rows: IndexArray) -> "Log":
         return self._replace(readings=self.readings[rows], truth=self.truth[rows])
 
     def spread(self, count: int) -> "Log":
@@ -44,7 +44,7 @@ class Log(NamedTuple):
     def named_readings(self) -> list[dict[str, float]]:
         return [dict(zip(self.inputs, row, strict=True)) for row in self.readings.tolist()]
 
-    def error(self, answers: Exact) -> float:
+    def error(self, answers: Float64Array) -> float:
         return float(np.sqrt(np.square(answers - self.truth).mean()))
 
 
@@ -82,7 +82,7 @@ def add_node(cluster: Drafted, target: str) -> Machine:
     return cluster.found_by(name, target=target, data=data)
 
 
-async def ask(node: Machine, log: Log) -> Exact:
+async def ask(node: Machine, log: Log) -> Float64Array:
     """f64[n], NaN where the node has not even a provisional answer."""
     replies = await call(node, "predict", [{"readings": row} for row in log.named_readings()])
     values = [x.get("provisional") if x.get("value") is None else x["value"] for x in replies]

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.counters import cpu_s
 from scripts.bench.common.figures import Figures, make_parser, progress, small
 from tests.loopback.computers import Computer, until
@@ -78,7 +78,7 @@ def wait_for_rest(devices: list[Computer]) -> None:
             return
 
 
-def watch(devices: list[Computer], minutes: float) -> Exact:
+def watch(devices: list[Computer], minutes: float) -> Float64Array:
     """f64[devices, 2]: the costs in UNITS. The work for `status` is left out."""
     sent = np.array([_status(device)["sent_bytes"] for device in devices])
     used_s = np.array([cpu_s(device.pid("node")) for device in devices])

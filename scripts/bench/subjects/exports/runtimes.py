@@ -27,14 +27,14 @@ from gossipfl import (
     Sequential,
     TransformerBlock,
 )
-from gossipfl.cluster.trained import UsableModel
-from gossipfl.standalone.formats.numpy_program import numpy_program
-from gossipfl.standalone.formats.onnx_file import onnx_file, run_onnx
-from gossipfl.standalone.formats.parts import answers, answers_from, difference, sample_rows
-from gossipfl.standalone.formats.tflite_file import run_tflite, tflite_file
+from gossipfl.answers.trained import UsableModel
+from gossipfl.exports.formats.numpy_program import numpy_program
+from gossipfl.exports.formats.onnx_file import onnx_file, run_onnx
+from gossipfl.exports.formats.parts import answers, answers_from, difference, sample_rows
+from gossipfl.exports.formats.tflite_file import run_tflite, tflite_file
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, small
-from tests.standalone.compiled import has_compiler, run_in_c
-from tests.standalone.formats.models import INTEGERS, LAYERS, trained
+from tests.exports.compiled import has_compiler, run_in_c
+from tests.exports.formats.models import INTEGERS, LAYERS, trained
 
 DIFFERENCE_MAX = 1e-5
 # Probabilities of equal logits differ by this much, because gossipfl computes them in float64.

@@ -7,8 +7,8 @@ from typing import Final
 import numpy as np
 from attrs import Factory, astuple, define, evolve, frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Flags
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.protected import with_protection
 from gossipfl.lab.gains.training import train_alone, train_pooled, train_together
@@ -35,7 +35,7 @@ Holdouts = Mapping[str, Holdout]
 class AlwaysYoung(ForecastHoldout):
     """Each forecast knows only as many steps as the device has learnt from."""
 
-    def losses(self, model: TrainedModel) -> Exact:
+    def losses(self, model: TrainedModel) -> Float64Array:
         series = self.series
         steps = self.schema.ahead
         errors = []
@@ -75,7 +75,7 @@ def with_gap(holdout: Holdout, place: int) -> Holdout:
     return evolve(holdout, earlier=earlier.take(np.flatnonzero(is_kept)))
 
 
-def _is_outside_range(holdout: Holdout) -> Flags:
+def _is_outside_range(holdout: Holdout) -> Mask:
     """The median of the later rows divides the most telling input. The larger side is kept."""
     features = holdout.earlier.features
     targets = holdout.earlier.targets.ravel()
@@ -98,7 +98,7 @@ def _shortened_series(holdout: ForecastHoldout, rows: int, kind: type[ForecastHo
     return kind.at(series, rows, holdout.schema, holdout.later)
 
 
-def error_ratio(errors: Exact, others: Exact, *, is_share: bool) -> float:
+def error_ratio(errors: Float64Array, others: Float64Array, *, is_share: bool) -> float:
     """One ratio for the errors of all devices, f64[devices]."""
     if is_share:
         return float(np.maximum(errors.mean(), LEAST)) / max(others.mean(), LEAST)
@@ -124,25 +124,25 @@ class Errors:
 
     names: Sequence[str]
     is_share: bool
-    alone: Exact
-    together: Exact
-    pooled: Exact
-    train: Exact
-    cloud: Exact
-    rival: Exact
-    ridge: Exact
-    trees: Exact
+    alone: Float64Array
+    together: Float64Array
+    pooled: Float64Array
+    train: Float64Array
+    cloud: Float64Array
+    rival: Float64Array
+    ridge: Float64Array
+    trees: Float64Array
 
     @property
     def beside_rival(self) -> "Errors":
         """The same, with the rival in the place of the lone node."""
         return evolve(self, alone=self.rival)
 
-    def ratio(self, errors: Exact) -> float:
+    def ratio(self, errors: Float64Array) -> float:
         """These errors divided by those alone."""
         return error_ratio(errors, self.alone, is_share=self.is_share)
 
-    def worse(self, errors: Exact) -> int:
+    def worse(self, errors: Float64Array) -> int:
         """Number of devices that are worse off with these errors than alone."""
         change = errors - self.alone if self.is_share else errors / self.alone - 1
         return int((change > MARGIN).sum())

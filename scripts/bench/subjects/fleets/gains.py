@@ -39,8 +39,8 @@ from attrs import evolve
 from gossipfl.common.options import read_options
 from gossipfl.data.datasets.named import find_file
 from gossipfl.lab.gains.fleet import Fleet, read_fleet
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.kernels import prepare_model
-from gossipfl.standalone.spec import TrainSpec
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, small
 from scripts.bench.common.private import add_privacy, figures_for
 from scripts.bench.subjects.fleets.cases import (

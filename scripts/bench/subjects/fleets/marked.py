@@ -19,8 +19,8 @@ from numpy.typing import NDArray
 
 from gossipfl.common.options import read_options
 from gossipfl.lab.gains.fleet import Fleet, read_whole_devices
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.kernels import prepare_model
-from gossipfl.standalone.spec import TrainSpec
 from gossipfl.tasks.holdout import LATER, Holdout
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.sound_rows import rows_for_scales

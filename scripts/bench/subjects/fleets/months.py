@@ -25,7 +25,7 @@ import numpy as np
 from attrs import frozen
 
 import gossipfl
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.figures import make_parser, progress, small
 from scripts.bench.common.private import add_privacy, figures_for, privacy_flags
 from scripts.bench.subjects.fleets.cloud import cloud_answers, cloud_python
@@ -69,10 +69,10 @@ class Logs:
         devices = (_divide_log(rows, is_daily=is_daily) for rows in self.cells)
         return map(list, zip(*devices, strict=True))
 
-    def targets(self, rows: Cells) -> Exact:
+    def targets(self, rows: Cells) -> Float64Array:
         return rows[:, self.header.index(self.target)].astype(np.float64)
 
-    def named_inputs(self, parts: Sequence[Cells]) -> Exact:
+    def named_inputs(self, parts: Sequence[Cells]) -> Float64Array:
         """See `with_names`."""
         inputs = np.delete(np.vstack(parts), [0, self.header.index(self.target)], axis=1)
         names = np.repeat(np.eye(len(parts)), [*map(len, parts)], axis=0)
@@ -87,7 +87,9 @@ def _divide_log(rows: Cells, *, is_daily: bool) -> list[Cells]:
     return [rows[(first <= dates) & (dates < end)] for first, end in pairwise(["", *cuts])]
 
 
-def _ask(computer: Computer, header: list[str], rows: Cells, *, shared: bool = False) -> Exact:
+def _ask(
+    computer: Computer, header: list[str], rows: Cells, *, shared: bool = False
+) -> Float64Array:
     path = computer.home / "asked.csv"
     path.unlink(missing_ok=True)
     append_rows(path, np.vstack([header, rows]))
@@ -100,7 +102,7 @@ def _beside_cloud(
     logs: Logs,
     past: Sequence[Cells],
     new: Sequence[Cells],
-    answers: Mapping[str, Sequence[Exact]],
+    answers: Mapping[str, Sequence[Float64Array]],
 ) -> Iterator[tuple[str, float]]:
     targets = logs.targets(np.vstack(past))
     of_trees = cloud_answers(python, logs.named_inputs(past), targets, logs.named_inputs(new))

@@ -13,7 +13,7 @@ from typing import Final
 import numpy as np
 
 import gossipfl
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.figures import Figures, make_parser, progress, small
 from scripts.bench.subjects.fleets.cases import Measurer
 from scripts.bench.subjects.fleets.gains import QUICK_ROUNDS, ROUNDS
@@ -27,7 +27,7 @@ DEVICES: Final = 4
 APART_MAX: Final = 0.1
 
 
-def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Exact:
+def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Float64Array:
     """In the order of the devices' names, after the last to join has made these rounds."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossipfl-")))
@@ -56,7 +56,7 @@ def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Exact:
     return np.array(errors)
 
 
-def errors_of_lone_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Exact:
+def errors_of_lone_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Float64Array:
     """Likewise, with each device in a cluster of its own."""
     apart = [Marked(fleet.target, {name: fleet.tables[name]}) for name in sorted(fleet.tables)]
     return np.concatenate([errors_of_nodes(each, rounds, is_share=is_share) for each in apart])

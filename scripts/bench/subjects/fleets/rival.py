@@ -11,8 +11,8 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Indices
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.learning.report import probabilities
@@ -27,8 +27,8 @@ CANDIDATES: Final = Path(__file__).with_name("candidates.py")
 class Outputs:
     """f64[n, outputs] of a candidate, for the validation rows and for the test rows."""
 
-    held: Exact
-    asked: Exact
+    held: Float64Array
+    asked: Float64Array
 
 
 def rival_errors(
@@ -57,7 +57,7 @@ def choose(candidates: Sequence[Outputs], held: Dataset) -> Outputs:
     return min(candidates, key=lambda candidate: np.square(candidate.held - truth).sum())
 
 
-def _split(fleet: Fleet, rows: Dataset) -> tuple[Indices, Indices]:
+def _split(fleet: Fleet, rows: Dataset) -> tuple[IndexArray, IndexArray]:
     """The places of `train`'s training and validation rows. Both are all, if it holds none back."""
     rng = np.random.default_rng(fleet.manifest.seed)
     kept, held = fitter_of(fleet.manifest.schema).split(rows, fleet.spec.validation, rng, None)
@@ -66,7 +66,7 @@ def _split(fleet: Fleet, rows: Dataset) -> tuple[Indices, Indices]:
 
 
 def _fit_others(
-    python: Path, splits: Mapping[Holdout, tuple[Indices, Indices]]
+    python: Path, splits: Mapping[Holdout, tuple[IndexArray, IndexArray]]
 ) -> list[list[Outputs]]:
     problems = [
         {
@@ -86,12 +86,12 @@ def _fit_others(
     ]
 
 
-def _outputs(model: TrainedModel, rows: Dataset) -> Exact:
+def _outputs(model: TrainedModel, rows: Dataset) -> Float64Array:
     outputs = model.outputs(rows.features)
     return np.asarray(probabilities(outputs) if rows.classification else outputs, np.float64)
 
 
-def _error(outputs: Exact, rows: Dataset) -> float:
+def _error(outputs: Float64Array, rows: Dataset) -> float:
     if rows.classification:
         return float(np.mean(outputs.argmax(1) != rows.targets))
     return float(np.sqrt(np.square(outputs - rows.targets).mean()))

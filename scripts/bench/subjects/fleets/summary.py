@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from statistics import fmean, geometric_mean
 from typing import Final
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.figures import Figures
 from scripts.bench.subjects.fleets.cases import Errors
 
@@ -111,7 +111,7 @@ def _ratio_of_model(name: str, fleets: Sequence[Errors]) -> float:
     return geometric_mean(errors.ratio(getattr(errors, name)) for errors in fleets)
 
 
-def _percent_worse(errors: Errors, of: Exact) -> float:
+def _percent_worse(errors: Errors, of: Float64Array) -> float:
     return 100 * errors.worse(of) / len(errors.names)
 
 

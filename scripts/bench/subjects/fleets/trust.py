@@ -23,10 +23,10 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.cluster.assessing.assessment import assess
-from gossipfl.cluster.measured.intervals import calibrate
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Floats
+from gossipfl.answers.assessing.assessment import assess
+from gossipfl.answers.measured.intervals import calibrate
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.training import train_alone, train_together
@@ -139,7 +139,7 @@ def _with(rows: Dataset, place: int, reading: float) -> Dataset:
     return evolve(rows, features=features)
 
 
-def _cover(model: TrainedModel, later: Dataset, blind: Floats) -> Coverage:
+def _cover(model: TrainedModel, later: Dataset, blind: Float32Array) -> Coverage:
     assert model.experience is not None
     answers = model.outputs(later.features)
     first = FIRST_LABELS + DELAY

@@ -32,7 +32,8 @@ KEPT = CACHE / "gossip"
 VALIDATION = 0.15
 ISLANDERS = 16
 # Parts of the package that cannot affect a simulation.
-APART = {"adapters", "api", "cli", "fleet", "node", "operator", "standalone", "config.py"}
+APART = {"adapters", "api", "cli", "fleet", "node", "operator", "config.py"}
+APART |= {"exports", "offline_training"}
 APART |= {"gossip", "microcontrollers", "monitoring", "runtime", "sources"}
 
 

@@ -24,8 +24,8 @@ import trio
 import trio.testing
 from attrs import evolve, frozen
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.learning.trainer.training import predict

@@ -18,7 +18,7 @@ import numpy as np
 from attrs import evolve
 
 import gossipfl
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.training import simulate_cluster
 from gossipfl.learning.own import basis, choice, fitting, head, tied
@@ -140,7 +140,7 @@ def measure_case(fleet: Fleet, source: Source, case: str, rounds: int) -> dict[s
     return {part: geometric_mean(each) ** 0.5 for part, each in losses.items()}
 
 
-def _unlike_fleet(kind: str, seed: int) -> tuple[Exact, Exact, Exact]:
+def _unlike_fleet(kind: str, seed: int) -> tuple[Float64Array, Float64Array, Float64Array]:
     """Readings, targets and devices of three pumps. The first one differs in this way."""
     rng = np.random.default_rng(seed)
     devices = np.arange(3).repeat(UNLIKE_ROWS)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossipfl.cluster.trained import TrainedModel
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.lab.simulation.experiment import run
 from gossipfl.lab.simulation.measurement import Candidate
 from gossipfl.learning.report import judge_outputs

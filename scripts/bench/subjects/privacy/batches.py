@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy import learner as private
 from gossipfl.cluster.privacy.batches import noised_sums
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, share_of_sums
@@ -23,7 +22,8 @@ from gossipfl.cluster.privacy.ledger import Account, Book
 from gossipfl.cluster.privacy.noise import blurred
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
-from gossipfl.common.arrays import Exact
+from gossipfl.cluster.summaries.noised_memory import NoisedMemory
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pipeline import prepare
@@ -78,7 +78,7 @@ def attack_batches(batches: int, seed: int, *, has_noise: bool = True) -> Areas:
     return Areas(_area(own, is_member), _area(later[has_later], is_member[has_later]))
 
 
-def _area(scores: Exact, is_member: np.ndarray) -> float:
+def _area(scores: Float64Array, is_member: np.ndarray) -> float:
     absent = np.sort(scores[~is_member])
     return float(np.searchsorted(absent, scores[is_member]).mean() / len(absent))
 
@@ -88,13 +88,13 @@ class _Device:
         self._records = PrivacyRecords(Book(Account(), len), UsedRows(len))
         self._rng = rng
         self._has_noise = has_noise
-        self._released: list[Exact] = []
+        self._released: list[Float64Array] = []
 
-    def _blur(self, values: Exact, sigma: float, random_bytes) -> Exact:
+    def _blur(self, values: Float64Array, sigma: float, random_bytes) -> Float64Array:
         self._released.append(blurred(values, sigma, random_bytes) if self._has_noise else values)
         return self._released[-1]
 
-    def learn(self, log: Dataset) -> Exact:
+    def learn(self, log: Dataset) -> Float64Array:
         """f64[inputs]: the direction from the first class to the second, as the batch shows it."""
         new_rows = NewRows(self._records, "canaries", MANIFEST.privacy.budget, 1)
         present = Present.of({"": log}, {})
@@ -108,14 +108,14 @@ class _Device:
             directions = self._summarise(rows, of_sums), self._train(rows, line)
         return sum(direction / np.linalg.norm(direction) for direction in directions)
 
-    def _summarise(self, rows: Dataset, cost: float) -> Exact:
+    def _summarise(self, rows: Dataset, cost: float) -> Float64Array:
         """A memory of its own spares the attacker the difference of two editions."""
         memory = NoisedMemory(MANIFEST)
         memory.add(rows, cost, self._rng.bytes)
         first, second = memory.summaries()
         return np.float64(second.mean - first.mean)
 
-    def _train(self, rows: Dataset, line: int) -> Exact:
+    def _train(self, rows: Dataset, line: int) -> Float64Array:
         """The neighbours keep the model at 0, where the gradients stay long."""
         inputs = prepare(MANIFEST.input_basis(), rows, None)
         learner = private.PrivateLearner(MANIFEST.model(), inputs, None, MANIFEST.privacy)

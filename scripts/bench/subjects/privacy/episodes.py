@@ -11,13 +11,13 @@ from unittest import mock
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.noised_memory import NoisedMemory
 from gossipfl.cluster.privacy import learner as private
 from gossipfl.cluster.privacy.batches import noised_sums
 from gossipfl.cluster.privacy.batches.days import DAYS_MIN
 from gossipfl.cluster.privacy.noise import blurred
 from gossipfl.cluster.privacy.terms import FALSE_ALARMS, STEPS, Privacy
-from gossipfl.common.arrays import Exact
+from gossipfl.cluster.summaries.noised_memory import NoisedMemory
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.lab.simulation.private import begin_batch
@@ -31,7 +31,7 @@ SCHEMA: Final = Schema(
     independent=True,
 )
 # The exact values of a Gaussian mechanism, and the deviation of its noise.
-Mechanism = tuple[Exact, float]
+Mechanism = tuple[Float64Array, float]
 
 
 def find_episode(terms: Privacy, minutes: int, draws: int) -> float:
@@ -69,7 +69,7 @@ def _mechanisms(terms: Privacy, rows: Dataset) -> list[Mechanism]:
     )
     mechanisms: list[Mechanism] = []
 
-    def note(values: Exact, sigma: float, _: object) -> Exact:
+    def note(values: Float64Array, sigma: float, _: object) -> Float64Array:
         mechanisms.append((values, sigma))
         return values
 

@@ -25,12 +25,12 @@ from typing import Final
 import attrs
 import numpy as np
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.course import plan_course
 from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
 from gossipfl.cluster.privacy.ledger import Account, Book
 from gossipfl.cluster.privacy.terms import Privacy
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.common.options import read_options
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema

@@ -26,7 +26,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 import gossipfl
-from gossipfl.common.arrays import Flags
+from gossipfl.common.arrays import Mask
 from scripts.bench.common.datasets import pen_digits_files, table_file
 from scripts.bench.common.figures import make_parser, progress, small
 from scripts.bench.common.private import add_privacy, figures_for, privacy_flags
@@ -52,7 +52,7 @@ class Subject:
     """
 
     read: Callable[[], list[list[str]]]
-    is_taught: Callable[[Cells], Flags]
+    is_taught: Callable[[Cells], Mask]
     has_classes: bool
     rename: Callable[[Cells], Cells] = lambda targets: targets
     devices: int = 3
@@ -65,7 +65,7 @@ class Subject:
         return float(np.abs(answers.astype(float) - truth.astype(float)).mean())
 
 
-def _is_low(targets: Cells) -> Flags:
+def _is_low(targets: Cells) -> Mask:
     values = targets.astype(float)
     return values < np.quantile(values, 0.2)
 

@@ -19,7 +19,7 @@ import numpy as np
 import trio
 import trio.testing
 
-from gossipfl.common.arrays import Indices
+from gossipfl.common.arrays import IndexArray
 from gossipfl.protocol.groups.census import Census
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.runtime.environment import Environment
@@ -72,7 +72,7 @@ async def count_reuses(folder: Path, faults: int, *, repeats_nonces: bool) -> Co
         for stream in masks.streams(use, NAME_BYTES):  # each seat of a pair has its sign
             uses[stream].add(content)
 
-    def noting_cover(masks: Masks, use: bytes, numbers: Indices) -> Indices:
+    def noting_cover(masks: Masks, use: bytes, numbers: IndexArray) -> IndexArray:
         note(masks, use, numbers.tobytes())
         return cover(masks, use, numbers)
 

@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats
+from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import FIRST_NUMBER
 from gossipfl.learning.answers.record import Record
 from gossipfl.learning.answers.scoring import Scorer
@@ -25,7 +25,7 @@ BETTER: Final = 0.75
 SCORER: Final = Scorer(Sequential(Dense(1), shape=(1,), loss="squared-error"))
 
 
-def _errors(rng: np.random.Generator, correlation: float, variance: float) -> Floats:
+def _errors(rng: np.random.Generator, correlation: float, variance: float) -> Float32Array:
     steps = rng.normal(0, variance**0.5, LOOKS[-1])
     steps[1:] *= (1 - correlation**2) ** 0.5
     errors = accumulate(steps.tolist(), lambda last, step: correlation * last + step)

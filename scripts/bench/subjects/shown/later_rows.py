@@ -7,10 +7,10 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.cluster.assessing.measuring import Met, within_limits
-from gossipfl.cluster.own_models import recipe_of
-from gossipfl.cluster.trained import TrainedModel
-from gossipfl.common.arrays import Exact, Floats, Indices
+from gossipfl.answers.assessing.measuring import Met, within_limits
+from gossipfl.answers.own_models import recipe_of
+from gossipfl.answers.trained import TrainedModel
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.dataset import FIRST_NUMBER, Dataset, joined_rows
 from gossipfl.data.sampling.block import Block
 from gossipfl.data.transforms.pipeline import prepare
@@ -41,8 +41,8 @@ class Claim:
     """A gain that a node has shown, and the losses f64[n] of both models on other rows."""
 
     gain: Gain
-    together: Exact
-    alone: Exact
+    together: Float64Array
+    alone: Float64Array
 
 
 @frozen(eq=False, kw_only=True)
@@ -53,10 +53,10 @@ class Beliefs:
     first: those of the first model, which gets no later label.
     """
 
-    classes: Indices
-    plain: Floats
-    calibrated: Floats
-    first: Floats
+    classes: IndexArray
+    plain: Float32Array
+    calibrated: Float32Array
+    first: Float32Array
 
 
 @frozen(eq=False, kw_only=True)
@@ -121,7 +121,7 @@ class Device:
         self._weights = Weights(), Weights()
         self._answers: list[Answers] = []
         self._looks: list[Gain] = []
-        self._calibrated: list[Floats] = []
+        self._calibrated: list[Float32Array] = []
 
     @property
     def is_outdated(self) -> bool:
@@ -245,7 +245,7 @@ class Device:
         targets = raw.targets.reshape(len(raw), -1).astype(np.float32)
         return Answers(numbers, FIRST_NUMBER + numbers, targets, together, alone)
 
-    def _limited(self, outputs: Floats) -> Floats:
+    def _limited(self, outputs: Float32Array) -> Float32Array:
         """By the own rows. A node with the cluster would also know the limits of others."""
         manifest = self._shared.manifest
         rows = self._with_arrived(self._holdout.earlier)
@@ -267,7 +267,7 @@ class Device:
         return Claim(gain, *losses)
 
 
-def _in_order_of_arrival(holdout: Holdout) -> Indices:
+def _in_order_of_arrival(holdout: Holdout) -> IndexArray:
     """Rows that are sorted by class have no time, so their classes arrive side by side."""
     later = holdout.later
     if holdout.rule != BY_CLASS:

@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Floats, Indices
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.learning.evaluation import class_losses
 from scripts.bench.common.figures import Figures
 from scripts.bench.subjects.shown.later_rows import Beliefs
@@ -33,7 +33,7 @@ def add_calibration(figures: Figures, fleets: Mapping[str, Sequence[Beliefs]]) -
         figures.add("worst_log_loss_ratio", max(ratios), "x", "<=", 1)
 
 
-def score(logits: Floats, classes: Indices) -> tuple[float, float]:
+def score(logits: Float32Array, classes: IndexArray) -> tuple[float, float]:
     """The expected calibration error (ECE) in points, and the log loss."""
     losses, sums = class_losses(logits, classes)
     claimed = 1 / sums

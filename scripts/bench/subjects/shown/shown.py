@@ -23,7 +23,7 @@ from typing import Final, Literal
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.common.arrays import Exact
+from gossipfl.common.arrays import Float64Array
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.learning.verdicts import Gain
 from gossipfl.tasks.holdout import Holdout
@@ -201,9 +201,9 @@ def _outcomes(claims: Iterable[Claim]) -> list[Outcome]:
     return [Outcome.of(claim) for claim in claims if len(claim.alone)]
 
 
-def _shown_ratios(outcomes: Sequence[Outcome]) -> Exact:
+def _shown_ratios(outcomes: Sequence[Outcome]) -> Float64Array:
     return np.array([outcome.shown_ratio for outcome in outcomes if outcome.gain.rows])
 
 
-def _are_within(ratios: Exact, limits: tuple[float, float]) -> list[bool]:
+def _are_within(ratios: Float64Array, limits: tuple[float, float]) -> list[bool]:
     return [limits[0] <= ratio <= limits[1] for ratio in ratios]

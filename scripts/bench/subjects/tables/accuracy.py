@@ -24,8 +24,8 @@ from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 import gossipfl
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.api.simulate import prepare
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.errors import DataError, GossipFLError
 from gossipfl.lab.simulation.experiment import Experiment, run
 from gossipfl.lab.simulation.measurement import Candidate

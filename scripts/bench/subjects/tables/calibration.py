@@ -17,8 +17,8 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 import gossipfl
+from gossipfl.answers.trained import UsableModel
 from gossipfl.api.data import find_data
-from gossipfl.cluster.trained import UsableModel
 from gossipfl.learning.calibration import Claims
 from gossipfl.learning.evaluation import evaluate_outputs
 from gossipfl.learning.report import probabilities
@@ -37,7 +37,7 @@ PAIRS: Final = small(5, 1)
 BROKEN: Final = 6.0  # deviations by which a sensor is wrong
 QUICK: Final = 2
 # The settings of learning/calibration.py were chosen with the first tables, and those of
-# cluster/assessing/out_of_range.py with the second ones.
+# answers/assessing/out_of_range.py with the second ones.
 CHOSEN: Final = frozenset(("milling_failure", "phoneme_sound"))
 CHOSEN_UNLIKE: Final = frozenset({
     *("air_quality", "appliance_energy", "gamma_telescope", "image_segments", "milling_failure"),

@@ -28,8 +28,8 @@ from gossipfl.data.quality.checks.strays import Strays
 from gossipfl.data.quality.checks.stuck import Stuck, StuckInputs
 from gossipfl.data.quality.finding import Check, Finding
 from gossipfl.errors import DataError
-from gossipfl.standalone.baseline import read_for_training, train_baseline
-from gossipfl.standalone.spec import TrainSpec
+from gossipfl.offline_training.run import read_for_training, train_baseline
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.holdout import LATER
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.sound_rows import screen_file

@@ -22,8 +22,8 @@ from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.swarm.demo import WATCH
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
+from gossipfl.offline_training.run import Course, train_baseline
 from gossipfl.runtime.kernels import warm_kernels
-from gossipfl.standalone.baseline import Course, train_baseline
 from gossipfl.tasks.reading import infer_schema, read
 from scripts.bench.common.figures import Figures, make_parser, progress, small
 

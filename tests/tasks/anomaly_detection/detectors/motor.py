@@ -7,8 +7,8 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossipfl.standalone.model_files import decode_trained
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.tasks.anomaly_detection.detectors.rare import find_rare
 from tests.tasks.anomaly_detection.detectors.motor import blamed, learn, sump, write
 

@@ -5,7 +5,7 @@ import msgpack
 import numpy as np
 import pytest
 
-from gossipfl.standalone.model_files import decode_trained
+from gossipfl.exports.model_files import decode_trained
 from gossipfl.tasks.anomaly_detection.detectors import scorer
 from gossipfl.tasks.anomaly_detection.detectors.normal import Layout, measure_readings
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import decode_profile

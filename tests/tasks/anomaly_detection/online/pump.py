@@ -5,8 +5,8 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Final
 from unittest.mock import patch
 
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.cli.main import main
-from gossipfl.cluster.trained import TrainedModel
 from gossipfl.lab.replay.machine import ReplayedMachine
 from gossipfl.tasks.anomaly_detection.detectors.scorer import Scorer
 from gossipfl.tasks.anomaly_detection.online.events import ScoredRow

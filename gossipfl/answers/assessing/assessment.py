@@ -1,0 +1,251 @@
+"""Answers rows with a model of classes or values, and says how far to trust each answer and why.
+
+Names are the cluster's. `FileFormat.own` translates them to those of a device.
+"""
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+import numpy as np
+from attrs import evolve
+
+from gossipfl.answers.assessing.columns import Columns
+from gossipfl.answers.assessing.doubt import (
+    added_variance,
+    extrapolation_variance,
+    lowered_confidence,
+)
+from gossipfl.answers.assessing.shapley import shapley_values
+from gossipfl.answers.measured.intervals import LEVELS, normal_width
+from gossipfl.answers.trained import UsableModel
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.records import frozen
+from gossipfl.data.preprocessing.filling import fill_examples, find_unknown_texts
+from gossipfl.errors import ConfigError
+from gossipfl.learning.report import label_probabilities, probabilities
+
+# The time of an explanation grows with the square of the columns.
+EXPLAINED_COLUMNS_MAX: Final = 256
+_COLUMNS: Final = WeakKeyDictionary[UsableModel, Columns]()
+
+
+@frozen(eq=False, kw_only=True)
+class Reasons:
+    """Shapley values. The baseline and the contributions of a row add up to its `answers`.
+
+    baseline: f64[k], the mean answer to the device's usual rows.
+    contributions: f64[n, columns, k], in the unit of each value, or as a probability.
+    """
+
+    columns: tuple[str, ...]
+    baseline: Float64Array
+    contributions: Float64Array
+
+
+class RowAssessment(NamedTuple):
+    """One row of an `Assessment`. Without an interval, `low` and `high` are empty.
+
+    likeliest: the place of that class.  reasons: of this row alone.
+    """
+
+    answers: Sequence[float]
+    low: Sequence[float]
+    high: Sequence[float]
+    likeliest: int
+    confidence: float | None
+    outside: tuple[str, ...]
+    missing: tuple[str, ...] = ()
+    reasons: Reasons | None = None
+
+
+@frozen(eq=False, kw_only=True)
+class Assessment:
+    """The answers to n rows.
+
+    outputs: f32[n, outputs], see `UsableModel.outputs`.
+    answers: f64[n, k]: values, or the probability of each class or label. Exports give the same.
+    low, high: f32[n, k], the prediction interval. None unless the errors of values are known.
+    confidence: f64[n], the probability of the likeliest class, lowered for missing and outside
+        inputs. None without classes.
+    missing, outside: for each row, the columns without a reading, and those beyond all that the
+        cluster has met: numbers, the furthest first, and then texts.
+    furthest: for each row, see `RangeCheck.find`.
+    """
+
+    outputs: Float32Array
+    answers: Float64Array
+    low: Float32Array | None
+    high: Float32Array | None
+    confidence: Float64Array | None
+    missing: list[tuple[str, ...]]
+    outside: list[tuple[str, ...]]
+    furthest: list[str]
+    reasons: Reasons | None
+
+    def of_row(self, row: int) -> RowAssessment:
+        reasons = self.reasons
+        return RowAssessment(
+            answers=self.answers[row].tolist(),
+            low=() if self.low is None else self.low[row].tolist(),
+            high=() if self.high is None else self.high[row].tolist(),
+            likeliest=int(self.answers[row].argmax()),
+            confidence=None if self.confidence is None else float(self.confidence[row]),
+            outside=self.outside[row],
+            missing=self.missing[row],
+            reasons=reasons and evolve(reasons, contributions=reasons.contributions[row, None]),
+        )
+
+
+def assess(
+    model: UsableModel,
+    rows: Float32Array,
+    *,
+    gaps: Mapping[str, Mask] | None = None,
+    level: float = 90.0,
+    explains: bool = False,
+    is_live: bool = False,
+) -> Assessment:
+    """Answer the examples f32[n, inputs]. Later calls with the same model object are quicker.
+
+    rows: as `UsableModel.outputs` takes them, but with NaN in the inputs of a missing reading.
+    gaps: `Features.gaps` or `Inputs.gaps`, for rows that were filled with `model.row_scale`.
+    level: the percentage of true values that the intervals should hold.
+    explains: also find the reasons, for which the model answers up to 8,000 rows for each row.
+    is_live: the model is that of a running node, which is less sure also without experience.
+    Raises ConfigError for another level than 50 to 99, and for too many columns to explain.
+    """
+    if not LEVELS[0] <= level <= LEVELS[-1]:
+        raise ConfigError(f"range is a percentage from {LEVELS[0]} to {LEVELS[-1]}, not {level:g}")
+    columns = _columns_of(model)
+    rows, is_missing = _filled(model, columns, rows, gaps or {})
+    outputs = model.outputs(rows)
+    beyond = columns.check.beyond_known(rows)
+    is_beyond = np.count_nonzero(beyond) > 0
+    excess = columns.check.excess(rows) if is_beyond else beyond
+    stretch = np.ones((len(rows), 1))
+    variance = np.zeros(outputs.shape)
+    missing: list[tuple[str, ...]] = [()] * len(rows)
+    outside = missing.copy()
+    furthest = [""] * len(rows)
+    texts = find_unknown_texts(rows, model.manifest.schema, gaps or {}) if columns.has_texts else {}
+    if texts or np.count_nonzero(is_missing) or np.count_nonzero(excess):
+        is_unknown = columns.replaced(rows, texts) & ~is_missing
+        stretch += excess.sum(1, keepdims=True)
+        variance = added_variance(model, columns, rows, is_missing | is_unknown, outputs)
+        missing = columns.named(is_missing)
+        far = columns.check.named(excess)
+        furthest = [names[0] if names else "" for names in far]
+        pairs = zip(far, columns.named(is_unknown), strict=True)
+        outside = [numbers + unknown for numbers, unknown in pairs]
+    if is_beyond and model.experience and model.experience.intervals:
+        variance += extrapolation_variance(model, beyond)
+    low, high = _interval(model, outputs, level, variance, stretch)
+    confidence = None
+    if model.manifest.schema.classes and (model.experience or is_live):
+        confidence = lowered_confidence(outputs, variance, stretch)
+    elif model.manifest.schema.classes:  # a stored model keeps its answers with --sure
+        confidence = probabilities(outputs).max(1)
+    return Assessment(
+        outputs=outputs,
+        answers=_answers(model, outputs),
+        low=low,
+        high=high,
+        confidence=confidence,
+        missing=missing,
+        outside=outside,
+        furthest=furthest,
+        reasons=_explain(model, rows) if explains else None,
+    )
+
+
+def importance(model: UsableModel) -> dict[str, float]:
+    """The mean size of each column's contributions to usual rows, the largest first.
+
+    It is a mean over all values or classes, and takes as long as the reasons for 16 rows.
+    Raises ConfigError for too many columns.
+    """
+    reasons = _explain(model, _columns_of(model).background)
+    sizes = np.abs(reasons.contributions).mean((0, 2))
+    order = np.argsort(-sizes, kind="stable")
+    return {reasons.columns[place]: float(sizes[place]) for place in order}
+
+
+def explained_columns(model: UsableModel) -> tuple[str, ...]:
+    """See `Reasons.columns`."""
+    return _columns_of(model).names
+
+
+def assess_like(model: UsableModel, like: UsableModel) -> None:
+    """Spare a model the work of its first call. It differs from `like` only in its layers."""
+    _COLUMNS[model] = _columns_of(like)
+
+
+def _columns_of(model: UsableModel) -> Columns:
+    columns = _COLUMNS.get(model)
+    if columns is None:
+        columns = _COLUMNS[model] = Columns(model)
+    return columns
+
+
+def _filled(
+    model: UsableModel, columns: Columns, rows: Float32Array, gaps: Mapping[str, Mask]
+) -> tuple[Float32Array, Mask]:
+    """The rows without NaN, and bool[n, inputs] for all inputs of their missing readings."""
+    is_missing = np.isnan(rows)
+    if np.count_nonzero(is_missing):
+        rows = rows.copy()
+        fill_examples(rows, model.manifest.schema, model.row_scale)
+    if gaps:
+        is_missing |= columns.replaced(rows, gaps)
+    return rows, is_missing
+
+
+def _interval(
+    model: UsableModel,
+    values: Float32Array,
+    level: float,
+    variance: Float64Array,
+    stretch: Float64Array,
+) -> tuple[Float32Array, Float32Array] | tuple[None, None]:
+    experience = model.experience
+    if experience is None or experience.intervals is None:
+        return None, None
+    widths = experience.intervals.half_widths(values, level) * stretch
+    if np.count_nonzero(variance):
+        widths = np.hypot(widths, normal_width(level) * np.sqrt(variance))
+    low = values - widths
+    if experience.floor is not None:
+        low = np.maximum(low, experience.floor)
+    high = values + widths
+    if experience.ceiling is not None:
+        high = np.minimum(high, experience.ceiling)
+    return low.astype(np.float32), high.astype(np.float32)
+
+
+def _answers(model: UsableModel, outputs: Float32Array) -> Float64Array:
+    if model.manifest.schema.classes:
+        return probabilities(outputs)
+    if model.manifest.loss == "binary":
+        return label_probabilities(outputs)
+    return outputs.astype(np.float64)
+
+
+def _answer_rows(model: UsableModel, rows: Float32Array) -> Float64Array:
+    return _answers(model, model.outputs(np.ascontiguousarray(rows)))
+
+
+def _explain(model: UsableModel, rows: Float32Array) -> Reasons:
+    columns = _columns_of(model)
+    count = len(columns.names)
+    if count > EXPLAINED_COLUMNS_MAX:
+        raise ConfigError(
+            f"the model has {count:,} inputs, and at most {EXPLAINED_COLUMNS_MAX} can be "
+            "explained: ask without reasons"
+        )
+    function = partial(_answer_rows, model)
+    baseline = function(columns.background).mean(0)
+    values = [shapley_values(function, row, columns.background, columns.owners) for row in rows]
+    contributions = np.reshape(values, (len(rows), count, len(baseline)))
+    return Reasons(columns=columns.names, baseline=baseline, contributions=contributions)

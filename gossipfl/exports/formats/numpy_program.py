@@ -1,0 +1,160 @@
+"""Writes trained models as Python programs that need only NumPy."""
+
+import base64
+import inspect
+import io
+import textwrap
+from collections.abc import Callable
+from typing import Final
+
+import attrs
+import numpy as np
+
+from gossipfl.answers.trained import IntegerModel, UsableModel
+from gossipfl.data.transforms.steps import (
+    Apply,
+    Cast,
+    Reshape,
+)
+from gossipfl.exports.formats import numpy_functions
+from gossipfl.exports.formats.numpy_layers import WRITERS, write_int8
+from gossipfl.exports.formats.numpy_steps import Script
+from gossipfl.exports.formats.parts import (
+    VALUES,
+    answer_of,
+    answer_steps,
+    legend,
+    line_steps,
+    offsets_of,
+    parts_of,
+    reading_steps,
+    scaling_steps,
+    wrapper_of,
+)
+from gossipfl.exports.formats.python_source import copy_source
+from gossipfl.kernels.reference import signals
+from gossipfl.kernels.signal_plan import SignalPlan
+from gossipfl.learning.int8.inference import Int8Model
+
+WIDTH: Final = 96  # characters per line
+MARK: Final = "Written by `gossipfl export`"
+PROGRAM = '''"""{title}
+
+{mark}. It needs only NumPy.
+
+    {answers} = predict(readings)    # [examples, {width}]
+
+readings: raw readings [examples, {shape}], in the same units as the training data.
+NaN stands for a missing one.
+{summary}"""
+
+import base64
+import functools
+import io
+import types
+{imports}
+
+{names}
+
+
+{functions}
+
+
+def predict(readings):
+    """The {answers} [examples, {width}] for raw readings [examples, {shape}]"""
+    x = np.asarray(readings, np.float64)
+    if {features} not in np.cumprod(x.shape[::-1]):
+        raise ValueError(f"an example has {features} numbers: {{x.shape}} is another shape")
+    x = x.reshape(-1, {features})
+{body}
+    return x
+{wrapper}
+
+# The numbers of the model, as an NPZ file.
+N = np.load(io.BytesIO(base64.b85decode("""
+{numbers}
+""".replace("\\n", ""))))
+'''
+
+
+def numpy_program(model: UsableModel) -> bytes:
+    """The text of a Python module with the function `predict`."""
+    manifest = model.manifest
+    spec = model.manifest.model()
+    script = Script()
+    if (offsets := offsets_of(model, np.float64)) is not None:
+        script.apply((Apply("subtract", offsets),))
+    script.apply((Cast(np.float32), *reading_steps(model)))
+    if extractor := manifest.schema.extractor:
+        script.shape((extractor.rows, extractor.channels))
+        script.add(f"np.empty((len(x), {extractor.inputs}), np.float32)", "features")
+        script.lines.append(f"signal_features({_expression(script, extractor.plan)}, x, features)")
+        script.add("features")
+    if model.lines is not None:
+        script.add("x", "filled")
+        script.apply(line_steps(model))
+        script.add("x", "beyond")
+        script.add("filled")
+    script.apply((*scaling_steps(model), Reshape(spec.shape)))
+    if isinstance(model, IntegerModel):
+        write_int8(script, model.network)
+    else:
+        for part in parts_of(model):
+            WRITERS[part.bound.kind](script, part)
+    if model.lines is not None:
+        script.add("x + beyond")
+    script.apply(answer_steps(model))
+    body = "\n".join(script.lines)
+    uses = dict.fromkeys((numpy_functions.__name__, Int8Model.__module__, signals.__name__), body)
+    constants: dict[str, object] = {name.upper(): each for name, each in legend(model).items()}
+    summary = binding = ""
+    if (wrapper := wrapper_of(model)) and wrapper.python:
+        uses[wrapper.python.__module__] = wrapper.python.__name__
+        summary = f"\n{wrapper.summary}. It computes these inputs itself.\n"
+        binding = _binding(wrapper.python)
+        constants |= wrapper.settings
+    imports, functions = copy_source(uses)
+    text = PROGRAM.format(
+        mark=MARK,
+        title=spec.summary(),
+        answers=answer_of(model) if answer_of(model) == VALUES else "probabilities",
+        width=manifest.schema.outputs,
+        shape=", ".join(map(str, manifest.schema.shape)),
+        features=manifest.schema.readings,
+        imports=imports,
+        names="\n".join(f"{name} = {value!a}" for name, value in constants.items()),
+        summary=summary,
+        wrapper=binding,
+        functions=functions,
+        body=textwrap.indent(body, "    "),
+        numbers=_encoded(script),
+    )
+    return text.encode()
+
+
+def _expression(script: Script, value: object, name: str = "") -> str:
+    """Code for a feature extractor's plan, or for a part of it."""
+    if isinstance(value, np.ndarray):
+        return script.array(name, value)
+    if not attrs.has(type(value)):
+        return repr(value)
+    fields = attrs.asdict(value, recurse=False)  # type: ignore[arg-type]
+    if isinstance(value, SignalPlan):
+        fields |= {"channels": value.channels, "frames": value.frames}
+    parts = "".join(f"{key}={_expression(script, each, key)},\n" for key, each in fields.items())
+    return f"types.SimpleNamespace(\n{textwrap.indent(parts, '    ')})"
+
+
+def _binding(function: Callable[..., object]) -> str:
+    """The statement that gives the keywords of a task's function their values."""
+    name = function.__name__
+    keywords = inspect.getfullargspec(function).kwonlyargs
+    values = (f"{each}={'predict' if each == 'network' else each.upper()}" for each in keywords)
+    return f"\n\n{name} = functools.partial({name}, {', '.join(values)})\n"
+
+
+def _encoded(script: Script) -> str:
+    content = io.BytesIO()
+    np.savez_compressed(content, allow_pickle=False, **script.arrays)
+    text = base64.b85encode(content.getvalue()).decode()
+    return "\n".join(text[start : start + WIDTH] for start in range(0, len(text), WIDTH))

@@ -1,0 +1,61 @@
+"""Says which ids have lessons without a look at the disk, in 16 bytes for each."""
+
+import hashlib
+import math
+from array import array
+from collections.abc import Iterable
+from typing import Final
+
+import numpy as np
+
+from gossipfl.sources.lessons.results.encoding import encode_text
+
+# Changes that wait in a dict until they are sorted into the arrays.
+CHANGES_MAX: Final = 4096
+
+
+class LotIndex:
+    """`Result.lot_s` by id. It knows an id by a hash of 64 bits."""
+
+    def __init__(self, lots: Iterable[tuple[str, float]] = ()) -> None:
+        """lots: each id once."""
+        hashes = array("Q")
+        times = array("d")
+        for name, lot_s in lots:
+            hashes.append(_hash(name))
+            times.append(lot_s)
+        order = np.argsort(hashes)
+        self._hashes = np.array(hashes, np.uint64)[order]
+        self._times = np.array(times, np.float64)[order]
+        self._changes: dict[int, float] = {}  # NaN removes an id
+
+    def get(self, name: str) -> float | None:
+        key = _hash(name)
+        lot_s = self._changes.get(key)
+        if lot_s is None:
+            place = self._hashes.searchsorted(np.uint64(key))
+            if place == len(self._hashes) or int(self._hashes[place]) != key:
+                return None
+            lot_s = float(self._times[place])
+        return None if math.isnan(lot_s) else lot_s
+
+    def put(self, name: str, lot_s: float) -> None:
+        self._changes[_hash(name)] = lot_s
+        if len(self._changes) >= CHANGES_MAX:
+            self._merge()
+
+    def remove(self, name: str) -> None:
+        self.put(name, math.nan)
+
+    def _merge(self) -> None:
+        hashes = np.concatenate([np.array([*self._changes], np.uint64), self._hashes])
+        hashes, firsts = np.unique(hashes, return_index=True)
+        times = np.concatenate([[*self._changes.values()], self._times])[firsts]
+        is_kept = ~np.isnan(times)
+        self._hashes = hashes[is_kept]
+        self._times = times[is_kept]
+        self._changes = {}
+
+
+def _hash(name: str) -> int:
+    return int.from_bytes(hashlib.blake2b(encode_text(name), digest_size=8).digest())

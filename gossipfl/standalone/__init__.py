@@ -1,1 +1,0 @@
-"""Trains, stores and uses models without a running node."""
