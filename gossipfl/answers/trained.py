@@ -26,7 +26,6 @@ from gossipfl.common.plugins import PluginError
 from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat, decode_known
-from gossipfl.data.opaque_texts import readable
 from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis
@@ -165,7 +164,7 @@ class UsableModel(ABC):
     @cached_property
     def readable_schema(self) -> Schema:
         """The schema with the plain texts that the model's device has, to show to its owner."""
-        return readable(self.manifest.schema, self.known.texts)
+        return self.manifest.schema.readable(self.known.texts)
 
     def judge(self, readings: Dataset) -> Report:
         """The report on the model for readings with known targets. Raises DataError."""

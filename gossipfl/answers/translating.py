@@ -14,7 +14,7 @@ from gossipfl.answers.trained import TrainedModel, needed_start
 from gossipfl.cluster import carrying
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.data.opaque_texts import known_form
+from gossipfl.data.cells.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale

@@ -12,7 +12,6 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
-from gossipfl.data.opaque_texts import readable
 from gossipfl.data.preprocessing.arrays import Array, input_offsets
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.schema import Schema
@@ -47,7 +46,7 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
     if schema.width > COLUMNS_MAX:
         return
     distances = _distances(examples.reshape(-1, schema.width), schema, scale)
-    names = readable(schema, given.known.texts).row_names
+    names = schema.readable(given.known.texts).row_names
     listed = ", ".join(names[:NAMED_MAX])
     if len(names) > NAMED_MAX:
         listed += ", ..."

@@ -20,7 +20,6 @@ from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
-from gossipfl.data.opaque_texts import readable
 from gossipfl.data.preprocessing.arrays import (
     CUT,
     Array,
@@ -60,7 +59,7 @@ def with_local_inputs(readings: Any, model: UsableModel) -> Any:
     if not (isinstance(model, TrainedModel) and model.is_local):
         return readings
     base = model.cluster_inputs
-    base = base and readable(base, model.known.texts)
+    base = base and base.readable(model.known.texts)
     local = model.readable_schema
     if base is not None and base.names == local.names:
         return readings
@@ -101,7 +100,7 @@ def read_readings(
         return read_named(named, schema, given, scale)
     found: Any = recorded(readings) or readings
     names = getattr(found, "columns", ())
-    features = readable(schema, given.known.texts).row_names
+    features = schema.readable(given.known.texts).row_names
     if features != schema.row_columns and set(features) <= set(names):
         found = found[list(features)]  # such as the features that `gossipfl.read` returns
     elif is_panel(found, schema) or _has_only_channels(found, schema):

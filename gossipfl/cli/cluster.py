@@ -33,7 +33,7 @@ from gossipfl.cluster.protection import GUARDED, MEASURES
 from gossipfl.common.listing import join
 from gossipfl.common.paths import expand
 from gossipfl.config import FORMAT_KEYS
-from gossipfl.data.opaque_texts import text_key_of
+from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.view import PROBLEMS, DeviceView, FleetView
 from gossipfl.operator.backups.reminder import BACKED_UP

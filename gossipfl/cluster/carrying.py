@@ -12,7 +12,7 @@ from attrs import asdict
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.data.opaque_texts import known_form
+from gossipfl.data.cells.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import EXAMPLE
 from gossipfl.learning.models.layers import Dense

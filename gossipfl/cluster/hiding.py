@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterable
 from attrs import evolve
 
 from gossipfl.common.records import frozen
+from gossipfl.data.cells.opaque_texts import find_text, is_opaque, opaque_name
 from gossipfl.data.cells.words import FLAGS, find_name, name_key
-from gossipfl.data.opaque_texts import find_text, is_opaque, opaque_name
 from gossipfl.data.preprocessing.labels import has_words
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline

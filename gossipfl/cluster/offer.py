@@ -9,9 +9,9 @@ from typing import Any, Final, get_args
 import attrs
 import msgpack
 
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.kinds import KINDS
-from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import (
     END_MAX,

@@ -18,10 +18,10 @@ from gossipfl.common.options import POSITIVE, Pairs
 from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.data.cells.day_first import DayFirst
+from gossipfl.data.cells.opaque_texts import hidden_among
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat
-from gossipfl.data.opaque_texts import hidden_among
 from gossipfl.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -220,7 +220,7 @@ class FileFormat(FormatFields):
 
     def with_texts(self, texts: Iterable[str], rules: Iterable["ColumnRule"]) -> "FileFormat":
         """The same settings, which also know those texts that the rules have as opaque names."""
-        hidden = hidden_among((*self.known.texts, *texts), rules)
+        hidden = hidden_among((*self.known.texts, *texts), (rule.values for rule in rules))
         is_known = {*hidden} <= {*self.known.texts}
         return self if is_known else self.after(KnownFormat(texts=hidden))
 
@@ -237,7 +237,7 @@ class FileFormat(FormatFields):
             known,
             whole=tuple(name for name in known.whole if find(name)),
             codes=tuple((name, code) for name, code in known.codes if find(name)),
-            texts=hidden_among(known.texts, schema.recipe),
+            texts=hidden_among(known.texts, (rule.values for rule in schema.recipe)),
             units=tuple(
                 (name, unit)
                 for name, unit in known.units

@@ -10,6 +10,7 @@ from typing import Final, Literal, Self
 import attrs
 
 from gossipfl.common.records import frozen
+from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.errors import ConfigError
 
 Kind = Literal["number", "flag", "category", "clock"]
@@ -91,6 +92,10 @@ class ColumnRule:
     def is_plain(self) -> bool:
         """Whether the input equals the reading, unless that is missing."""
         return self.kind in ("number", "flag") and not self.marked and not self.offset
+
+    def with_plain_texts(self, texts: Iterable[str]) -> Self:
+        """This rule with each of these texts in place of its opaque name."""
+        return attrs.evolve(self, values=spelled_out(self.values, texts))
 
     def filled_with(self, reading: float | None) -> Self:
         """This rule with the owner's replacement for missing readings, if there is one."""

@@ -14,7 +14,6 @@ from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
-from gossipfl.data.opaque_texts import readable
 from gossipfl.data.recipe import PERIODS
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import Pieces
@@ -113,7 +112,7 @@ def facts_of(model: UsableModel) -> DeviceFacts:
     """Raises ConfigError if microcontrollers cannot take part in the model's cluster."""
     manifest = first_of(model).manifest if isinstance(model, TrainedModel) else model.manifest
     plan = plan_for(manifest, NodeConfig())  # the fingerprint needs the cluster's names
-    manifest = evolve(manifest, schema=readable(manifest.schema, model.known.texts))
+    manifest = evolve(manifest, schema=manifest.schema.readable(model.known.texts))
     kept = max(1, round(manifest.keep_ratio * manifest.parameters))
     return DeviceFacts(
         manifest=manifest,

@@ -18,7 +18,7 @@ from gossipfl.cluster.archive import Archive
 from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.lineage import NO_EDITION, seal_choices, sign_lineage, unseal_choices
 from gossipfl.common.files import read_bytes, read_present, write_private
-from gossipfl.data.opaque_texts import text_key_of
+from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.operator.ledger import Ledger, Member, read_ledger, write_ledger
 from gossipfl.operator.places import ENDED, NODES, cluster_flag

@@ -12,7 +12,7 @@ from gossipfl.cluster.archive import Archive, decode_items
 from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.releases.release import Release, open_release
 from gossipfl.cluster.releases.reports import Finding, Report, open_report, sign_report
-from gossipfl.data.opaque_texts import text_key_of
+from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.errors import StateError, Untrusted
 from gossipfl.protocol.membership.own_record import OwnRecord
 from gossipfl.protocol.membership.records import (

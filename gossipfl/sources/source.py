@@ -11,11 +11,11 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.words import clean_text
 from gossipfl.data.cursors.files import newest_files
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.matching import read_matched
-from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.sampling.origin import Arrival

@@ -9,8 +9,8 @@ import trio
 
 from gossipfl.cli.support.devices import Devices
 from gossipfl.config import build_config
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.format import PLAIN
-from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.exports.model_files import read_model_file
 from gossipfl.node.offering import Offering
 from gossipfl.operator.directory import Operator

@@ -13,7 +13,7 @@ from gossipfl.cluster.carrying import carry_over
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.settings import decode_settings
 from gossipfl.config import build_config
-from gossipfl.data.opaque_texts import text_key_of
+from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import OptionError
 from gossipfl.node.offering import Offering

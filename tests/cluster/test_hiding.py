@@ -11,9 +11,9 @@ from gossipfl.cluster.additions import Additions
 from gossipfl.cluster.carrying import carry_over
 from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.data.cells.opaque_texts import is_opaque, opaque_name, text_key_of
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
-from gossipfl.data.opaque_texts import is_opaque, opaque_name, readable, text_key_of
 from gossipfl.data.preprocessing.features import make_features
 from gossipfl.data.preprocessing.named_rows import table_of
 from gossipfl.data.preprocessing.plain_rows import Lane, PlainRows
@@ -93,7 +93,7 @@ def test_a_plain_text_from_release_0_11_replaces_its_opaque_name():
 def test_all_releases_use_the_plain_input_if_release_0_11_has_signed_both():
     both = schema_of(STEEL, "steel")
     assert inputs_of(both, "steel", STEEL) == [[0, 1], [0, 1]]
-    assert readable(both, ("steel",)) == both
+    assert both.readable(("steel",)) == both
 
 
 def test_a_column_with_another_name_is_recognised_by_its_hidden_texts():

@@ -14,7 +14,7 @@ from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.cluster.offer import BYTES_MAX, decode_offer, encode_offer
 from gossipfl.cluster.protection import Protection
 from gossipfl.config import build_config
-from gossipfl.data.opaque_texts import opaque_name, text_key_of
+from gossipfl.data.cells.opaque_texts import opaque_name, text_key_of
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, bare, with_range
 from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.node.offering import Offering

@@ -7,7 +7,6 @@ from attrs import evolve
 
 import gossipfl
 from gossipfl.api.model import Model
-from gossipfl.data.opaque_texts import readable
 from gossipfl.exports.export import export_model
 from gossipfl.node.model_loading import with_known_format
 from tests.simulation.drafted import Drafted
@@ -49,7 +48,7 @@ async def learn(cluster, log, theirs, own, protection=PROTECTIONS[1], lessons=()
         answering = with_known_format(model_of(device), device.home, device.home.path, "")
         export_model(answering, cluster.folder / "own.model", own=True)
         model = gossipfl.load(cluster.folder / "own.model")
-        return model, readable(device.agent.context.agreement.schema, model.trained.known.texts)
+        return model, device.agent.context.agreement.schema.readable(model.trained.known.texts)
 
 
 def run_export(model, folder, features, lacking):

@@ -11,7 +11,7 @@ from attrs import evolve
 from gossipfl.cluster.additions import Additions, open_additions
 from gossipfl.cluster.protection import Protection
 from gossipfl.config import build_config
-from gossipfl.data.opaque_texts import opaque_name
+from gossipfl.data.cells.opaque_texts import opaque_name
 from gossipfl.fleet.audit.outflow import FLOWS, list_outflow
 from gossipfl.node.additions import requests
 from gossipfl.protocol.wire.messages import decode

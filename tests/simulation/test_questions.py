@@ -9,7 +9,7 @@ import pytest
 import trio
 
 from gossipfl.common.machine_names import ONLY
-from gossipfl.data.opaque_texts import find_text
+from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.runtime.environment import run_inline

@@ -11,7 +11,7 @@ import gossipfl
 from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import decode_offer, sign_targets
 from gossipfl.config import NodeConfig, build_config
-from gossipfl.data.opaque_texts import is_opaque
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.microcontrollers.gateway.suitability import fingerprint_of
 from gossipfl.microcontrollers.header import device_module, facts_of
 from gossipfl.operator.definitions.own_texts import hidden_targets

@@ -11,8 +11,8 @@ import trio
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.offer import BYTES_MAX, by_machine, decode_offer, encode_offer
 from gossipfl.config import build_config
+from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.data.dataset import mixed_rows
-from gossipfl.data.opaque_texts import text_key_of
 from gossipfl.data.readers.text import reader
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline

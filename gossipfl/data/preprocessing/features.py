@@ -10,6 +10,7 @@ import numpy as np
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
+from gossipfl.data.cells.opaque_texts import find_text, is_opaque
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.words import FLAGS, Names, find_name, name_key
@@ -18,7 +19,6 @@ from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import SAME, change_to, other_column
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
-from gossipfl.data.opaque_texts import find_text, is_opaque
 from gossipfl.data.preprocessing.filling import (
     agreed_scale,
     fill_lane,

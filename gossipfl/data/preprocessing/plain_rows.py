@@ -12,11 +12,11 @@ import numpy as np
 
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.numbers import OFFSET_MIN
+from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cleaning.codes import CODES
 from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.format import FileFormat
-from gossipfl.data.opaque_texts import find_text
 from gossipfl.data.preprocessing.features import clock_angle
 from gossipfl.data.preprocessing.named_rows import MOMENT, SOURCE, Row, rows_needed
 from gossipfl.data.recipe import ColumnRule

@@ -6,8 +6,8 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.words import FLAGS
-from gossipfl.data.opaque_texts import find_text
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.table import Column

@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Literal, TypeVar
 
 from gossipfl.common.records import frozen
+from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import name_words
-from gossipfl.data.opaque_texts import find_text
 from gossipfl.data.preprocessing.labels import label_key
 
 # Likeness of two names, 0 to 1, from which on they look alike.

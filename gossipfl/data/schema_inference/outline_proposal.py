@@ -6,9 +6,9 @@ from typing import ClassVar, Final
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.kinds import ColumnKind
-from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema, infer_classes
 from gossipfl.data.schema_inference.choices import NO_CHOICES, Choices

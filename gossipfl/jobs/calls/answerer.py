@@ -20,7 +20,7 @@ from gossipfl.answers.assessing.columns import Columns
 from gossipfl.answers.assessing.one_row import RowAssessor, Units
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array
-from gossipfl.data.opaque_texts import spelled_out
+from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.jobs.calls.limits import Document, Refusal

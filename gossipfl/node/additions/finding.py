@@ -12,10 +12,10 @@ from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import NAME_MAX
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.machines import match_columns
+from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import TOTAL, survey
 from gossipfl.data.format import FileFormat
-from gossipfl.data.opaque_texts import find_text
 from gossipfl.data.preprocessing.labels import label_key, labels_of
 from gossipfl.data.preprocessing.switches import has_levels, state_of
 from gossipfl.data.recipe import CATEGORIES_MAX, CLASS_ROWS_MIN, ColumnRule

@@ -10,7 +10,7 @@ from attrs import field
 from gossipfl.cluster.additions import SEALED_MAX, Additions, seal_additions
 from gossipfl.common.listing import first_names
 from gossipfl.common.records import frozen
-from gossipfl.data.opaque_texts import spelled_out
+from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.spreading import Topic

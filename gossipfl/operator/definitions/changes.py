@@ -8,9 +8,9 @@ from attrs import asdict
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.protection import MEASURES
 from gossipfl.common.listing import join_names
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.opaque_texts import is_opaque
 from gossipfl.data.preprocessing.switches import STATES
 from gossipfl.data.quality.sizes import OUTGROWN
 from gossipfl.data.recipe import ColumnRule

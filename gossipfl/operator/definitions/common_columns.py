@@ -10,9 +10,9 @@ from attrs import evolve, frozen
 
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.data.cells.counts import DAY_S
+from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.units import conversion, find_unit
 from gossipfl.data.cells.words import Names, find_name, name_key, name_words
-from gossipfl.data.opaque_texts import is_opaque, known_form
 from gossipfl.data.quality.spellings import abbreviates
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema import Schema

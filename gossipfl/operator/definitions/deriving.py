@@ -10,9 +10,9 @@ from attrs import Factory, evolve, frozen
 from gossipfl.cluster.carrying import hidden_widths
 from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
-from gossipfl.data.opaque_texts import is_opaque, known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
 from gossipfl.learning.settings import TrainingSettings

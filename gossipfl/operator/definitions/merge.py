@@ -8,7 +8,6 @@ from attrs import Factory, evolve, frozen
 from gossipfl.cluster.additions import Additions
 from gossipfl.common.options import options_of
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.opaque_texts import with_plain_texts
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.quality.sizes import OUTGROWN, widened
@@ -141,7 +140,7 @@ def _with_states(schema: Schema, additions: Additions, fixed: Collection[str]) -
 
 def _with_offered(rule: ColumnRule, texts: Sequence[str]) -> ColumnRule:
     """A text that arrives plainly replaces its opaque name, which release 0.11 cannot find."""
-    return with_texts(with_plain_texts(rule, texts), texts)
+    return with_texts(rule.with_plain_texts(texts), texts)
 
 
 def _with_ranges(schema: Schema, ranges: Mapping[str, Range]) -> Schema:

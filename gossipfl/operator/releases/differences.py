@@ -9,10 +9,10 @@ from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cells.counts import span
+from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, name_key
 from gossipfl.data.cleaning.pace import TOLERANCE
-from gossipfl.data.opaque_texts import find_text
 from gossipfl.data.preprocessing.examples import STEP_RATIO, WHOLE_ROWS
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.recordings.media import medium_of

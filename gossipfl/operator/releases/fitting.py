@@ -14,8 +14,8 @@ from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.data.cells.opaque_texts import known_form
 from gossipfl.data.cells.words import Names
-from gossipfl.data.opaque_texts import known_form
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import SCALED_MAX, ExampleScale
 from gossipfl.data.transforms.pieces import Pieces

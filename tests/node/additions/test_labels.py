@@ -5,8 +5,8 @@ from collections import Counter
 import numpy as np
 import pytest
 
+from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.data.format import FileFormat
-from gossipfl.data.opaque_texts import text_key_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 from gossipfl.node.additions.finding import Finder, passing_columns

@@ -8,16 +8,10 @@ name is one more text.
 
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, NamedTuple
-
-from attrs import evolve
+from typing import Final, NamedTuple
 
 from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import name_key, unquoted
-
-if TYPE_CHECKING:  # commands that only read the settings start without NumPy
-    from gossipfl.data.recipe import ColumnRule
-    from gossipfl.data.schema import Schema
 
 # Of the key and of the hash.
 PART_BYTES: Final = 6
@@ -107,21 +101,8 @@ def spelled_out(values: tuple[str, ...], texts: Iterable[str]) -> tuple[str, ...
     return tuple(spelled)
 
 
-def with_plain_texts(rule: "ColumnRule", texts: Iterable[str]) -> "ColumnRule":
-    """See `spelled_out`."""
-    return evolve(rule, values=spelled_out(rule.values, texts))
-
-
-def readable(schema: "Schema", texts: tuple[str, ...]) -> "Schema":
-    """The schema that a device with these texts shows to its owner. It reads the same rows."""
-    if not texts:
-        return schema
-    return evolve(schema, recipe=[with_plain_texts(rule, texts) for rule in schema.recipe])
-
-
-def hidden_among(texts: Iterable[str], rules: Iterable["ColumnRule"]) -> tuple[str, ...]:
-    """Those that the rules know only under an opaque name, in one spelling each."""
+def hidden_among(texts: Iterable[str], categories: Iterable[tuple[str, ...]]) -> tuple[str, ...]:
+    """Those that these categories have only under an opaque name, in one spelling each."""
     texts = tuple(texts)
-    values = (rule.values for rule in rules)
-    spelled = (text for own in values for text in spelled_out(own, texts) if text not in own)
+    spelled = (text for own in categories for text in spelled_out(own, texts) if text not in own)
     return tuple(dict.fromkeys(spelled))
