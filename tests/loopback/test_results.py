@@ -1,8 +1,11 @@
 """A running node takes a laboratory's results for its machine and for lots, and gives them up."""
 
+import time
+
 import pytest
 
 import gossipfl
+from gossipfl.lab.swarm.watched import record_rows
 from tests.loopback.test_calls import PATIENCE_S, QUICK, label, until
 from tests.sources.lessons.test_result_files import PLAIN, TWO_DRYERS, in_utc, write_lab, write_log
 
@@ -100,3 +103,29 @@ def test_a_second_import_withdraws_what_is_cancelled(tmp_path):
         assert "still teach: 1." in said
         write_lab(path, header, "{at},,cancelled")
         assert "1 earlier result is withdrawn" in label(state, "--import", str(path))
+
+
+def test_a_full_recording_still_teaches_its_results_and_status_counts_the_lost(tmp_path):
+    state = tmp_path / "state"
+    state.mkdir(mode=0o700)
+    first_s = (time.time() // 86_400 - 13) * 86_400 + 3600
+    times = [first_s + 86_400 * (row // 24) + row % 24 for row in range(288)]
+    lines = [(time_s, {"flow": f"{row % 23}.25"}) for row, time_s in enumerate(times)]
+    record_rows(state, ["flow"], lines)
+    sampled = range(3, 160, 8)
+    settings = {"data": "python://", "target": "moisture", "row_s": 1, **QUICK}
+    with gossipfl.Node(state, **settings) as node:
+        node.put({"flow": 3})
+        node.learn([row % 23 + 0.5 for row in sampled], time=[times[row] for row in sampled])
+        node.wait(1, PATIENCE_S)
+    for _ in range(2):
+        with gossipfl.Node(state, recording_mb=0.005, **settings) as node:
+            until(lambda: node.status()["validation_rows"])
+            status = node.status()
+    assert sum(path.stat().st_size for path in state.glob("recording/day-*")) <= 5000
+    assert status["samples"] + status["validation_rows"] == len(sampled)
+    assert not status["dropped"]
+    with gossipfl.Node(state, recording_mb=0.0015, **settings) as node:
+        until(lambda: node.status()["dropped"])
+        (dropped,) = node.status()["dropped"]
+    assert (dropped["kind"], dropped["count"] > 0) == ("recording", True)

@@ -188,3 +188,12 @@ def test_heads_that_are_fitted_together_equal_those_fitted_alone():
         assert term.outputs(rows.features) == pytest.approx(alone.outputs(rows.features), abs=1e-4)
     assert together[1].heads[3] == pytest.approx(common.heads[3], abs=1e-6)
     assert (together[2].heads == common.heads).all()
+
+
+def test_a_narrow_lead_of_the_shared_model_costs_a_device_no_rare_class():
+    def law(x):
+        return np.where((x[:, 2] > 1.4) & (x[:, 3] > 1.4), 3, np.minimum(quadrants(x), 2))
+
+    rows = rows_of(2000, 1, law)
+    own = fitting.fit_own(History(rows), learnt(rows_of(3000, 51, law)), TABLE)
+    assert judged(own, rows.take(np.flatnonzero(rows.targets[:, 0] == 3))).accuracy > 0.7
