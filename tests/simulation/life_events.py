@@ -25,6 +25,7 @@ from gossipfl.operator.definitions import task_list
 from gossipfl.operator.directory import IN_STATE, Operator
 from gossipfl.operator.releases import grouping
 from gossipfl.operator.viewer.proposals import plan_for, read_offers
+from gossipfl.protocol.wire.definitions import OfferWanted
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.state.erasing import erase
 from gossipfl.runtime.state.leaving import leave
@@ -110,7 +111,8 @@ class Life:
 
     async def _define(self, **options) -> None:
         operator = self.cluster.operator
-        offers = {x.agent.context.name: await x.agent.jobs[0].offer(None) for x in self.devices}
+        agents = [machine.agent for machine in self.devices]
+        offers = {x.context.name: await x.jobs[0].offer(OfferWanted()) for x in agents}
         tasks = task_list.revised(task_list.tasks_of(operator), options)
         plan = plan_for(operator, *read_offers(operator, offers), tasks)
         assert plan.renewed

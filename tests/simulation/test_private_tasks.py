@@ -160,7 +160,7 @@ async def test_live_sensors_disclose_only_their_names_and_train_after_a_day(
     async with cluster.open():
         await trio.sleep(1)
         await record(30)
-        assert await a.agent.context.offer(()) == await b.agent.context.offer()
+        assert await a.agent.context.offer(()) == await b.agent.context.offer(())
         await cluster.stop(b)
         await a.device.take_definition(await define(cluster, a, TASKS[1]))
         await record(105)
