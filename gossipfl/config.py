@@ -17,7 +17,6 @@ from gossipfl.common.conditions.language import Conditions, parse_conditions
 from gossipfl.common.local_time import timestamp
 from gossipfl.common.machine_names import ONLY, PLACEHOLDER, find_names, own_data, own_pairs
 from gossipfl.common.options import shared_values
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import build, check_keys, read_toml, setting
 from gossipfl.data.format import FileFormat, FormatFields
 from gossipfl.errors import ConfigError
@@ -76,7 +75,7 @@ FORMAT_KEYS: Final = tuple(attrs.fields_dict(FormatFields))
 PAIR_KEYS: Final = ("columns", "labels", "unit", "missing", "where", "role")
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class NodeConfig(Sensitivity, FormatFields):
     """Settings of one node. Units are in the names. The defaults suit a home network."""
 

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.fixed_arrays import left_unchanged, marked_frozen, noting_modules
@@ -23,7 +23,6 @@ from gossipfl.cluster.arrays import Array, ArraySpec, Layout, describe, freeze, 
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.pieces import hash_pieces
 from gossipfl.cluster.start import Read, Start
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, TrainingFailed
 from gossipfl.learning.models.sizes import PARAMETERS_MAX
 

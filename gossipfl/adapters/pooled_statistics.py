@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 
 # Statistics suit the weights with which they were measured, and weights change ever more slowly.
 # So they count until this node's trainings have doubled, and this number of further ones.

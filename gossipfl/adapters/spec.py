@@ -4,8 +4,9 @@ import sys
 from collections.abc import Set
 from typing import TYPE_CHECKING, Final
 
+from attrs import frozen
+
 from gossipfl.common.options import flag_of
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.spec import FROM_APP, ClusterSpec

@@ -23,7 +23,6 @@ from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import Float32Array, pack_floats, unpack_floats
 from gossipfl.common.plugins import PluginError
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat, decode_known
 from gossipfl.data.preprocessing.filling import agreed_scale
@@ -273,7 +272,7 @@ class UsableModel(ABC):
             _check("deviations", self.scale.inverse_deviation, groups)
 
 
-@frozen(eq=False, slots=False)
+@attrs.frozen(eq=False, slots=False, getstate_setstate=True)
 class TrainedModel(UsableModel):
     """A model with float parameters f32[d]. Raises StateError if its parts do not fit together.
 
@@ -491,7 +490,7 @@ class TrainedModel(UsableModel):
         return predict(self.manifest.model(), np.asarray(self.parameters), inputs)
 
 
-@frozen(eq=False, slots=False)
+@attrs.frozen(eq=False, slots=False, getstate_setstate=True)
 class IntegerModel(UsableModel):
     """A model in 8-bit integers. Raises StateError if its parts do not fit together."""
 

@@ -4,12 +4,11 @@ from collections.abc import Mapping
 from typing import Final
 
 import msgpack
-from attrs import Factory
+from attrs import Factory, frozen
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
 from gossipfl.cluster.offer import NAME_MAX, decode_offer, encode_offer
-from gossipfl.common.records import frozen
 from gossipfl.data.schema_inference.outline import (
     END_MAX,
     WORD_MAX,

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Self
 import attrs
 import msgpack
 import numpy as np
-from attrs import field
+from attrs import field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.protection import Protection
@@ -20,7 +20,6 @@ from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.conversion import Writer
 from gossipfl.common.plugins import is_full_name
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.learning.learner import Learner, RateLimited
@@ -90,7 +89,7 @@ def _check_codec(agreement: "Agreement", _: object, name: str) -> None:
         raise ConfigError(f'codec is PACKAGE/NAME with the scheme "anchored", not {name[:80]!r}')
 
 
-@frozen(kw_only=True, slots=False)
+@frozen(kw_only=True, slots=False, getstate_setstate=True)
 class Agreement(ABC):
     """The settings that concern the exchange of the parameter vector.
 

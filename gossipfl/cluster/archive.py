@@ -10,9 +10,9 @@ from functools import lru_cache
 from typing import Final
 
 import msgpack
+from attrs import frozen
 
 from gossipfl.cluster.lineage import Edition, Lineage, digest_of, open_lineage
-from gossipfl.common.records import frozen
 from gossipfl.errors import Untrusted
 from gossipfl.protocol.security import certificates
 from gossipfl.protocol.security.authority import cluster_id_of

@@ -6,12 +6,11 @@ from itertools import accumulate
 from typing import Any, Final
 
 import numpy as np
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.start import WEIGHTS_BYTES_MAX, Read, Start
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.common.recycling import copy_vector, empty_vector
 from gossipfl.errors import ConfigError, TrainingFailed
 from gossipfl.learning.models.layers import Tensor

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Iterable, Iterator
 from itertools import combinations
 
+from attrs import frozen
+
 from gossipfl.cluster.archive import Archive
-from gossipfl.common.records import frozen
 from gossipfl.protocol.security.certificates import Certificate
 
 

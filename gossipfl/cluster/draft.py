@@ -12,7 +12,7 @@ from typing import Any, Final, Self
 
 import msgpack
 import numpy as np
-from attrs import asdict, field, fields_dict
+from attrs import asdict, field, fields_dict, frozen
 from attrs.validators import deep_iterable, instance_of, optional
 from numpy.typing import NDArray
 
@@ -20,7 +20,6 @@ from gossipfl.cluster.agreement import Agreement, id_of_body, one_of
 from gossipfl.cluster.lineage import NO_EDITION, Edition, check_edition, digest_of
 from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.cluster.protection import Protection
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.fields import check_whole, sized, whole
@@ -41,7 +40,7 @@ CONTINUAL: Final = "continual"
 CHIP_OFFER: Final = b"chip"
 
 
-@frozen(kw_only=True, slots=False)
+@frozen(kw_only=True, slots=False, getstate_setstate=True)
 class Draft(Agreement):
     """The agreement of a cluster without columns and model.
 

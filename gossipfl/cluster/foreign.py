@@ -5,13 +5,12 @@ from functools import cached_property
 from typing import Final, Self
 
 import numpy as np
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.agreement import Agreement, one_of
 from gossipfl.cluster.arrays import ArraySpec, Layout
 from gossipfl.cluster.start import WEIGHTS_BYTES_MAX, Read
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX, PARAMETERS_MAX
 from gossipfl.learning.training_fields import check_flag
@@ -24,7 +23,7 @@ def _specs(arrays: Iterable[ArraySpec]) -> tuple[ArraySpec, ...]:
     return tuple(arrays)
 
 
-@frozen(kw_only=True, slots=False)
+@frozen(kw_only=True, slots=False, getstate_setstate=True)
 class ForeignManifest(Agreement):
     """An agreement on the arrays of a model. Its layers and data are not known.
 

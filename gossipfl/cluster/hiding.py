@@ -2,9 +2,8 @@
 
 from collections.abc import Collection, Iterable
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.opaque_texts import find_text, is_opaque, opaque_name
 from gossipfl.data.cells.words import FLAGS, find_name, name_key
 from gossipfl.data.preprocessing.labels import has_words

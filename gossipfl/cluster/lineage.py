@@ -8,11 +8,10 @@ import hashlib
 from collections.abc import Iterable
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.fields import check_size, check_whole, pack, sized, unpack

@@ -7,7 +7,7 @@ from typing import Any, Final, Literal
 import attrs
 import msgpack
 import numpy as np
-from attrs import field
+from attrs import field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.agreement import DAYS_MARK, WRITER, Agreement, check_share, one_of
@@ -20,7 +20,6 @@ from gossipfl.cluster.signed_rules import read_continual, read_rule, write_conti
 from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import Float64Array, unpack_floats
 from gossipfl.common.conversion import Reader
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
@@ -84,7 +83,7 @@ def _loss(name: Loss | Literal["auto"], classes: int) -> Loss:
     return name
 
 
-@frozen(kw_only=True, slots=False)
+@frozen(kw_only=True, slots=False, getstate_setstate=True)
 class Manifest(Agreement):
     """An agreement on a model of layers and its data.
 

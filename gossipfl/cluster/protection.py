@@ -8,10 +8,9 @@ The device's owner can release some things that a measure hides. Code that sends
 from collections.abc import Mapping
 from typing import Final, Literal
 
-from attrs import Factory, field
+from attrs import Factory, field, frozen
 
 from gossipfl.cluster.privacy.terms import Privacy
-from gossipfl.common.records import frozen
 
 # The options of `cluster create` that protect rows, and their names in sentences.
 PRIVACY = "privacy"

@@ -11,11 +11,10 @@ from typing import Final, Self
 
 import msgpack
 import numpy as np
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Vector, pack_floats, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.fields import sized
 
@@ -26,7 +25,7 @@ WEIGHTS_BYTES_MAX: Final = 500_000_000
 Read = Callable[[int, int], NDArray[np.uint8]]
 
 
-@frozen(slots=False)
+@frozen(slots=False, getstate_setstate=True)
 class Start:
     """A model that is known by its hash.
 

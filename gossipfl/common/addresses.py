@@ -4,16 +4,15 @@ They are not parsed as URLs, because `#` is a wildcard of MQTT, and `+` is no bl
 """
 
 import os
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote, unquote
 
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 
 from gossipfl.common.paths import expand
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
 ADDRESSES_MAX: Final = 32
@@ -26,8 +25,8 @@ STREAMS: Final = ("stdin", "serial", SOUND_CARD, COMMAND)
 BROKERS: Final = ("mqtt", "mqtts")
 RTSP: Final = ("rtsp", "rtsps")
 NETWORK_CAMERAS: Final = ("http", "https", *RTSP)
-_SCHEME: Final = regex(r"([A-Za-z][A-Za-z0-9.+-]+)://")
-_HOST: Final = regex(r"(?:\[([0-9A-Za-z:.%_-]+)\]|([\w.-]*))(?::([0-9]{1,5}))?")
+_SCHEME: Final = re.compile(r"([A-Za-z][A-Za-z0-9.+-]+)://")
+_HOST: Final = re.compile(r"(?:\[([0-9A-Za-z:.%_-]+)\]|([\w.-]*))(?::([0-9]{1,5}))?")
 _SECRETS: Final = ("password", "token")
 # Before the name of a camera's parameter that is also an option, or resembles one.
 ESCAPE: Final = "camera."
@@ -35,10 +34,10 @@ ESCAPE: Final = "camera."
 CAMERA_USERS: Final = frozenset(("user", "usr", "username", "loginuse"))
 _CAMERA_SECRETS: Final = ("pwd", "pass", "passwd", "password", "loginpas", "token")
 # The name and the value of one in a path, as in XMEye's /user=admin_password=VALUE_channel=1.
-PATH_SECRET: Final = regex(
+PATH_SECRET: Final = re.compile(
     rf"(?i)(?<=[/&_;])({'|'.join(_CAMERA_SECRETS)})=(.*?)(?=[/&;]|_[a-z]+=|$)"
 )
-_MISTYPED: Final = regex(
+_MISTYPED: Final = re.compile(
     rf"""(?ix) [\s"'<]* (?:
         [a-z][a-z0-9.+-]+ \s* (?: :\s*[/\\] | ;// )         # rtsp:/HOST, or a blank before it
         | (?: https? | rtsps? | mqtts? )//                  # no colon
@@ -50,7 +49,7 @@ _MISTYPED: Final = regex(
 )
 
 
-@frozen(kw_only=True, slots=True)  # a released class, whose fields are also its attributes
+@frozen(kw_only=True)
 class Address:
     """Its text lacks `password`, but can have a camera's key. Messages use `place`.
 

@@ -6,7 +6,7 @@ It counts rows and not processor time, so virtual time gives the same decisions 
 import math
 from typing import Final
 
-from gossipfl.common.records import define
+from attrs import define
 
 # New rows never wait once they are this share of all. So each row costs at most 10 passes over it.
 GROWTH: Final = 0.1

@@ -11,8 +11,6 @@ from typing import Any, Final, Literal, TypeVar, cast, get_args, get_origin
 
 import attrs
 
-from gossipfl.common.record_fields import default_of
-
 T = TypeVar("T")
 Convert = Callable[[Any], Any]
 _SCALARS: Final = frozenset((str, bytes, int, float, bool))
@@ -112,9 +110,17 @@ class Writer:
         table = {}
         for field in sorted(attrs.fields(kind), key=lambda field: field.name in optional):
             value = getattr(record, field.name)
-            if field.name not in optional or value != default_of(field, record):
+            if field.name not in optional or value != _default(field, record):
                 table[field.name] = self._write(field.type, value)
         return table
+
+
+def _default(field: Any, record: object) -> Any:
+    default = field.default
+    if not isinstance(default, cast("type", attrs.Factory)):
+        return default
+    maker: Any = default
+    return maker.factory(record) if maker.takes_self else maker.factory()
 
 
 @contextmanager

@@ -9,7 +9,6 @@ from attrs import evolve
 
 from gossipfl.common.addresses import Address, Addresses, Files
 from gossipfl.common.options import Pairs
-from gossipfl.common.patterns import regex
 from gossipfl.errors import ConfigError
 
 # The key of a device's only machine. It has the device's name, and files without a suffix.
@@ -20,13 +19,13 @@ NAME_MAX: Final = 40
 PLACEHOLDER: Final = "{machine}"
 ALL: Final = "*"
 # Names become those of files, and parts of topics.
-_FOREIGN: Final = regex(r"[^\w. -]+")
+_FOREIGN: Final = re.compile(r"[^\w. -]+")
 _MONTHS: Final = (
     "jan(uary?)?|feb(ruary?)?|mar(ch)?|märz|apr(il)?|ma[iy]|jun[ei]?|jul[iy]?|aug(ust)?"
     "|sep(t|tember)?|o[ck]t(ober)?|nov(ember)?|de[cz](ember)?"
 )
 # Words and numbers by which the files of one machine differ.
-_PERIOD: Final = regex(
+_PERIOD: Final = re.compile(
     rf"(?<![^\W\d_])(?:{_MONTHS}|old|new|today|yesterday|train|test"
     r"|(?:day|week|month|year|part|kw|q)[ _-]?\d+)(?![^\W\d_])"
     r"|(?<!\d)(?:19|20)\d\d(?:[ _.-]?\d\d?){0,6}(?!\d)"

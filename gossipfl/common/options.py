@@ -14,7 +14,6 @@ from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import pairs_of, setting
 from gossipfl.errors import OptionError
 
@@ -32,7 +31,7 @@ FLAGS: Final = {
 }
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Details:
     """What `setting` says about an option, beside its type, default and validators.
 
@@ -51,7 +50,7 @@ class Details:
     presets: Callable[[Any], Mapping[str, Any]] | None = None
 
 
-@frozen
+@attrs.frozen
 class Within:
     """Validator for numbers, and for None if the field's type allows it.
 

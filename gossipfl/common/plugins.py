@@ -12,8 +12,8 @@ from pkgutil import resolve_name
 from types import FrameType
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 # NAME or PACKAGE/NAME. Messages repeat the package in a command, so it has no special characters.
-_NAME: Final = regex(r"(?:([a-z0-9][a-z0-9-]{0,63})/)?([a-z][a-z0-9._+-]{0,63})")
+_NAME: Final = re.compile(r"(?:([a-z0-9][a-z0-9-]{0,63})/)?([a-z][a-z0-9._+-]{0,63})")
 # The package of each top-level module from which a plug-in has been loaded.
 _PACKAGES: Final[dict[str, str]] = {}
 

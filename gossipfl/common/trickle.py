@@ -2,10 +2,8 @@
 
 import attrs
 
-from gossipfl.common.records import define
 
-
-@define
+@attrs.define
 class Trickle:
     """A pause that doubles while there is no news, up to a limit, and falls back on news."""
 

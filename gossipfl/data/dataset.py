@@ -12,7 +12,6 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, distinct
 from gossipfl.common.listing import first_names
-from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CALENDAR
 from gossipfl.errors import DataError
 
@@ -36,7 +35,7 @@ def _wide(targets: Targets) -> Targets:
     return targets.astype(np.int64) if targets.dtype == np.int32 else targets
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Dataset:
     """Examples with their targets.
 

@@ -15,7 +15,6 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 import attrs
 
 from gossipfl.common.options import POSITIVE, Pairs
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.opaque_texts import hidden_among
@@ -31,7 +30,7 @@ if TYPE_CHECKING:
 SEPARATORS: Final = {",": ",", ";": ";", "|": "|", "tab": "\t", "\t": "\t", "blank": " ", " ": " "}
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class FormatFields:
     """The settings of `FileFormat`. They are settings of a node, and options of all commands and
     functions that read files.
@@ -84,7 +83,7 @@ class FormatFields:
     )
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class FileFormat(FormatFields):
     """Settings that are not given are derived from the file.
 

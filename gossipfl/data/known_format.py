@@ -11,7 +11,6 @@ import msgpack
 from attrs.validators import max_len
 
 from gossipfl.common.conversion import Reader
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import clean_text
 
 NAMES_MAX: Final = 4096
@@ -41,7 +40,7 @@ def doubts(notes: Iterable[str]) -> list[str]:
     return [note for note in notes if isinstance(note, Doubt)]
 
 
-@frozen
+@attrs.frozen
 class Header:
     """The column names of a text file, for logs that go on without them.
 
@@ -53,7 +52,7 @@ class Header:
     names: tuple[str, ...] = attrs.field(validator=max_len(NAMES_MAX))
 
 
-@frozen
+@attrs.frozen
 class Step:
     """A lasting change of a column's level, as after the replacement of a sensor.
 
@@ -66,7 +65,7 @@ class Step:
     size: float
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class KnownFormat:
     """The facts that are stored on the device or in the model's file. None and () mean unknown.
 

@@ -3,10 +3,10 @@
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
-from gossipfl.common.records import frozen
 
 Keys = NDArray[np.uint64]
 

@@ -9,7 +9,6 @@ from typing import Final, Literal, Self
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.errors import ConfigError
 
@@ -41,7 +40,7 @@ FORECAST_INPUTS: Final = (
 )
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class ColumnRule:
     """Converts one column to inputs.
 
@@ -113,7 +112,7 @@ class ColumnRule:
         return (*own, f"{column} missing") if self.marked else own
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Grid:
     """Rows at regular intervals, made from a log of changes.
 

@@ -9,7 +9,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.kinds import KINDS, ColumnKind, Kinds
@@ -60,7 +59,7 @@ def _targets(target: Iterable[str] | str) -> tuple[str, ...]:
     return (target,) if isinstance(target, str) else tuple(target)
 
 
-@frozen(kw_only=True, slots=True)  # a released class, whose fields are also its attributes
+@attrs.frozen(kw_only=True)
 class Schema:
     """Columns and target of a data file. A task checks the fields that only it uses.
 

@@ -1,5 +1,6 @@
 """Loads data files of all formats as tables."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -9,7 +10,6 @@ from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.paths import natural_order
-from gossipfl.common.patterns import regex
 from gossipfl.data.cleaning.timeline import order_all
 from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.cursors.days import DayReader
@@ -35,7 +35,7 @@ from gossipfl.errors import DataError
 
 # Tables in a folder that has no others. Those with the ending of the largest one are read.
 TEXTS: Final = (".txt", ".log", ".dat")
-_ABOUT: Final = regex(r"(?i)\.|readme|licen[cs]e|notes?\.")
+_ABOUT: Final = re.compile(r"(?i)\.|readme|licen[cs]e|notes?\.")
 
 
 def load(

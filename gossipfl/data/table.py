@@ -8,7 +8,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import FLOAT32_MAX, NumberParser, find_decimal, find_offset
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.words import Names
@@ -24,7 +23,7 @@ UNLIKE: Final = "not in all files, or of another kind there"
 RENAMED: Final = "if columns were renamed, join them with"
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Column:
     """One column.
 
@@ -112,7 +111,7 @@ class Column:
         return float(value) + self.offset if self.offset else float(str(value))
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Table:
     """Columns of equal length.
 

@@ -9,7 +9,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
 Targets = IndexArray | Float64Array
@@ -38,7 +37,7 @@ def changes(values: NDArray[Any]) -> IndexArray:
     return np.flatnonzero(differ.any(1) if differ.ndim > 1 else differ) + 1
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Windowing:
     """How rows become examples. By default, each row is one.
 

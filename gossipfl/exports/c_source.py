@@ -4,8 +4,9 @@ import re
 from pathlib import Path
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.answers.trained import IntegerModel, UsableModel
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.exports.c_names import c_text, legend, subtractions
 from gossipfl.exports.formats.c_layers import WRITERS, write_int8

@@ -4,7 +4,8 @@ from collections.abc import Iterable, Sequence
 from shlex import quote
 from typing import Final, Literal
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.quality.checks.units import TEMPERATURES, OtherUnit
 from gossipfl.data.quality.finding import Finding
 from gossipfl.data.recipe import CATEGORIES_MAX

@@ -3,7 +3,8 @@
 from collections.abc import Iterable
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.fleet.view import PROBLEMS, DeviceView, sort_devices
 
 # A list is longer only if more devices need attention.

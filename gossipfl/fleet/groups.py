@@ -3,11 +3,10 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from attrs import Factory
+from attrs import Factory, frozen
 
 from gossipfl.common.limits import COUNT_MIN
 from gossipfl.common.listing import join
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.groups import SIZE_MIN
 
 # In these states the device's rows are not used, until a person acts or a device returns.

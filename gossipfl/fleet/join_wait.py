@@ -1,6 +1,7 @@
 """What a node shows while it waits for an admission."""
 
-from gossipfl.common.records import define
+from attrs import define
+
 from gossipfl.fleet.states import State
 from gossipfl.fleet.view import Condition
 

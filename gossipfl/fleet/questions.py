@@ -4,8 +4,9 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Literal
 
+from attrs import frozen
+
 from gossipfl.common.options import Pairs
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import write_pair
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.quality.checks.units import OtherUnit

@@ -4,8 +4,9 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.listing import join_names
-from gossipfl.common.records import frozen
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.gain import describe_growth
 from gossipfl.fleet.groups import explain_group

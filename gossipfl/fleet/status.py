@@ -6,12 +6,11 @@ node imports this module only when it is asked for its status.
 
 from typing import Generic, TypeVar
 
-from attrs import Factory, field
+from attrs import Factory, field, frozen
 
 from gossipfl.common.conditions.language import Pause
 from gossipfl.common.json_records import INLINE, OMIT_NONE
 from gossipfl.common.listing import first_names
-from gossipfl.common.records import frozen
 from gossipfl.fleet.groups import GroupStatus
 from gossipfl.fleet.succession import Succession
 from gossipfl.fleet.view import AddressView, Alarm, SensorView, Silence

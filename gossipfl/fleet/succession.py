@@ -2,8 +2,9 @@
 
 import shlex
 
+from attrs import frozen
+
 from gossipfl.common.listing import join
-from gossipfl.common.records import frozen
 
 
 @frozen(kw_only=True)

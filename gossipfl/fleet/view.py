@@ -1,13 +1,12 @@
 """The state of each device, as pages, metrics and home automation show it."""
 
+import re
 from collections.abc import Iterable
 from enum import StrEnum
 from typing import Final
 
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.fleet.succession import Succession
 from gossipfl.learning.verdicts import Gain
 from gossipfl.tasks.live.predictions import Prediction
@@ -144,7 +143,7 @@ SEVERITY = {condition: place for place, condition in enumerate(Condition)}
 PROBLEMS = frozenset({Condition.SILENT, Condition.TROUBLED, Condition.ALONE})
 
 
-_NUMBER: Final = regex(r"([0-9]+)")
+_NUMBER: Final = re.compile(r"([0-9]+)")
 
 
 @frozen(kw_only=True)

@@ -15,9 +15,8 @@ from enum import IntEnum, IntFlag
 from itertools import islice
 from typing import Any, Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.learning.quality import Basis
 from gossipfl.learning.verdicts import Gain, Helped, Verdict

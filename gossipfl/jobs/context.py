@@ -8,14 +8,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import trio
-from attrs import Factory, evolve, field
+from attrs import Factory, evolve, field, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.machine_names import kept_prefix
-from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.join_wait import JoinWait

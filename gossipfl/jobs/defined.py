@@ -4,10 +4,10 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 import trio
+from attrs import define
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Definition, Draft, is_growing
-from gossipfl.common.records import define
 from gossipfl.errors import DataError, GossipFLError
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.further import FurtherJobs

@@ -3,14 +3,13 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.machine_names import ONLY
-from gossipfl.common.records import frozen
 from gossipfl.learning.learner import Learner
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store

@@ -5,8 +5,9 @@
 
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.common.records import frozen
 
 STATISTICS: Final = ("mean", "deviation", "skew", "kurtosis", "roughness")
 CORRELATIONS: Final = ("correlation", "correlation of steps", "lead")

@@ -5,7 +5,7 @@ calls. A kernel with arrays is a Python function. Its machine code checks each a
 MISTAKEN or less for an unsuitable one.
 """
 
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 F4, F8, I4, I8, U1, U8 = "f4", "f8", "i4", "i8", "u1", "u8"
 

@@ -18,9 +18,9 @@ from functools import cached_property, lru_cache
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.learning.independence import independence_of
 
 # A lead is the logarithm of an answer's probability, divided by the mean one of the other classes.
@@ -33,7 +33,7 @@ LOGARITHMS: Final = np.linspace(-1.2, 3.5, 95)
 VALIDATED_ROWS_MAX: Final = 100
 
 
-@frozen(eq=False, slots=False)
+@frozen(eq=False, slots=False, getstate_setstate=True)
 class Claims:
     """claimed: f64[n], the probability of each answer, in the order of time.  right: bool[n].
 

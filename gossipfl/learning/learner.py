@@ -6,7 +6,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import define, frozen
 from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.settings import TrainingSettings
 
@@ -14,7 +13,7 @@ from gossipfl.learning.settings import TrainingSettings
 NO_OFFSETS: Final[Vector] = np.zeros(0, np.float32)
 
 
-@define(kw_only=True, eq=False)
+@attrs.define(kw_only=True, eq=False)
 class Fit:
     """Result of local training.
 
@@ -28,7 +27,7 @@ class Fit:
     steps: int
 
 
-@frozen
+@attrs.frozen
 class Metric:
     """A number that an app has measured.  rows: its weight in a mean over the cluster."""
 
@@ -36,7 +35,7 @@ class Metric:
     rows: int
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Evaluation:
     """Result of parameters on the validation rows.
 

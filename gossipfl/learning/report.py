@@ -1,10 +1,10 @@
 """Reports on predictions: recall, confusion, R squared."""
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import DataError
 from gossipfl.learning.evaluation import binary_losses

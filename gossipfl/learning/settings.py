@@ -7,7 +7,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
 from gossipfl.learning.schedules import Schedule, parse_schedule, warmed
@@ -26,7 +25,7 @@ RIDGE_BATCH_MAX: Final = 1024
 Pace = tuple[NDArray[np.float64], float]
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class TrainingSettings(TrainingFields):
     """The local optimizer and its work per round.
 

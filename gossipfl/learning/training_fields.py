@@ -10,7 +10,6 @@ from typing import Any, Final, Literal
 import attrs
 
 from gossipfl.common.options import Within
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.errors import ConfigError
 
@@ -40,7 +39,7 @@ def _numbers(values: Iterable[float]) -> tuple[float, ...]:
     return tuple(values)
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class TrainingFields:
     """The fields of `TrainingSettings`."""
 

@@ -2,7 +2,8 @@
 
 from typing import Final, Literal
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.learning.quality import ROWS_MIN, Basis
 
 Verdict = Literal["gain", "no gain", "worse", "too few rows"]

@@ -4,8 +4,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from attrs import define
+
 from gossipfl.common.files import read_bytes
-from gossipfl.common.records import define
 from gossipfl.data.cursors.files import Stamp
 from gossipfl.errors import PeerError, StateError
 from gossipfl.runtime.environment import RunBlocking

@@ -4,13 +4,13 @@ Earlier releases accepted all of them, so they cause warnings and no errors.
 """
 
 import os
+import re
 from collections.abc import Iterator
 from typing import Final
 
 from gossipfl.common.addresses import BROKERS, Address, Addresses
 from gossipfl.common.listing import join
 from gossipfl.common.options import flag_of
-from gossipfl.common.patterns import regex
 from gossipfl.config import NodeConfig
 
 _LOGIN: Final = ("mqtt_user", "mqtt_password_file")
@@ -19,7 +19,7 @@ _OWN_SETTINGS: Final = (
     "An address of --data has its own: mqtts://USER@HOST?password_file=FILE&authority=FILE"
 )
 _PASSWORD_VARIABLE: Final = "GOSSIPFL_MQTT_PASSWORD"
-_SCHEME: Final = regex(r"[A-Za-z0-9]{1,32}://")
+_SCHEME: Final = re.compile(r"[A-Za-z0-9]{1,32}://")
 _WITH_TLS: Final = ("https", "wss")
 _WITHOUT_TLS: Final = ("http", "ws")
 

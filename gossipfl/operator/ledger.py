@@ -5,11 +5,10 @@ import json
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import Factory, asdict, evolve, field
+from attrs import Factory, asdict, evolve, field, frozen
 from attrs.validators import deep_iterable, instance_of
 
 from gossipfl.common.files import read_bytes, write_private
-from gossipfl.common.records import frozen
 from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.stamps import STAMP_BYTES, read_stamp, write_stamp

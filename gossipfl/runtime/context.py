@@ -6,10 +6,9 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import numpy as np
 import trio
-from attrs import Factory, field
+from attrs import Factory, field, frozen
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.common.records import frozen
 from gossipfl.config import NodeConfig
 from gossipfl.fleet.viewers import viewer_instance
 from gossipfl.protocol.gossip.allowance import Allowance

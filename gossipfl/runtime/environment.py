@@ -7,11 +7,10 @@ from typing import Any
 
 import numpy as np
 import trio
-from attrs import Factory
+from attrs import Factory, frozen
 
 from gossipfl.cluster.privacy.noise import RandomBytes
 from gossipfl.common.conditions.values import DeviceValues
-from gossipfl.common.records import frozen
 from gossipfl.runtime.clock import NodeStart
 from gossipfl.runtime.conditions.device import DeviceSensors
 from gossipfl.runtime.lasting_work import LastingWork

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final, Self
 
 import trio
+from attrs import frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.common.systems import IS_LINUX
 from gossipfl.common.trickle import Trickle
 from gossipfl.runtime.environment import run_in_thread

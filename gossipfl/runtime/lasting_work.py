@@ -5,9 +5,8 @@ from contextlib import contextmanager
 from typing import Any
 
 import trio
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.runtime.observer import Observer
 
 # Returns why it has failed, or "".

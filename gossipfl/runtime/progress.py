@@ -4,11 +4,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Literal
 
 import trio
-from attrs import Factory
+from attrs import Factory, define
 
 from gossipfl.common.arrays import Vector
 from gossipfl.common.conditions.language import Pause
-from gossipfl.common.records import define
 from gossipfl.learning.learner import NO_OFFSETS, Metric
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.quality import Basis

@@ -11,10 +11,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final
 
 import numpy as np
-from attrs import Factory, evolve
+from attrs import Factory, define, evolve
 
 from gossipfl.common.paths import natural_order
-from gossipfl.common.records import define
 from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
 from gossipfl.data.cursors.files import Stamp, is_still, scan
 from gossipfl.data.format import PLAIN, FileFormat

@@ -7,9 +7,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import trio
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cursors.days import DayReader

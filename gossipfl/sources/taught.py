@@ -5,9 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from attrs import Factory
-
-from gossipfl.common.records import define
+from attrs import Factory, define
 
 if TYPE_CHECKING:
     from gossipfl.data.results.marks import Mark

@@ -10,12 +10,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast
 
 import numpy as np
-from attrs import Factory, evolve
+from attrs import Factory, evolve, frozen
 
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.machine_names import ONLY, PLACEHOLDER, own_name
-from gossipfl.common.records import frozen
 from gossipfl.config import NodeConfig
 from gossipfl.data.cursors.files import STILL_S, rotated_logs, size_of
 from gossipfl.data.dataset import Dataset, check_trainable, joined_rows

@@ -8,8 +8,9 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from typing import Any, Final, NoReturn
 
+from attrs import frozen
+
 from gossipfl.common.options import flag_of, values_of
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConflictError, OptionError
 
 ABSENT: Final = "no "

@@ -9,7 +9,6 @@ from typing import Any, Final
 import attrs
 
 from gossipfl.common.options import flag_of, options_of, read_options
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.recipe import CATEGORIES_MAX
@@ -181,7 +180,7 @@ def _read_ranges(given: Sequence[str]) -> dict[str, Range]:
     return found
 
 
-@frozen
+@attrs.frozen
 class Declared:
     """What the operator says of columns whose devices hide it, by the name of the column."""
 

@@ -4,10 +4,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, frozen
 from numpy.typing import NDArray
-
-from gossipfl.common.records import frozen
 
 # In C, a float has single precision unless it is a np.float64. Tuples become lists of literals.
 Constant = int | float | np.floating | str | tuple[Any, ...]

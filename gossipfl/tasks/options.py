@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 if TYPE_CHECKING:  # `--help` loads the options of all tasks
     from gossipfl.cluster.manifest import Manifest

@@ -2,8 +2,9 @@
 
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.options import Field, Pairs, Within
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.errors import OptionError
 

@@ -10,10 +10,11 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from attrs import frozen
+
 from gossipfl.common.limits import PIECES_MAX
 from gossipfl.common.options import POSITIVE, Within, options_of, part, parts, switch, values_of
 from gossipfl.common.plugins import NotInstalled, is_full_name
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import KINDS, ColumnKind

@@ -5,8 +5,9 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from attrs import frozen
+
 from gossipfl.answers.trained import TaskState, UsableModel
-from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays

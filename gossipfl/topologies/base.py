@@ -3,7 +3,8 @@
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import LocalProtocolError
 from gossipfl.topologies.links import Adjacency
 from gossipfl.topologies.weights import Rows, metropolis_hastings

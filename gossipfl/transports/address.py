@@ -1,16 +1,16 @@
 """Addresses as text: `host:port`, `[IPv6]:port`, and `:port` for all addresses of this device."""
 
 import ipaddress
+import re
 
-from gossipfl.common.patterns import regex
 from gossipfl.errors import ConfigError
 
 ADDRESS_MAX = 300
 # Labels of RFC 1123. Underscores are accepted too, because container networks use them.
 _LABEL = r"[A-Za-z0-9_][A-Za-z0-9_-]{0,62}"
-_HOST = regex(rf"(?=.{{1,253}}\Z){_LABEL}(\.{_LABEL})*\.?")
-_PORT = regex(r"[0-9]{1,5}")
-_ZONE = regex(r"[A-Za-z0-9._-]{1,32}")
+_HOST = re.compile(rf"(?=.{{1,253}}\Z){_LABEL}(\.{_LABEL})*\.?")
+_PORT = re.compile(r"[0-9]{1,5}")
+_ZONE = re.compile(r"[A-Za-z0-9._-]{1,32}")
 
 
 def parse_address(text: str) -> tuple[str, int]:

@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 
 import trio
+from attrs import define, frozen
 
-from gossipfl.common.records import define, frozen
 from gossipfl.errors import LocalProtocolError, PeerError
 
 FRAME_MAX = 65535

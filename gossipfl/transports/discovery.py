@@ -13,7 +13,6 @@ import attrs
 import trio
 from attrs.validators import and_, ge, le, matches_re
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import GossipFLError
 
 VERSION = 1
@@ -26,7 +25,7 @@ class DiscoveryUnavailable(GossipFLError):
     """This kind of discovery does not work here at present. The node continues without it."""
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Announcement:
     """What this node announces on the local network. It contains no name of a person, host or
     device.
@@ -48,7 +47,7 @@ class Announcement:
     )
 
 
-@frozen
+@attrs.frozen
 class Sighting:
     """A peer was seen (`present`), or has said goodbye.
 

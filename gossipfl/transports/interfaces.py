@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 import trio
+from attrs import frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.common.systems import IS_LINUX, IS_WINDOWS
 from gossipfl.transports import netlink
 

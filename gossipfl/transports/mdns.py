@@ -10,7 +10,6 @@ from typing import Final
 import attrs
 import trio
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.transports.discovery import (
     ADDRESSES_MAX,
@@ -37,7 +36,7 @@ ECHO_S: Final = 1.0
 NAME_A_PEER: Final = "name a peer with --peer HOST:PORT"
 
 
-@frozen
+@attrs.frozen
 class _Place:
     """An interface and IP version that need a port, with the addresses to announce there."""
 
@@ -46,7 +45,7 @@ class _Place:
     hosts: tuple[str, ...]
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class _Open:
     port: MdnsPort
     responder: Responder

@@ -11,10 +11,9 @@ from ipaddress import ip_address
 from typing import Final
 
 import trio
-from attrs import field
+from attrs import field, frozen
 from zeroconf import DNSIncoming
 
-from gossipfl.common.records import frozen
 from gossipfl.common.trickle import Trickle
 from gossipfl.transports.discovery import Announcement, OnSighting, Pay, Sighting
 from gossipfl.transports.mdns_peers import KNOWN_S, MdnsPeers

@@ -9,8 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 import trio
-
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 # RTM_GETLINK, RTM_GETADDR, RTM_GETROUTE.
 _LINKS = 18

@@ -6,12 +6,12 @@ sees only encrypted frames. If frames arrive faster than they are read, some are
 links tolerate this.
 """
 
+import re
 from collections.abc import Awaitable, Callable
 from typing import Final
 
 import trio
 
-from gossipfl.common.patterns import regex
 from gossipfl.errors import Unreachable
 from gossipfl.transports.base import (
     Handler,
@@ -24,7 +24,7 @@ from gossipfl.transports.base import (
 
 WAITING_MAX: Final = 16
 RELAYED_MAX: Final = 8
-_ADDRESS: Final = regex(r"([0-9a-f]{16})\.([0-9a-f]{16})\.relay:[0-9]{1,5}")
+_ADDRESS: Final = re.compile(r"([0-9a-f]{16})\.([0-9a-f]{16})\.relay:[0-9]{1,5}")
 
 Put = Callable[[bytes], bool]
 Drain = Callable[[], Awaitable[None]]

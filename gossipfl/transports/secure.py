@@ -12,7 +12,6 @@ from typing import Final, Generic, TypeVar
 import attrs
 import trio
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import (
     PeerError,
     RemoteProtocolError,
@@ -34,7 +33,7 @@ TOO_SLOW: Final = (
 REFUSED_IN_A_ROW_MAX = 16
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Credentials(Generic[T]):
     """What this node shows to peers, and how it verifies theirs.
 

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.assessing.columns import Columns
 from gossipfl.answers.assessing.doubt import (
@@ -21,7 +21,6 @@ from gossipfl.answers.assessing.shapley import shapley_values
 from gossipfl.answers.measured.intervals import LEVELS, normal_width
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.preprocessing.filling import fill_examples, find_unknown_texts
 from gossipfl.errors import ConfigError
 from gossipfl.learning.report import label_probabilities, probabilities

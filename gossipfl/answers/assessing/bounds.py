@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 
 # Rounded readings repeat anyway. So an end needs over this many times the next value's rows.

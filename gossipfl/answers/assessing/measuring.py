@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.assessing.bounds import Ends, find_bounds
 from gossipfl.answers.assessing.rows import (
@@ -20,7 +20,6 @@ from gossipfl.answers.measured.intervals import calibrate, find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.schema import Schema

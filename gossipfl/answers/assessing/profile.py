@@ -8,9 +8,9 @@ turbine whose blades are parked in a strong wind.
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.steps import UNLIMITED

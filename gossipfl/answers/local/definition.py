@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final, Self
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.local.columns import as_read
 from gossipfl.answers.trained import TrainedModel
@@ -13,7 +13,6 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.limits import COUNT_MIN, PIECES_MAX
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.outliers import faulty_readings

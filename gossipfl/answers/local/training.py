@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.local.definition import Encoding
 from gossipfl.answers.local.teachers import as_teacher
@@ -13,7 +13,6 @@ from gossipfl.answers.own_models import recipe_of
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import OwnTraining, Terms

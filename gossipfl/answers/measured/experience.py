@@ -12,7 +12,6 @@ import numpy as np
 
 from gossipfl.answers.measured.intervals import BINS_MAX, LEVELS, Intervals
 from gossipfl.common.arrays import Float32Array, pack_floats, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.imputation import Imputer
 from gossipfl.data.transforms.steps import UNLIMITED
@@ -23,7 +22,7 @@ if TYPE_CHECKING:
 BACKGROUND_ROWS: Final = 16
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Experience:
     """Each part is None if it is unknown or does not apply. Inputs are in their own units.
 

@@ -12,11 +12,11 @@ from functools import lru_cache
 from typing import Any, Final
 
 import numpy as np
+from attrs import frozen
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 
 # The percentages that are calibrated, and their half widths in a standard normal distribution.

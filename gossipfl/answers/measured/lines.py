@@ -5,9 +5,9 @@ accounts for the rest. Inputs with a curved effect stay with the network.
 """
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.transforms.steps import UNLIMITED, Apply, Clip, Product, Reshape, Steps, Take
 

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 import trio
+from attrs import frozen
 
 from gossipfl.cli.support.watching import watch_state
 from gossipfl.common.files import write_output
 from gossipfl.common.inventory import note_written
 from gossipfl.common.listing import first_names
-from gossipfl.common.records import frozen
 from gossipfl.config import NodeConfig
 from gossipfl.errors import StateError, Untrusted
 from gossipfl.node.settings import given_config

@@ -4,6 +4,7 @@ from typing import Final, Protocol
 
 import msgpack
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget
 from gossipfl.cluster.privacy.batches.distilling import distil
@@ -13,7 +14,6 @@ from gossipfl.cluster.privacy.noise import Vector as Sums
 from gossipfl.cluster.privacy.terms import MOMENTUM, ROUNDS_A_STEP, STEPS, Privacy
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Mask, Vector, pack_floats, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import StateError, TrainingFailed

@@ -15,10 +15,9 @@ from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final
 
-from attrs import evolve, field
+from attrs import define, evolve, field, frozen
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
-from gossipfl.common.records import define, frozen
 from gossipfl.errors import StateError
 
 if TYPE_CHECKING:

@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.privacy.used_rows import UsedRows
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import FIELDS, FORMER_FIELDS, Mark
 

@@ -23,6 +23,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.privacy import twin_lessons
 from gossipfl.cluster.privacy.batches.present import have_results
@@ -42,7 +43,6 @@ from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.twin_lessons import find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import Mark

@@ -8,7 +8,6 @@ import attrs
 from gossipfl.cluster.privacy.accountant import best_attack, epsilon_of, mu_of, sigma_of
 from gossipfl.cluster.privacy.ledger import Book, Budget
 from gossipfl.common.limits import STEPS as STEPS
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
 EPSILON_LIMIT: Final = 10.0
@@ -36,7 +35,7 @@ def _check_epsilon(_: object, __: object, value: float) -> None:
         )
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Privacy:
     """The promise of a cluster to each unit of rows.
 

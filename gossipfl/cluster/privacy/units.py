@@ -8,12 +8,12 @@ from functools import cached_property
 from typing import Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.records import frozen
 
 
-@frozen(eq=False, slots=False)
+@frozen(eq=False, slots=False, getstate_setstate=True)
 class Units:
     """Divides n rows into units.
 

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Final
 
 import msgpack
 import numpy as np
+from attrs import define
 
 from gossipfl.cluster.privacy.ledger import Book
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import define
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.sampling.origin import unique_keys

@@ -13,7 +13,6 @@ import attrs
 
 from gossipfl.cluster.agreement import ID_BYTES
 from gossipfl.cluster.releases.slices import SALT_BYTES, Stage
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.sizes import BYTES_PER_PARAMETER, PARAMETERS_ADVISED, PARAMETERS_MAX
 from gossipfl.protocol.security.authority import Authority
@@ -52,7 +51,7 @@ def _check_stages(_: object, attribute: "attrs.Attribute[Any]", value: tuple[Sta
         )
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Release:
     """The content that the operator signs.
 

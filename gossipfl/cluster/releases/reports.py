@@ -10,7 +10,6 @@ from typing import Final
 import attrs
 
 from gossipfl.cluster.releases.release import HASH_BYTES, STAGES_MAX
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.membership.records import Id, Judge, id_of, open_statement, sign_statement
 from gossipfl.protocol.security.fields import sized, unpack, whole
@@ -21,7 +20,7 @@ THOUSAND: Final = 1000
 _KIND: Final = "release-report"
 
 
-@frozen
+@attrs.frozen
 class Finding:
     """The content of a report.
 
@@ -37,7 +36,7 @@ class Finding:
     change: int = attrs.field(validator=whole(-THOUSAND, THOUSAND))
 
 
-@frozen
+@attrs.frozen
 class Report:
     """A verified report.
 

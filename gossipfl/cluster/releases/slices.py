@@ -9,7 +9,6 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.security.fields import whole
 
@@ -20,7 +19,7 @@ PLACES: Final = 2**32
 JUDGES_MAX: Final = 24
 
 
-@frozen
+@attrs.frozen
 class Stage:
     """One slice: the nodes whose place is below `reach` and not in an earlier slice.
 

@@ -10,19 +10,20 @@
 All other conditions have to apply at the same time.
 """
 
+import re
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.conditions.values import DeviceValues
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 
 LENGTH_MAX: Final = 300
 DAY_MINUTES: Final = 24 * 60
-_NUMBER: Final = regex(r"[0-9]{1,4}(\.[0-9]{1,4})?")
-_COMPARISON: Final = regex(r"([a-z]+) ?([<>]) ?(.+)")
-_HOURS: Final = regex(r"([0-9]{2}):([0-9]{2}) ?- ?([0-9]{2}):([0-9]{2})")
+_NUMBER: Final = re.compile(r"[0-9]{1,4}(\.[0-9]{1,4})?")
+_COMPARISON: Final = re.compile(r"([a-z]+) ?([<>]) ?(.+)")
+_HOURS: Final = re.compile(r"([0-9]{2}):([0-9]{2}) ?- ?([0-9]{2}):([0-9]{2})")
 
 
 @frozen

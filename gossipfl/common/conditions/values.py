@@ -1,6 +1,6 @@
 """The values of a device that conditions refer to."""
 
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 
 @frozen(kw_only=True)

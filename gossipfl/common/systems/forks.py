@@ -29,8 +29,8 @@ T = TypeVar("T")
 # Seconds for which `postponing_forks` can delay one. Its block may wait for a name server.
 PATIENCE_S: Final = 2.0
 LOOK_S: Final = 0.001
-# These modules hold a lock of the whole process while they run other code.
-_LOCKING: Final = {"importlib._bootstrap", "gossipfl.common.records"}
+# This module holds a lock of the whole process while it runs other code.
+_IMPORTER: Final = "importlib._bootstrap"
 
 
 @runtime_checkable
@@ -102,7 +102,7 @@ def _holds_lock(innermost: FrameType) -> bool:
         return False
     # Python 3.11 has one lock for all instances of a cached property.
     is_caching = any(frame.f_code is cached_property.__get__.__code__ for frame in frames)
-    return is_caching or not modules.isdisjoint(_LOCKING)
+    return is_caching or _IMPORTER in modules
 
 
 def _in_parent() -> None:

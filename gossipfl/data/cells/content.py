@@ -2,10 +2,10 @@
 
 import contextlib
 import math
+import re
 from collections.abc import Sequence
 from typing import Final, Literal, TypeVar
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.moments import STAMP, are_stamps, is_time
 from gossipfl.data.cells.numbers import Decimal, parse_plain
 from gossipfl.data.cells.words import is_missing
@@ -18,7 +18,7 @@ Content = Literal["number", "time", ""]
 CONTENT_SHARE: Final = 0.6
 # About this number of cells of a longer row are looked at.
 ROW_CELLS: Final = 500
-_WITH_UNIT: Final = regex(r"[-+−]?\d[\d.,]*\s?[^\s\d]{1,4}")
+_WITH_UNIT: Final = re.compile(r"[-+−]?\d[\d.,]*\s?[^\s\d]{1,4}")
 
 
 def sample_cells(cells: Sequence[T]) -> Sequence[T]:

@@ -8,8 +8,6 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
-
 Seconds = NDArray[np.float64]
 DAY_S: Final = 86_400.0
 ONE_WAY: Final = 0.9
@@ -41,7 +39,7 @@ _TOTALS: Final = {
     *("meter", "import", "export", "consumption", "verbrauch", "zähler", "zaehler"),
 }
 # t [s], t_ms, seconds. Only whole names, because "Fan (sec)" is a duration and T1 a temperature.
-_ELAPSED: Final = regex(r"t\s*[\[(/_]\s*[mµun]?s(?:ec)?\s*[\])]?|sec(?:ond)?s?")
+_ELAPSED: Final = re.compile(r"t\s*[\[(/_]\s*[mµun]?s(?:ec)?\s*[\])]?|sec(?:ond)?s?")
 # Small numbers below these names are hours of a day, which `date_parts` adds to the date.
 _HOURS: Final = {"hora", "heure"}
 

@@ -6,25 +6,25 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.cells.words import Names, without_unit
 
-_WORD: Final = regex(r"[^\W_]+")
-_TOKEN: Final = regex(r"[^\W\d_]+|\d+")
+_WORD: Final = re.compile(r"[^\W_]+")
+_TOKEN: Final = re.compile(r"[^\W\d_]+|\d+")
 _GAP: Final = r"[\W_]"
 # A word also ends within `Room2Air`, and begins within `tempRoom2`.
 _BEGIN: Final = r"(?:(?<![^\W_])|(?<=[a-z])(?=[A-Z]))"
 _END: Final = r"(?:(?![^\W_])|(?<=[a-z\d])(?=[A-Z][a-z]))"
 _SEPARATORS: Final = "._-/: "
 # Channels, phases and numbered chips are parts of one machine.
-_PART: Final = regex(
+_PART: Final = re.compile(
     r"(?i:(?:ch|channel|l|phase|probe|dc|pv|switch|relay|emeter|isa|pci|in)?[ _-]?\d+)"
     r"|[A-Z]+\d\w*-\d+"
 )
 # The column of a sensor that has no other name than its machine's.
 UNNAMED: Final = "value"
-_FRONT_END: Final = regex(r"([a-z][a-z0-9_+-]*)@v(\d+)\.")
+_FRONT_END: Final = re.compile(r"([a-z][a-z0-9_+-]*)@v(\d+)\.")
 _SWAYS: Final = {"scene": 4.0}
 # The SHA-256 hash of the network with which a version of a front end computes its readings.
 _WEIGHTS: Final = {("scene", 1): "46d2c063b18125884c48937afa4c49e18128869e52e8db96df48bf0a4d7ff697"}

@@ -5,9 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
-
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 # Longer texts are not times and are not matched against the patterns.
 LENGTH_MAX: Final = 80
@@ -39,37 +37,41 @@ _ANY_CLOCK: Final = _CLOCK.replace("[:h]", "[:h.]").replace("(?::", "(?:[:.]", 1
 _OFFSET: Final = r"(?:[A-Za-z]{1,5}\s?)?[-+]\d{1,2}:?(?:\d{2})?(?:\s[A-Z]{2,5})?"
 _ZONE: Final = rf"(?:\s*({_OFFSET}|[A-Za-z]{{1,4}}))?(?:\s*(?:\[[\w/+-]+\]|\([^)]*\)))?"
 _WORD: Final = r"[^\W\d]{3,9}\.?"
-_DATED: Final = regex(
+_DATED: Final = re.compile(
     rf"(?:[^\W\d]{{2,10}}\.?,?\s+)?(\d{{1,4}}|{_WORD})([-/. ]|\. )(\d{{1,2}}|{_WORD})"
     rf"(?:[-/. ]|\. |, )(\d{{1,4}})(?:(?:[Tt_,\s]|\sat\s|\sum\s)+{_ANY_CLOCK}{_ZONE})?"
 )
-_CLOCKED: Final = regex(rf"{_CLOCK}(?:Z|{_OFFSET})?")
+_CLOCKED: Final = re.compile(rf"{_CLOCK}(?:Z|{_OFFSET})?")
 # Durations: 127:03:00, 1 day, 3:03:00, ISO 8601's P1DT3H3M, and 01:30.5 of minutes and seconds.
 _SECONDS: Final = r"(?P<s>\d{1,9}(?:[.,]\d{1,9})?)"
 _LENGTHS: Final = (
-    regex(rf"(?:(?P<d>\d{{1,5}})\s*d(?:ays?)?,?\s*)?(?P<h>\d{{1,5}}):(?P<m>\d\d)(?::{_SECONDS})?"),
-    regex(
+    re.compile(
+        rf"(?:(?P<d>\d{{1,5}})\s*d(?:ays?)?,?\s*)?(?P<h>\d{{1,5}}):(?P<m>\d\d)(?::{_SECONDS})?"
+    ),
+    re.compile(
         rf"P(?:(?P<d>\d{{1,5}})D)?(?:T(?:(?P<h>\d{{1,6}})H)?(?:(?P<m>\d{{1,6}})M)?(?:{_SECONDS}S)?)?"
     ),
-    regex(r"(?P<m>\d{1,5}):(?P<s>\d\d[.,]\d{1,3})"),
+    re.compile(r"(?P<m>\d{1,5}):(?P<s>\d\d[.,]\d{1,3})"),
 )
 # 03.03.2025 07:00 - 03.03.2025 07:15, and 07:00-07:15
-_INTERVAL: Final = regex(r"(.*?\d:\d\d.*?)(?:\s+(?:-|–|to|bis)\s+|(?<=:\d\d)[-–])(.*\d:\d\d.*)")
+_INTERVAL: Final = re.compile(
+    r"(.*?\d:\d\d.*?)(?:\s+(?:-|–|to|bis)\s+|(?<=:\d\d)[-–])(.*\d:\d\d.*)"
+)
 # The format of C's `ctime` and of `date`: Mon Mar  3 07:00:00 CET 2025. System logs leave out the
 # year.
-_CTIME: Final = regex(
+_CTIME: Final = re.compile(
     rf"(?:[A-Z][a-z]{{2}}\s+)?([A-Z][a-z]{{2}})\s+(\d{{1,2}})\s+{_CLOCK}{_ZONE}(?:\s+(\d{{4}}))?"
 )
-_COMPACT: Final = regex(
+_COMPACT: Final = re.compile(
     r"(\d{4})(\d{2})(\d{2})[T_ ]?(?:(\d{2})(\d{2})(\d{2})?)?(?:\.(\d+))?" + _ZONE
 )
-STAMP: Final = regex(
+STAMP: Final = re.compile(
     r"20\d\d-(?:0[1-9]|1[0-2])-[0-3]\d[T ][0-2]\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[-+]\d\d:\d\d)?",
     re.ASCII,
 )
 # A week with or without its day, and a month.
-_WEEK: Final = regex(r"(\d{4})-?W(\d{2})(?:-?([1-7]))?")
-_MONTH: Final = regex(rf"((?:19|20)\d\d)-(\d\d)|({_WORD})[ -]((?:19|20)\d\d)")
+_WEEK: Final = re.compile(r"(\d{4})-?W(\d{2})(?:-?([1-7]))?")
+_MONTH: Final = re.compile(rf"((?:19|20)\d\d)-(\d\d)|({_WORD})[ -]((?:19|20)\d\d)")
 
 
 @frozen

@@ -9,11 +9,9 @@ from collections.abc import Iterable, Sequence
 from typing import Any, Final, Literal
 
 import numpy as np
-from attrs import field
+from attrs import define, field
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import define
 from gossipfl.data.cells.units import conversion, find_unit, stated_unit
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing
 
@@ -30,44 +28,44 @@ LENGTH_MAX: Final = 400
 OTHER_MARK: Final[dict[Decimal, Decimal]] = {".": ",", ",": "."}
 # Numbers with only one reading: "2,5", "0,125", "1 234,567" and "1.234.567", but not "1,234".
 _SURE: Final = {
-    mark: regex(
+    mark: re.compile(
         rf"[-+−]?(?:\d+[{mark}](?:\d{{1,2}}|\d{{4,}})|0[{mark}]\d+|\d{{4,}}[{mark}]\d+"
         rf"|\d{{1,3}}(?:[{other}' ]\d{{2,3}})+[{mark}]\d+|\d{{1,3}}(?:[{other}]\d{{3}}){{2,}})"
     )
     for mark, other in OTHER_MARK.items()
 }
 # The most frequent of them. Most files then need none of the long patterns.
-_USUAL: Final = regex(r"-?\d+\.(?:\d{1,2}|\d{4,})")
+_USUAL: Final = re.compile(r"-?\d+\.(?:\d{1,2}|\d{4,})")
 # Thousands are separated by blanks, apostrophes or the other mark. In India 12,34,567 is a number.
 _GROUPS: Final = {
-    mark: regex(
+    mark: re.compile(
         rf"[-+]?[1-9]\d{{0,2}}(?:([ '{other}])\d{{3}}(?:\1\d{{3}})*|(?:{other}\d\d)+{other}\d{{3}})"
         rf"(?:[{mark}]\d*)?"
     )
     for mark, other in OTHER_MARK.items()
 }
-_UNSURE: Final = regex(r"\s*[-+−]?[1-9]\d{0,2}([.,])\d{3}\s*")
+_UNSURE: Final = re.compile(r"\s*[-+−]?[1-9]\d{0,2}([.,])\d{3}\s*")
 _MISSING_AS_WRITTEN: Final = {
     spelling(word)
     for word in MISSING_NUMBERS
     for spelling in (str.lower, str.upper, str.title, str.capitalize)
 }
-_WITH_UNIT: Final = regex(
+_WITH_UNIT: Final = re.compile(
     r"(?P<sign>[-+]?)\s*(?P<money>[$£¥€₹₩₺₽]|(?:[A-Z]{3}|Rs\.?|Fr\.?|kr\.?)(?=[\s\d]))?\s*"
     r"(?P<number>[-+]?[\d.,'\s]*\d(?:[eE][-+]?\d+)?)\s*(?P<unit>[^\d\s.,+-][^\d]{0,11}|m3)?"
 )
 # Degrees, minutes and seconds: 52°30'12"N
-_ANGLE: Final = regex(
+_ANGLE: Final = re.compile(
     r"([-+]?\d{1,3}(?:[.,]\d+)?)\s?°(?:\s?(\d{1,2}(?:[.,]\d+)?)\s?['′]?)?"
     r"(?:\s?(\d{1,2}(?:[.,]\d+)?)\s?(?:[\"″]|['′]{2})?)?\s?([NESW]?)"
 )
 
 
-_BARE: Final = regex(r"\s*[-+]?(?=.*[1-9])[\d.,' ]*\d\s*")
+_BARE: Final = re.compile(r"\s*[-+]?(?=.*[1-9])[\d.,' ]*\d\s*")
 # Displays write 1.5k for 1500.
 _MULTIPLES: Final = {"k": 1e3, "M": 1e6}
-_HEXADECIMAL: Final = regex(r"0[xX][\da-fA-F]{1,16}")
-_DURATION: Final = regex(
+_HEXADECIMAL: Final = re.compile(r"0[xX][\da-fA-F]{1,16}")
+_DURATION: Final = re.compile(
     r"(?:(\d+)\s*d(?:ays?)?,?\s*)?(?:(\d+)\s*(?:h|hrs?|hours?|std\.?),?\s*)?"
     r"(?:(\d+)\s*m(?:in(?:ute)?s?\.?)?,?\s*)?(?:(\d+)\s*s(?:ec(?:ond)?s?\.?)?)?",
     re.IGNORECASE,

@@ -6,17 +6,17 @@ guess. A rule can have plain texts and opaque names side by side. To earlier rel
 name is one more text.
 """
 
+import re
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import name_key, unquoted
 
 # Of the key and of the hash.
 PART_BYTES: Final = 6
 _PREFIX: Final = "hidden-"
-_OPAQUE: Final = regex(_PREFIX + "[0-9a-f]{12}-[0-9a-f]{12}")
+_OPAQUE: Final = re.compile(_PREFIX + "[0-9a-f]{12}-[0-9a-f]{12}")
 _CACHED_RULES: Final = 256
 _CACHED_TEXTS: Final = 4096
 

@@ -4,17 +4,18 @@ The words follow from the column's name alone, so a viewer needs none of the fro
 """
 
 import math
+import re
 from collections.abc import Callable
 from typing import Final, Literal
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.cells.words import without_unit
 
 Way = Literal["higher", "lower", ""]
-_COLUMN: Final = regex(r"(.*?)([a-z][a-z0-9_+-]*)@v\d+\.(.+)")
-_BAND: Final = regex(r"(?:(.+?)\.)??(level|peak|(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)Hz)")
-_ZONE: Final = regex(r"((?:top|bottom)(?:-left|-right)?|left|centre|right)\.[a-z]+")
+_COLUMN: Final = re.compile(r"(.*?)([a-z][a-z0-9_+-]*)@v\d+\.(.+)")
+_BAND: Final = re.compile(r"(?:(.+?)\.)??(level|peak|(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)Hz)")
+_ZONE: Final = re.compile(r"((?:top|bottom)(?:-left|-right)?|left|centre|right)\.[a-z]+")
 _LOUDNESS: Final = {"higher": "louder", "lower": "quieter", "": "another loudness"}
 _PEAKS: Final = {"higher": "higher peaks", "lower": "lower peaks", "": "other peaks"}
 

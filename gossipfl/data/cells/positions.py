@@ -8,10 +8,8 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from gossipfl.common.patterns import regex
-
-_NAME: Final = regex(r"column (\d{1,7}) of (\d{1,7})")
-_GIVEN: Final = regex(r"first|last|(?:column ?)?([1-9]\d{0,6})", re.IGNORECASE)
+_NAME: Final = re.compile(r"column (\d{1,7}) of (\d{1,7})")
+_GIVEN: Final = re.compile(r"first|last|(?:column ?)?([1-9]\d{0,6})", re.IGNORECASE)
 
 
 def position_names(width: int) -> list[str]:

@@ -9,16 +9,14 @@ import re
 from collections.abc import Iterable
 from typing import Final, TextIO
 
-from gossipfl.common.patterns import regex
-
 # The last four are the full-width forms of the first four.
 _SIGNS: Final = "=+\\-@\uff1d\uff0b\uff0d\uff20"
 # A spreadsheet whose decimal mark is a comma also begins a cell after a semicolon.
 _START: Final = r"(^|[;\t\r\n])"
-_FORMULA: Final = regex(rf"{_START}(?= *[{_SIGNS}])")
-_MARKED: Final = regex(rf"{_START}'(?= *[{_SIGNS}])")
+_FORMULA: Final = re.compile(rf"{_START}(?= *[{_SIGNS}])")
+_MARKED: Final = re.compile(rf"{_START}'(?= *[{_SIGNS}])")
 # Times (only to save the slower search), numbers, and dashes for missing readings.
-_HARMLESS: Final = regex(
+_HARMLESS: Final = re.compile(
     r"\d[-\d.:TZ]*|[-+]?(\d+([.,]\d+)*|\.\d+)(e[-+]?\d+)? ?%?|-*", re.IGNORECASE
 )
 

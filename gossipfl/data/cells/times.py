@@ -5,6 +5,7 @@ seconds of the local clock, counted as if it were UTC.
 """
 
 import math
+import re
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final, Literal
@@ -12,7 +13,6 @@ from typing import Final, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import Parts, are_stamps, read_parts, zone_s
@@ -24,11 +24,11 @@ UNEVEN: Final = 3.0
 Seconds = NDArray[np.float64]
 Order = Literal["ymd", "dmy", "mdy"]
 # Formats that NumPy parses, with a group for the time zone.
-_UNIFORM: Final = regex(
+_UNIFORM: Final = re.compile(
     r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:[.,]\d{1,6})?)?)?( ?Z| UTC|[-+]\d\d:?(?:\d\d)?)?"
 )
 
-_OPEN: Final = regex(r"\s*\d{1,5}:\d\d\s*")
+_OPEN: Final = re.compile(r"\s*\d{1,5}:\d\d\s*")
 
 
 UNKNOWN: Final = DayFirst()

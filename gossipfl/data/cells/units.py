@@ -5,15 +5,14 @@ import unicodedata
 from functools import lru_cache
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.unit_table import ALIASES, DIFFERENCE, TEMPERATURE, UNITS, USUAL
 from gossipfl.data.cells.unit_table import DEGREES as DEGREES
 from gossipfl.data.cells.words import name_key, split_bare_unit, split_unit
 
 # Only their case tells these from each other.
-_MEGA: Final = regex(r"[ _.-](MWh?|mWh)$")
+_MEGA: Final = re.compile(r"[ _.-](MWh?|mWh)$")
 # After these, (A) and (C) are phases.
-_OF_PHASES: Final = regex("energy|power|voltage", re.IGNORECASE)
+_OF_PHASES: Final = re.compile("energy|power|voltage", re.IGNORECASE)
 # In brackets, these are more often a phase, a kind of current, a calibration or a variance.
 _REMARKS: Final = frozenset({"B", "N", "S", "T", "d", "t", "ac", "ha", "st", "cal", "var", "ratio"})
 # Their m is no prefix, or no sensor has the other one.

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.spreadsheets import without_marks
 
 # Each rule compares its name with those of all sensors, of which there are about 2,000 at most.
@@ -26,38 +25,38 @@ FLAG_PAIRS: Final = (("off", "on"), ("false", "true"), ("no", "yes"), ("closed",
 FLAGS: Final = {word: float(side) for pair in FLAG_PAIRS for side, word in enumerate(pair)}
 
 UNIT_LENGTH: Final = 80
-_SPACE: Final = regex(r"\s+")
+_SPACE: Final = re.compile(r"\s+")
 # Displays show dashes. Spreadsheets show errors in the user's language, such as #WERT!
-_NO_READING: Final = regex(r"[-–—.*_?/ ]+|#\S+[!?]|#n/?\w{1,2}")
+_NO_READING: Final = re.compile(r"[-–—.*_?/ ]+|#\S+[!?]|#n/?\w{1,2}")
 # Escape sequences of terminals, other control characters, and marks that reverse the direction of
 # text.
-_CONTROLS: Final = regex(
+_CONTROLS: Final = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)?"
     r"|(?!\s)[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff]"
 )
-_BRACKETS: Final = regex(r"\s*[\[(][^\])]*[\])]\s*$")
+_BRACKETS: Final = re.compile(r"\s*[\[(][^\])]*[\])]\s*$")
 # Units that are written without brackets, as in "Temp, °C".
-_BEHIND: Final = regex(r"\s*[,/]?\s*(°\s?[CF]|[℃℉]|%(?:\s?rh)?)\s*$", re.IGNORECASE)
+_BEHIND: Final = re.compile(r"\s*[,/]?\s*(°\s?[CF]|[℃℉]|%(?:\s?rh)?)\s*$", re.IGNORECASE)
 # Units that are a word of the name, as in "consumption_kWh" or "PowerW". Single letters are also
 # the names of phases and channels, so they count only after the name of their quantity.
-_BARE: Final = regex(
+_BARE: Final = re.compile(
     r"\b(?:in )?((?:k ?|kilo ?)?(?:w ?h|watt ?hours?)|k ?w|(?:kilo ?)?watts?|[hk]pa|mbar|psi"
     r"|ppm|ppb|km ?h|kph|mph|m3(?: ?h)?|lit(?:er|re)s?|volts?|amps?|celsius|fahrenheit|deg ?[cf]"
     r"|percent|pct|lux|rad|dbm)\b"
 )
 _AFTER_QUANTITY: Final = (
-    regex(r"(?:power|leistung|load|demand|pv|solar|grid|consumption)\b.*?\b(?:in )?(w)$"),
-    regex(r"(?:temp|temperature?)\b.*?\b(?:in )?([cf])$"),
-    regex(r"(?:pressure|druck)\b.*?\b(?:in )?(bar|pa)$"),
-    regex(r"(?:voltage|spannung|battery)\b.*?\b(?:in )?(v|m ?v)$"),
-    regex(r"(?:current|strom)\b.*?\b(?:in )?(m ?a)$"),
-    regex(r"(?:rain|rainfall|precip|precipitation|regen)\b.*?\b(?:in )?(mm)$"),
+    re.compile(r"(?:power|leistung|load|demand|pv|solar|grid|consumption)\b.*?\b(?:in )?(w)$"),
+    re.compile(r"(?:temp|temperature?)\b.*?\b(?:in )?([cf])$"),
+    re.compile(r"(?:pressure|druck)\b.*?\b(?:in )?(bar|pa)$"),
+    re.compile(r"(?:voltage|spannung|battery)\b.*?\b(?:in )?(v|m ?v)$"),
+    re.compile(r"(?:current|strom)\b.*?\b(?:in )?(m ?a)$"),
+    re.compile(r"(?:rain|rainfall|precip|precipitation|regen)\b.*?\b(?:in )?(mm)$"),
 )
 # A price per kWh is no energy.
-_PER: Final = regex(r"\b(?:per|pro|price|preis|cost|rate|tariff|eur|usd|gbp|ct|cents?|co2)\b")
+_PER: Final = re.compile(r"\b(?:per|pro|price|preis|cost|rate|tariff|eur|usd|gbp|ct|cents?|co2)\b")
 # Between two words, but not within kWh, mV or hPa.
-_CAMEL: Final = regex(r"(?<=[A-Za-z][a-z])(?=[A-Z])(?!(?<=[km])W)")
-_GAPS: Final = regex(r"(?<=\w)[\s_.-]+(?=\w)|_")
+_CAMEL: Final = re.compile(r"(?<=[A-Za-z][a-z])(?=[A-Z])(?!(?<=[km])W)")
+_GAPS: Final = re.compile(r"(?<=\w)[\s_.-]+(?=\w)|_")
 
 
 def clean_text(text: str) -> str:
@@ -129,7 +128,7 @@ def name_words(name: str) -> str:
 
 def any_word(pattern: str) -> re.Pattern[str]:
     """Finds one of these words, or beginnings of words, in the result of `name_words`."""
-    return regex(rf"\b(?:{pattern})\b")
+    return re.compile(rf"\b(?:{pattern})\b")
 
 
 @lru_cache(4096)

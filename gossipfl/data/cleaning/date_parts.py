@@ -7,7 +7,6 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import change_nights
 from gossipfl.data.cells.words import name_key
@@ -28,7 +27,7 @@ _PARTS: Final = {
     "minute": (0, 59, r"minute|min|mn|minuto|minuut|minuta"),
     "second": (0, 60, r"second|sec|sekunde|seconde|segundo|secondo"),
 }
-_NAMES: Final = {part: regex(names) for part, (_, _, names) in _PARTS.items()}
+_NAMES: Final = {part: re.compile(names) for part, (_, _, names) in _PARTS.items()}
 DATE: Final = ("year", "month", "day")
 ORDINAL: Final = ("year", "day of year")
 

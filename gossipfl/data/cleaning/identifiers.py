@@ -6,7 +6,6 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import is_missing
 from gossipfl.data.table import Column
 
@@ -31,12 +30,12 @@ _THINGS: Final = {
     *("member", "tenant", "supplier", "ticket", "licence", "license", "mobile", "ausweis"),
     *("gerät", "geräte", "zähler", "kunden", "artikel", "vertrags", "serien", "stations"),
 }
-_NUMBERED: Final = regex(
+_NUMBERED: Final = re.compile(
     r"(?:serien|geräte|zähler|kunden|telefon|handy|vertrags|personal|ausweis)(?:nummer|nr)"
 )
 # MAC000131 and +49 151 2345678
-_CODE: Final = regex(r"([A-Z]{3})[-_ ]?\d+|\+\d[\d /()-]{7,18}")
-_CURRENCY: Final = regex(
+_CODE: Final = re.compile(r"([A-Z]{3})[-_ ]?\d+|\+\d[\d /()-]{7,18}")
+_CURRENCY: Final = re.compile(
     r"AED|ARS|AUD|BGN|BRL|CAD|CHF|CLP|CNY|COP|CZK|DKK|EGP|EUR|GBP|HKD|HUF|IDR|ILS|INR|"
     r"ISK|JPY|KES|KRW|MAD|MXN|MYR|NGN|NOK|NZD|PEN|PHP|PKR|PLN|QAR|RON|RSD|RUB|SAR|SEK|"
     r"SGD|THB|TND|TRY|TWD|UAH|USD|UYU|VND|ZAR"

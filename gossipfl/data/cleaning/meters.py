@@ -6,9 +6,9 @@ Restarts are recognised as in Home Assistant, which calls such meters `total_inc
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import largest_usual
 
 Numbers = Float64Array

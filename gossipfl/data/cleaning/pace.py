@@ -12,7 +12,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cleaning.timeline import filled
 from gossipfl.data.table import Column, Table
@@ -33,7 +32,7 @@ UNITS_S: Final = {
 }
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Pace:
     """What the times of successive rows show.
 

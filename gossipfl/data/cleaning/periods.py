@@ -7,24 +7,23 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Mask
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import HOUR_S, Times, are_daily, change_nights, usual_step
 from gossipfl.data.table import Column
 
 _BEFORE: Final = "(?:period|perioden|interval|intervall|time|date|dt|zeit|mess)?"
 _BEHIND: Final = "(?:time|timestamp|date|datetime|ts|utc|zeit|zeitpunkt|datum|tijd|tid)?"
-_START: Final = regex(
+_START: Final = re.compile(
     f"{_BEFORE}(?:start|starts|started|starting|begin|begins|beginning|from|since|von|ab|anfangs?"
     f"|beginn|d[ée]but|inicio|desde|inizio|van|vanaf|fra|från|od){_BEHIND}"
 )
-_END: Final = regex(
+_END: Final = re.compile(
     f"{_BEFORE}(?:end|ends|ended|ending|stop|stopped|finish|finished|to|until|till?|through|bis"
     f"|ende|fin|hasta|fine|tot|einde?|slutt?|do){_BEHIND}"
 )
-_DURATION: Final = regex("duration|dauer|ladedauer|dur[ée]e|duraci[oó]n|durata|duur")
+_DURATION: Final = re.compile("duration|dauer|ladedauer|dur[ée]e|duraci[oó]n|durata|duur")
 _UNITS_S: Final = {"hours?|hrs?|h": HOUR_S, "minutes?|mins?": 60.0, "seconds?|secs?|s": 1.0}
-_CAMEL: Final = regex(r"(?<=[a-z])(?=[A-Z])")
+_CAMEL: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
 # Some exports name the last second or minute of a period: 00:00 to 00:14.
 LAST_UNITS_S: Final = (1.0, 60.0)
 

@@ -4,9 +4,9 @@ Materials, modes and states are not among them. A wrong guess in one direction c
 gives a note, and in the other it discloses a name. So a single such text decides for its column.
 """
 
+import re
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import FLAGS, name_key, name_words
 from gossipfl.data.table import Column
 
@@ -16,7 +16,7 @@ def _any_of(*groups: str) -> str:
 
 
 # Words in the names of columns. The last known one decides: "operator mode" has no operators.
-_PERSONAL: Final = regex(
+_PERSONAL: Final = re.compile(
     "(?:{})(?:s|n|en|e|es)?(?:id|name|no|nr|number|nummer)?".format(
         _any_of(
             "customer cust client buyer purchaser payer recipient sender consignee subscriber",
@@ -38,7 +38,7 @@ _PERSONAL: Final = regex(
         )
     )
 )
-_GENERAL: Final = regex(
+_GENERAL: Final = re.compile(
     r"\w*(?:{})(?:s|e|es|en)?".format(
         _any_of(
             "material state status phase stage class category label fault error alarm alloy",
@@ -80,9 +80,9 @@ _FAMILY_NAMES: Final = _any_of(
     "kim nguyen singh patel kumar khan sato tanaka silva santos jansen hansen",
 )
 # The texts of most columns are single words of letters. They spare compiling the patterns below.
-_FAMILY_OR_LOGIN: Final = regex(f"[a-z]?(?:{_FAMILY_NAMES})")
+_FAMILY_OR_LOGIN: Final = re.compile(f"[a-z]?(?:{_FAMILY_NAMES})")
 # These hold in any column.
-_SURE: Final = regex(
+_SURE: Final = re.compile(
     "|".join(
         (
             r"[\w.+-]@[^\W\d][\w-]*\.\w",  # e-mail
@@ -100,7 +100,7 @@ _SURE: Final = regex(
     )
 )
 # These can also be a code of a material or of a fault.
-_LIKELY: Final = regex(
+_LIKELY: Final = re.compile(
     "|".join(
         (
             rf"\b(?:{_GIVEN_NAMES}|{_FAMILY_NAMES})\b",

@@ -7,8 +7,6 @@ from typing import Final, Literal
 import attrs
 import numpy as np
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S, ONE_WAY
 from gossipfl.data.cells.wallclock import are_daily, are_dates, has_no_dates
 from gossipfl.data.cells.words import FLAG_PAIRS, name_key
@@ -33,13 +31,13 @@ QUARTER_S: Final = 900.0
 TRANSPORT: Final = {"mid", "_msgid", "qos", "retain", "payloadlen"}
 CLOCKS_APART_S: Final = 60.0
 ENUMERATED_MIN: Final = 20
-_COUNTING: Final = regex(
+_COUNTING: Final = re.compile(
     r"#|№|(?=\w)(?:rec|record|row|line|seq|sequence|entry|sample|packet|msg|unnamed|rn|lfd|zeile)?"
     r"(?:no|nr|nbr|num|number|id|idx|index)?|\d+"
 )
 
 
-@frozen
+@attrs.frozen
 class Finding:
     """Description of a column.  reason: why it is not an input by default, or ""."""
 

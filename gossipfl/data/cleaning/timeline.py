@@ -10,7 +10,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import (
     Times,
@@ -49,7 +48,7 @@ DAMAGED_S: Final = 100 * 365 * DAY_S
 UNSET_S: Final = 10 * 365 * DAY_S
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Timeline:
     """A sorted table.
 

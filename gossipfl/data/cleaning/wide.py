@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.times import parse_times
@@ -28,13 +27,13 @@ MOMENTS_MIN: Final = 7
 SERIES_MAX: Final = 4096
 VALUE: Final = "value"
 # 00:30, 0:30 - 1:00, 12:30 AM, kWh 00h30
-_TIMED: Final = regex(
+_TIMED: Final = re.compile(
     r"\D*?(\d{1,2})[:.h](\d\d)(?::\d\d)?\s*([ap]m)?"
     r"(?:\s*(?:-|–|to|bis|à)\s*\d{1,2}[:.h]\d\d(?::\d\d)?\s*(?:[ap]m)?)?\D*",
     re.IGNORECASE,
 )
 # hh_0 to hh_47, H1 to H24
-_NUMBERED: Final = regex(
+_NUMBERED: Final = re.compile(
     r"(?:hh|half[ _-]?hour|h|hr|hour|stunde|period|interval)[ _-]?(\d{1,2})", re.IGNORECASE
 )
 

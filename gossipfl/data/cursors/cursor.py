@@ -9,9 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
-from attrs import Factory
+from attrs import Factory, define, frozen
 
-from gossipfl.common.records import define, frozen
 from gossipfl.data.cleaning.timeline import is_reversed
 from gossipfl.data.cursors.files import Mark, is_still
 from gossipfl.data.format import FileFormat

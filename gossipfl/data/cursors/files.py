@@ -1,16 +1,15 @@
 """Lists the data files of a folder, and recognises a file after it has grown or was renamed."""
 
 import os
+import re
 import zlib
 from collections.abc import Container
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.readers.endings import SUFFIXES, is_text
 from gossipfl.errors import DataError
@@ -27,7 +26,7 @@ COMPARED_BYTES: Final = 4 * 2**20
 # Number of files that are read for the predictions of a day.
 NEWEST_MAX: Final = 24
 # The whole name of a log, then a number or a date. In log-2.csv, the number can be a machine's.
-_ROTATED: Final = regex(r"(.+?)[.-]\d[\d_-]*(?:\.(?:gz|bz2|xz|zip))?")
+_ROTATED: Final = re.compile(r"(.+?)[.-]\d[\d_-]*(?:\.(?:gz|bz2|xz|zip))?")
 
 
 def is_still(changed_ns: int, now_s: float) -> bool:

@@ -8,7 +8,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cleaning.pace import TOLERANCE
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale, fill_examples, text_places
@@ -30,7 +29,7 @@ CUT: Final = (
 Array = NDArray[np.generic]
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Arrays:
     """Examples and their targets. Any dtype except objects.
 

@@ -8,7 +8,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import span
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.words import name_key
@@ -33,7 +32,7 @@ STEP_RATIO: Final = 1.5
 MISSPELT: Final = 0.8
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Examples:
     """Examples and their rows.
 

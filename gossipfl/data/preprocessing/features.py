@@ -8,7 +8,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.opaque_texts import find_text, is_opaque
 from gossipfl.data.cells.units import conversion, unit_of_name
@@ -37,7 +36,7 @@ from gossipfl.errors import DataError
 CHECK_UNIT: Final = "; unless it is real, check --decimal and --unit"
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Features:
     """Inputs of all rows.
 

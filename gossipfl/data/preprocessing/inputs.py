@@ -7,7 +7,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import Timeline, filled, join_clock, order_all
 from gossipfl.data.format import FileFormat
@@ -39,7 +38,7 @@ class Observed(Protocol):
 Cut = tuple[IndexArray, Features, Observed | None]
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Inputs:
     """Examples in the order of the table.
 

@@ -1,12 +1,12 @@
 """The labels in a column, whatever their spelling."""
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import name_key, unquoted
 from gossipfl.data.table import Column
 
@@ -17,7 +17,7 @@ UNKNOWN_MAX: Final = 10
 # The note about rows with such labels contains this.
 NO_CLASS: Final = "is no class here"
 # As `label_text` writes it, and short enough for float32.
-_PLAIN_NUMBER: Final = regex(r"-?(?:0|[1-9]\d{0,5})")
+_PLAIN_NUMBER: Final = re.compile(r"-?(?:0|[1-9]\d{0,5})")
 
 
 def label_text(value: float) -> str:

@@ -4,9 +4,9 @@ import math
 from typing import Any
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import Dataset, joined_rows, moments_of_rows
 

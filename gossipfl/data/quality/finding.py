@@ -3,8 +3,9 @@
 from collections.abc import Callable, Collection, Iterable, Sequence
 from enum import Enum, auto
 
+from attrs import frozen
+
 from gossipfl.common.arrays import Float32Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.transforms.statistics import Moments

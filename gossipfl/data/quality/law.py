@@ -4,11 +4,10 @@ from functools import lru_cache
 from typing import Final, Self
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
 
 # The regression has the inputs, their distances from the mean, and this many random ReLU units.

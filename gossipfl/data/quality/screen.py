@@ -3,10 +3,9 @@
 from collections.abc import Sequence
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.arrays import IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.checks.interludes import Interludes
 from gossipfl.data.quality.checks.jumps import Jumps

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema

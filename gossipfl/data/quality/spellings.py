@@ -10,7 +10,8 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Literal, TypeVar
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import name_words

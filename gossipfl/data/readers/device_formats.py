@@ -8,13 +8,12 @@ from typing import Any
 import attrs
 
 from gossipfl.common.machine_names import name_key
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import PLAIN, FileFormat, FormatFields
 from gossipfl.errors import DataError
 
 
-@frozen
+@attrs.frozen
 class MachineFiles:
     """name: "" for the only machine of a device.  path: its file or folder, if it is known."""
 
@@ -28,7 +27,7 @@ class MachineFiles:
         return own in (os.path.realpath(path), os.path.realpath(path.parent))
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class NodeFormat(FileFormat):
     """The options of a command, beside the settings with which a node reads its machines' files."""
 
@@ -52,7 +51,7 @@ class NodeFormat(FileFormat):
         return attrs.evolve(overlaid(formats[0], self), is_of_folder=is_of_folder)
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class FleetFormat(FileFormat):
     """Makes a proposal read the files of all these devices, each with its own settings.
 
@@ -63,7 +62,7 @@ class FleetFormat(FileFormat):
     is_unequal: bool = False
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class DividedFormat(FileFormat):
     """Tells a proposal that its file or folder has the rows of several devices.
 

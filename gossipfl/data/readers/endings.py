@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 
 @frozen(kw_only=True)

@@ -5,9 +5,8 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.table import Column, Table

@@ -1,5 +1,6 @@
 """The files of a node's recording. Sensors come and go, so their columns differ from day to day."""
 
+import re
 from collections.abc import Sequence
 from typing import Final
 from zoneinfo import ZoneInfo
@@ -7,14 +8,13 @@ from zoneinfo import ZoneInfo
 import attrs
 import numpy as np
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cells.zones import local_offsets
 from gossipfl.data.table import Column, Table
 
 TIME: Final = "time"
 # The day in UTC. A long day continues in files that also have the time of their first row.
-_NAME: Final = regex(r"day-\d{4}-\d\d-\d\d(_\d{6})?\.csv")
+_NAME: Final = re.compile(r"day-\d{4}-\d\d-\d\d(_\d{6})?\.csv")
 
 
 def is_recorded(name: str) -> bool:

@@ -2,7 +2,8 @@
 
 from typing import TYPE_CHECKING
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.resampling.settings import Resampling
 
 if TYPE_CHECKING:

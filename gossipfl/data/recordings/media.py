@@ -6,8 +6,9 @@ Code that handles both asks `medium_of(schema)`, so that it needs no case for pi
 from pathlib import Path
 from typing import ClassVar
 
+from attrs import frozen
+
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.picture_inputs import PictureInputs

@@ -8,7 +8,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.records.documents.loading import load_json
 
@@ -21,8 +20,8 @@ Reader = Callable[[Iterable[str], int], Numbered]
 OnMessage = Callable[[int], None]
 
 DEPTH_MAX: Final = 4
-_METERED: Final = regex(r"(\d-\d:\d+\.\d+\.\d+)\S*\(([^()]*)\)\s*$")
-_PROCESS: Final = regex(r"(?:\[\d+\])?:?$")
+_METERED: Final = re.compile(r"(\d-\d:\d+\.\d+\.\d+)\S*\(([^()]*)\)\s*$")
+_PROCESS: Final = re.compile(r"(?:\[\d+\])?:?$")
 
 
 class CaptureReader(ABC):

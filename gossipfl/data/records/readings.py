@@ -3,9 +3,8 @@
 from collections.abc import Sequence
 from typing import Literal, Protocol
 
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.data.kinds import ColumnKind
 
 # A number, a switch, the word of a state such as "cooling", or None for a failed sensor.

@@ -1,13 +1,12 @@
 """Reads one value as devices write it: `21.5`, `"21,5 °C"`, `ON`, `nan`, `cooling`."""
 
 import math
+import re
 import reprlib
 from typing import Final, NamedTuple
 
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, find_unit, stated_unit
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing
 from gossipfl.data.records.readings import Value
@@ -19,20 +18,20 @@ _SWITCHES: Final = {word: bool(side) for word, side in FLAGS.items()} | {
 }
 # "none" is also the name of a mode. In a column of numbers, each word is a failure.
 _FAILURES: Final = (MISSING_NUMBERS - {"none"}) | {"undef", "ovf", "infinity", "-infinity"}
-_NUMBER: Final = regex(
+_NUMBER: Final = re.compile(
     r"([-+]?[.,]?\d[\d.,]*(?:[eE][-+]?\d{1,3})?)"
     r"\s?((?:[^\W\d_]|[°%℃℉])(?:[^\W\d]|[°%/·²³ ]){0,10}[23]?)?",
 )
 _THOUSANDS: Final = {
-    regex(r"[-+]?\d{1,3}(?:,\d{3})+\.\d+|[-+]?\d{1,3}(?:,\d{3}){2,}"): ",",
-    regex(r"[-+]?\d{1,3}(?:\.\d{3})+,\d+"): ".",
+    re.compile(r"[-+]?\d{1,3}(?:,\d{3})+\.\d+|[-+]?\d{1,3}(?:,\d{3}){2,}"): ",",
+    re.compile(r"[-+]?\d{1,3}(?:\.\d{3})+,\d+"): ".",
 }
 # Units that `find_unit` does not convert. Other letters make a code of a number, such as `0H`.
-_OTHER_UNITS: Final = regex(
+_OTHER_UNITS: Final = re.compile(
     r"°|[kM]?(?:Hz|VAh?|[vV][aA][rR]h?|Ω|J|B|V)|GJ|m?Ah|dBm|dBA|rpm|RPM|pH|[uµμm][gS]/\w+|W/m."
     r"|(?:[cm]m|in)/h|mW|MPa|k?Nm|[uµμ][AVW]"
 )
-_WORD: Final = regex(r"[^\W\d_][^\W\d]*(?:[ -][^\W\d]+){0,2}[ _]?\d?")
+_WORD: Final = re.compile(r"[^\W\d_][^\W\d]*(?:[ -][^\W\d]+){0,2}[ _]?\d?")
 _WORD_MAX: Final = 32
 
 

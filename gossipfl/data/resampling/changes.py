@@ -14,7 +14,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import span
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.wallclock import HOUR_S, usual_step
@@ -58,7 +57,7 @@ ODD_SHARE: Final = 0.1
 Times = NDArray[np.float64]
 
 
-@frozen
+@attrs.frozen
 class Roles:
     """The column with the sensors' names, and the column with their values."""
 
@@ -187,7 +186,7 @@ def _clock(table: Table) -> Column:
     return next(moving, clocks[0])
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class _Series:
     """names: of the new columns.  codes: i64[n], the column that each row belongs to, or -1."""
 
@@ -195,7 +194,7 @@ class _Series:
     codes: NDArray[np.int64]
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class _Log:
     """The changes, sorted by time."""
 

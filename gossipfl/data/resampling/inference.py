@@ -9,7 +9,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
@@ -40,13 +39,13 @@ _MEASURES: Final = any_word(
     r"|consumption|verbrauch|leistung|solltemperatur"
 )
 # The pressure across a filter only rises, too.
-_NEVER_COUNTED: Final = regex(r"(?:pressure(?: drop)?|druck|temperature?|humidity)$")
+_NEVER_COUNTED: Final = re.compile(r"(?:pressure(?: drop)?|druck|temperature?|humidity)$")
 _DIAGNOSTIC: Final = any_word(
     r"up ?time|rssi|lqi|link ?quality|snr|dbm|signal (?:strength|level|quality)|wi ?fi"
     r"|heap|free (?:mem|memory|ram)|(?:boot|restart|reboot|mqtt) count|millis|f ?cnt|last seen"
     r"|(?:switch|cover|light) \d temperature t ?[cf]"  # inside a Shelly relay
 )
-_BATTERY: Final = regex(
+_BATTERY: Final = re.compile(
     r"\b(?:v ?bat+|bat|batt|battery|batterie|akku)"
     r"(?: (?:level|percent|percentage|pct|voltage|volts?|m ?v|v|ok|low|state|status))*$"
 )
@@ -58,7 +57,7 @@ _TOTAL: Final = any_word(
     r"totals?|meter|counter|cumulative|accumulated|lifetime|odometer|today|daily|session|sum"
     r"|\w*zähler\w*|gesamt\w*|heute"
 )
-_SWITCH: Final = regex(
+_SWITCH: Final = re.compile(
     r"\b(?:switch|relay|contact|door|motion|presence|state|status|mode|on off|schalter)$"
 )
 _MAY_ADD_UP: Final = ("", "length", "area", "mass", "charge", "information")

@@ -4,12 +4,11 @@ from datetime import tzinfo
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import Names
 from gossipfl.data.kinds import Kinds
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Resampling:
     """How readings become rows.
 

@@ -10,7 +10,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import PAUSE_STEPS, usual_step
 from gossipfl.data.cleaning.meters import follow, is_net, without_dips
 from gossipfl.data.resampling.expiry import LATE, is_periodic, rhythm, valid_until
@@ -25,7 +24,7 @@ SHARED_MIN: Final = 0.3
 STAIRS_MAX: Final = 0.2
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Signal:
     """values: f64[n], each from its start to its end. The spans ascend, and do not overlap."""
 

@@ -1,5 +1,6 @@
 """Chooses the lines of a laboratory's export that are for one machine and one quantity."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -8,7 +9,6 @@ import numpy as np
 
 from gossipfl.common.arrays import Mask
 from gossipfl.common.listing import first_names
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.data.cells.words import any_word, find_name, name_words
 from gossipfl.data.table import Column
@@ -23,7 +23,7 @@ _NO_MACHINES: Final = any_word(
 )
 _QUANTITIES: Final = any_word("parameter|analyte|analysis|test|property|quantity|component")
 _MEASURED: Final = any_word("parameter|analyte|property")
-_DATE: Final = regex(r"(?:19|20)\d\d(?:[-_.]?\d\d)+")
+_DATE: Final = re.compile(r"(?:19|20)\d\d(?:[-_.]?\d\d)+")
 _SHOWN: Final = 4
 # More texts are the names of samples.
 _NAMES_MAX: Final = 200

@@ -1,5 +1,6 @@
 """Finds the times at which the samples of a file of results were taken."""
 
+import re
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -7,7 +8,6 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import join_names
 from gossipfl.common.local_time import local_time
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.words import any_word, name_words
@@ -22,7 +22,7 @@ _SAMPLED: Final = any_word(r"(?:sampl|collect|taken|drawn|probe|entnahme)\w*")
 _LATER: Final = any_word(
     r"(?:report|receiv|analy|approv|releas|tested|enter|complet|export|eingang)\w*|end|until|to"
 )
-_TIME_OF_DAY: Final = regex(r"\d:\d|\dT\d|\d{10}")
+_TIME_OF_DAY: Final = re.compile(r"\d:\d|\dT\d|\d{10}")
 _HOUR_S: Final = 3600.0
 
 

@@ -1,10 +1,10 @@
 """Finds the lines and messages that the laboratory itself calls invalid, or comments out."""
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.readers.text.remarks import is_comment
 from gossipfl.data.table import Column
@@ -19,7 +19,7 @@ _INVALID: Final = any_word(
 _IS_VALID: Final = any_word("(?:is )?valid|g(?:ü|ue?)ltig")
 _YES: Final = any_word("yes|y|true|1|x|ja")
 _NO: Final = any_word("no|n|false|0|nein")
-_NUMBERED: Final = regex(r"# ?\w")
+_NUMBERED: Final = re.compile(r"# ?\w")
 _TEXT_MAX: Final = 100
 
 

@@ -9,7 +9,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.wallclock import Times
 from gossipfl.data.cells.zones import local_offsets
 from gossipfl.data.cleaning.timeline import row_keys
@@ -26,7 +25,7 @@ Rewrite = Literal["edited", "replaced"]
 DATED_FROM_S: Final = 10**8
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Origin:
     """The m rows from which n examples were made.
 
@@ -73,7 +72,7 @@ class Origin:
         return np.cumsum(edges[:-1]) > 0
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Arrival:
     """New examples.  origin: None for files that contain examples instead of rows.
 

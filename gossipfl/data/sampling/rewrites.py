@@ -4,9 +4,9 @@ from collections.abc import Iterable
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.sampling.origin import Rewrite, unique_keys

@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import STRETCH, draw_validation
 from gossipfl.data.known_rows import ROWS_MAX, Keys, KnownRows, mixed
 from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
@@ -26,7 +25,7 @@ BLOCK: Final = 65_536
 TRAINED_FIRST: Final = 2
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Split:
     """Training and validation examples, as ascending numbers.
 
@@ -43,7 +42,7 @@ class Split:
     first_unknown: int = 0
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Correction:
     """What a rewritten file changes about its split.
 

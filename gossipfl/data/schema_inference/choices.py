@@ -5,14 +5,13 @@ from typing import Final, Literal
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.schema import Anomalies
 from gossipfl.data.signals.choice import Wanted
 from gossipfl.data.windows import Windowing
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Choices:
     """Choices of the user. Everything else is derived from the file.
 

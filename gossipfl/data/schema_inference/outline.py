@@ -10,10 +10,9 @@ from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from typing import Final, Literal
 
 import numpy as np
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
 from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.cleaning.identifiers import has_identifiers

@@ -17,7 +17,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -38,7 +37,7 @@ def _pairs(scale: Iterable[Iterable[float]]) -> tuple[tuple[float, float], ...]:
     return tuple((float(mean), float(deviation)) for mean, deviation in scale)
 
 
-@frozen(kw_only=True, slots=False)
+@attrs.frozen(kw_only=True, slots=False, getstate_setstate=True)
 class FeatureExtractor:
     """Computes the features of windows [rows, channels].
 

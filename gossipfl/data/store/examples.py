@@ -10,7 +10,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.zones import unix_time
 from gossipfl.data.cleaning.log_clock import clock_of_log
@@ -35,7 +34,7 @@ from gossipfl.data.table import Table, joined
 from gossipfl.errors import DataError, TooFewRows
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Context:
     """Rows that were read earlier.
 

@@ -5,6 +5,7 @@ reading as it was written. Rows are new by their place in a file, so no clock ca
 """
 
 import math
+import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import datetime
@@ -17,7 +18,6 @@ import numpy as np
 
 from gossipfl.common.files import read_start
 from gossipfl.common.local_time import timestamp
-from gossipfl.common.patterns import regex
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.cleaning.wide import lengthen
@@ -36,7 +36,7 @@ from gossipfl.errors import DataError
 
 # Bytes that contain some rows.
 FEW_BYTES: Final = 4096
-_LEADING_TIME: Final = regex(r".*\n(\d{4}-\d\d-\d\d[T ]\d\d:[-+\d:.Z]+)[,;\t|]")
+_LEADING_TIME: Final = re.compile(r".*\n(\d{4}-\d\d-\d\d[T ]\d\d:[-+\d:.Z]+)[,;\t|]")
 
 
 class Tailing(Protocol):

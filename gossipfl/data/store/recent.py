@@ -9,7 +9,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import Observed, Values
@@ -31,7 +30,7 @@ EXAMPLES_MAX: Final = 4096
 EXAMPLES_BYTES_MAX: Final = 16 * 1024 * 1024
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Recent:
     """The last examples of a file, in the order of time.
 

@@ -3,9 +3,7 @@
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from attrs import Factory
-
-from gossipfl.common.records import define
+from attrs import Factory, define
 
 if TYPE_CHECKING:
     from gossipfl.data.cleaning.log_clock import LogClock

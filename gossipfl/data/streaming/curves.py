@@ -4,10 +4,9 @@ from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
 
 import numpy as np
-from attrs import Factory, evolve
+from attrs import Factory, evolve, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.cleaning.increases import with_increases

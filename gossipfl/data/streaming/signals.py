@@ -9,7 +9,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import define, frozen
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.numbers import SwitchParser, find_decimal
 from gossipfl.data.cells.words import FLAGS, Names, name_key
@@ -32,7 +31,7 @@ Rows = NDArray[np.int64]
 TAGS_MAX: Final = 4
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class SensorReadings:
     """The readings of one sensor.
 
@@ -51,7 +50,7 @@ def state_code(text: str) -> float:
     return float(zlib.crc32(name_key(text).encode(errors="replace")))
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Signals:
     """Rows of one file.
 
@@ -69,7 +68,7 @@ class Signals:
     is_appended: bool = False
 
 
-@frozen
+@attrs.frozen
 class Measure:
     """A column that can have an alarm.  unit: or "".  states: its texts so far."""
 
@@ -102,7 +101,7 @@ def measures_of(table: Table, builder: ExampleBuilder, given: FileFormat) -> dic
     return found
 
 
-@define
+@attrs.define
 class SignalReader:
     """Finds the readings of some columns in successive rows of one device.
 

@@ -15,7 +15,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import (
     Apply,
     Cast,
@@ -61,7 +60,7 @@ class Basis(Protocol):
         """The same as `transform` for one example, for exported models."""
 
 
-@frozen
+@attrs.frozen
 class Identity:
     """No transform; for columns without an order."""
 
@@ -78,7 +77,7 @@ class Identity:
         return ()
 
 
-@frozen
+@attrs.frozen
 class Dct1:
     """Orthonormal DCT-II along the time axis of windows [times, channels].
 
@@ -111,7 +110,7 @@ class Dct1:
         return Reshape((self.times, self.channels)), Product(self.rows, is_left=True)
 
 
-@frozen
+@attrs.frozen
 class Dct2:
     """Orthonormal DCT-II of images [height, width].
 
@@ -157,7 +156,7 @@ class Dct2:
         return Reshape((self.height, self.width)), *spectrum, flat, Take(self.chosen)
 
 
-@frozen
+@attrs.frozen
 class UnitRows:
     """Scales each row by itself, then applies a basis, and gives every result the same length.
 
@@ -188,7 +187,7 @@ class UnitRows:
         return Reshape((raw,)), Centre(TINY), *self.basis.steps(raw), *last
 
 
-@frozen
+@attrs.frozen
 class ExampleScale:
     """Scales inputs by the mean and deviation of the operator's example file, then applies a basis.
 

@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 
 # The inputs that the firmware computes, in its order. They and the target are in typical changes.

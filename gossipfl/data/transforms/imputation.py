@@ -7,9 +7,9 @@ products, which every export format has.
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask
-from gossipfl.common.records import frozen
 
 # The result is exact for this number of gaps in a row, and approximate for more.
 ITERATIONS: Final = 3

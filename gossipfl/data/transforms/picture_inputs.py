@@ -4,7 +4,8 @@ import math
 import re
 from typing import Final, Literal
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 
 Kind = Literal["pretrained", "patches", "pixels"]

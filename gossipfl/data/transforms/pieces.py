@@ -25,7 +25,6 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.common.limits import PIECES_MAX
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import pieces
 from gossipfl.data.transforms.outliers import faulty_readings
 from gossipfl.data.transforms.steps import (
@@ -102,7 +101,7 @@ def check_knots(knots: Knots, width: int) -> None:
         raise ConfigError("there are knots for each feature of a row, or for none")
 
 
-@frozen
+@attrs.frozen
 class Pieces:
     """A `Basis` that adds the pieces to standardised features.
 

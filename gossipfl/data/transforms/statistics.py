@@ -18,7 +18,6 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.limits import COUNT_MIN as COUNT_MIN
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, noise_floor, pack, round_moments, unpack
 from gossipfl.data.transforms.constants import is_constant, round_constant, rounding_step
@@ -53,7 +52,7 @@ REACH = 20.0
 DROPPED_MAX = 256
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Moments:
     """Summary of one node's readings.
 
@@ -131,7 +130,7 @@ class Moments:
         return grown or bool((moved | widened).any())
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Scale:
     """The scale is applied as (x - mean) * inverse_deviation; both are f32[g].
 
@@ -210,7 +209,7 @@ def moments_of(dataset: Dataset, owner: bytes, mode: str) -> Moments | None:
     )
 
 
-@frozen
+@attrs.frozen
 class _Outline:
     """An entry without its numbers.
 

@@ -7,10 +7,10 @@ of the right size, so they begin with the `Reshape` that they need.
 from typing import Any, Final
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.imputation import Imputer
 
 Numbers = NDArray[Any] | np.floating

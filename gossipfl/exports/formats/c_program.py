@@ -8,10 +8,9 @@ from importlib.resources import files
 from typing import Any, Final
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, define
 from numpy.typing import NDArray
 
-from gossipfl.common.records import define
 from gossipfl.exports.c_names import c_text
 from gossipfl.kernels.reference.normalisation import EPSILON
 from gossipfl.tasks.exports import Constant, Wrapper

@@ -7,9 +7,8 @@ import math
 from typing import Final, Self, assert_never
 
 import numpy as np
-from attrs import Factory, asdict
+from attrs import Factory, asdict, define
 
-from gossipfl.common.records import define
 from gossipfl.data.transforms import steps as primitive
 from gossipfl.data.transforms.imputation import ITERATIONS, TINY, Imputer
 from gossipfl.data.transforms.steps import Fill, Numbers, Shape, Step, Steps, shape_after

@@ -9,12 +9,12 @@ from typing import Any, Final
 
 import msgpack
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.preprocessing.arrays import input_offsets
 from gossipfl.data.preprocessing.filling import fill_step

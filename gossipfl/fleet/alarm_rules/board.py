@@ -6,9 +6,8 @@ from enum import StrEnum
 from typing import Any, Final
 
 import attrs
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.levels import Levels
 from gossipfl.fleet.alarm_rules.rows import LATE_MAX_S, Judged, advance_rows

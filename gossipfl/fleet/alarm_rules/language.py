@@ -24,11 +24,9 @@ from contextlib import suppress
 from typing import Final, Literal
 
 import numpy as np
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import is_misspelt
 from gossipfl.data.cells.numbers import NumberParser
 from gossipfl.data.cells.words import FLAGS, is_missing, name_key
@@ -55,7 +53,7 @@ _ROUNDING: Final = 2**-23
 ONE_CONDITION: Final = "an alarm has one condition: repeat --alarm for each limit"
 _NOT: Final = "not "
 _FOR: Final = " for "
-_WITHIN: Final = regex(r"(.*) within (\S+(?: \S+){0,3})", re.IGNORECASE)
+_WITHIN: Final = re.compile(r"(.*) within (\S+(?: \S+){0,3})", re.IGNORECASE)
 WITHIN_MIN_S: Final = 60.0
 # The class of the part of a rule that looks ahead.
 FORESEEN: Final = "(foreseen)"
@@ -66,14 +64,14 @@ _SIGNS: Final[dict[str, Relation]] = {
     **{"!=": "!=", " is not ": "!=", " is ": "=", " above ": ">", " below ": "<"},
     **{" is above ": ">", " is below ": "<"},
 }
-_SIGN: Final = regex("|".join(sorted(_SIGNS, key=len, reverse=True)))
-_JOINED: Final = regex(r" (and|or|&&|\|\|) |[<>].*[<>]", re.IGNORECASE)
+_SIGN: Final = re.compile("|".join(sorted(_SIGNS, key=len, reverse=True)))
+_JOINED: Final = re.compile(r" (and|or|&&|\|\|) |[<>].*[<>]", re.IGNORECASE)
 # Lists of conditions, and the names of machines.
-_NO_WORD: Final = regex(r" (and|or) |[,:<>=&|]", re.IGNORECASE)
+_NO_WORD: Final = re.compile(r" (and|or) |[,:<>=&|]", re.IGNORECASE)
 # What a machine can be without a word.
 _STATES: Final = (NORMAL, UNUSUAL, "anomaly", "anomalies", "silent", "silence", "offline")
 # Durations of Prometheus, Grafana and Zabbix, such as 5m.
-_MINUTES: Final = regex(r"(?<=\d) ?m$")
+_MINUTES: Final = re.compile(r"(?<=\d) ?m$")
 
 
 @frozen(kw_only=True)

@@ -9,9 +9,8 @@ from contextlib import suppress
 from enum import StrEnum
 from typing import Any, Final
 
-from attrs import Factory, astuple
+from attrs import Factory, astuple, define, frozen
 
-from gossipfl.common.records import define, frozen
 from gossipfl.fleet.alarm_rules.board import Step
 from gossipfl.fleet.words import day_and_hour
 

@@ -7,10 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
 from gossipfl.fleet.alarm_rules.lapse import Lapse, word_lapse
@@ -27,7 +25,7 @@ from gossipfl.tasks.live.predictions import FROZEN, LastingChange
 
 # What messages about silence have in place of a rule.
 SILENT: Final = "silent"
-_UNUSUAL: Final = regex(r"unusual( for .*)?", re.IGNORECASE)
+_UNUSUAL: Final = re.compile(r"unusual( for .*)?", re.IGNORECASE)
 _ENDS: Final = {
     Silent.DEVICE: "the device answers again",
     Silent.ROWS: "new rows arrive again",
@@ -43,9 +41,9 @@ _LASTING: Final = (
     "`gossipfl label`."
 )
 # Where chat services would see a mention, a tag or a link: @all, <!here>, <b>, [a](b), http://.
-_MARKUP: Final = regex(r"(?<=@)(?=\w)|(?<=<)(?=[!@#/A-Za-z])|(?<=\])(?=\()|(?<=:)(?=//)")
+_MARKUP: Final = re.compile(r"(?<=@)(?=\w)|(?<=<)(?=[!@#/A-Za-z])|(?<=\])(?=\()|(?<=:)(?=//)")
 _ZERO_WIDTH_SPACE: Final = "\u200b"
-_CONTROLS: Final = regex("[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_CONTROLS: Final = re.compile("[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 @frozen

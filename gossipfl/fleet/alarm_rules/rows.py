@@ -12,10 +12,9 @@ from collections.abc import Iterator
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.alarm_rules.language import UNKNOWN, Rule
 from gossipfl.fleet.alarm_rules.state import ENDS_S, Span, State, take
 from gossipfl.tasks.live.predictions import AHEAD_S

@@ -10,9 +10,8 @@ from contextlib import suppress
 from typing import Any, Final
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.data.streaming.signals import SensorReadings, Signals
 from gossipfl.fleet.alarm_rules.rhythm import DAY_S, LEAST_S, OFTEN, TIMES, Rhythm, Times
 from gossipfl.fleet.view import Silence, Silent

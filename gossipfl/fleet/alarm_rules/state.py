@@ -17,7 +17,6 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.tasks.live.predictions import NewestRow
 
@@ -30,7 +29,7 @@ Span = tuple[float, float]
 Reported = tuple[float, float, str]
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class State:
     """The state of one rule at one device.
 

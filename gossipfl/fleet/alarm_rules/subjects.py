@@ -4,11 +4,10 @@ from collections import ChainMap
 from collections.abc import Mapping
 from typing import Final
 
-from attrs import Factory
+from attrs import Factory, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import shortened
-from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import is_misspelt, suggest
 from gossipfl.data.cells.opaque_texts import find_text, is_opaque
 from gossipfl.data.cells.units import unit_of_name

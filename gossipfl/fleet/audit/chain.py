@@ -14,7 +14,6 @@ from typing import Annotated, Any, Final, TypeVar
 import attrs
 import msgpack
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.audit.trail import HASH_BYTES, NO_HASH, Terms, Trail, hash_of
 
 ENTRY_S: Final = 3600
@@ -26,7 +25,7 @@ _FORMAT: Final = 1
 Hash = Annotated[bytes, HASH_BYTES]
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Span:
     """Rounds under the same terms."""
 
@@ -37,7 +36,7 @@ class Span:
     terms: Terms
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Entry:
     """One entry.
 
@@ -62,7 +61,7 @@ class Entry:
         return hash_of(encode(self))
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class History:
     """What is left of the oldest entries.
 

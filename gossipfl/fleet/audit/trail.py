@@ -4,10 +4,9 @@ import hashlib
 from collections.abc import Iterable
 from typing import Final
 
+from attrs import frozen
 from numpy import float32
 from numpy.typing import NDArray
-
-from gossipfl.common.records import frozen
 
 HASH_BYTES: Final = 32
 NO_HASH: Final = bytes(HASH_BYTES)

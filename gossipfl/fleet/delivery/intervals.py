@@ -8,14 +8,14 @@ from datetime import datetime
 from typing import Final
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 
 _DAYS: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 _DAY_MINUTES: Final = 24 * 60
 _CLOCK: Final = r"(\d\d?):([0-5]\d)"
-_FORM: Final = regex(
+_FORM: Final = re.compile(
     rf"([a-z]+(?: ?[-,] ?[a-z]+)*)? ?(?:{_CLOCK} ?- ?{_CLOCK})?(?: (UTC|\w+/[\w/+-]+))?",
     re.IGNORECASE | re.ASCII,
 )

@@ -7,7 +7,8 @@ from contextlib import suppress
 from enum import StrEnum
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.language import LENGTH_MAX, parse_duration
 

@@ -4,10 +4,9 @@ import json
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.json_records import from_json, to_json
-from gossipfl.common.records import frozen
 from gossipfl.fleet.delivery.notices import Notice, key_of
 from gossipfl.fleet.delivery.routes import Policy
 from gossipfl.fleet.delivery.state import Lasting, Now, State

@@ -12,9 +12,8 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import is_misspelt, suggest
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.board import Change

@@ -6,9 +6,8 @@ is never set, so a jump of the date neither repeats nor postpones a message.
 
 from collections.abc import Collection, Mapping, Sequence
 
-from attrs import Factory
+from attrs import Factory, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.delivery.notices import Notice
 
 

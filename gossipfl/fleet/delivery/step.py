@@ -15,9 +15,8 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
 from gossipfl.fleet.delivery.notices import Key, Notice, is_first, key_of
 from gossipfl.fleet.delivery.orders import Action, Order

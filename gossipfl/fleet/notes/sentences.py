@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.protocol.security.revocations import REJOIN
 
 

@@ -3,8 +3,8 @@
 from collections.abc import Awaitable, Callable
 
 import trio
+from attrs import define
 
-from gossipfl.common.records import define
 from gossipfl.errors import ConfigError, PeerError, Untrusted
 from gossipfl.gossip.links.discovery import Finder
 from gossipfl.gossip.links.handshake import reason_of

@@ -10,9 +10,8 @@ from contextlib import suppress
 from typing import Final
 
 import trio
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.errors import ConfigError, PeerError, Untrusted
 from gossipfl.gossip.links.discovery import Finder
 from gossipfl.gossip.links.mesh import Mesh, Neighbour

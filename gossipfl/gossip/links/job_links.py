@@ -4,10 +4,9 @@ from collections.abc import Iterable, Mapping
 from typing import Final, get_args
 
 import trio
-from attrs import field
+from attrs import define, field
 
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.common.records import define
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.job_messages import JobMessages, Spreader
 from gossipfl.gossip.links.mesh import Mesh, Neighbour

@@ -2,7 +2,8 @@
 
 from typing import Protocol, TypeVar
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.sharing import Sharing

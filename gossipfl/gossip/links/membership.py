@@ -5,9 +5,8 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 import trio
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.gossip.links.mesh import WAITING_MAX, Mesh, Neighbour
 from gossipfl.gossip.links.twins import report_twin
 from gossipfl.protocol.membership.bundle import Bundle

@@ -6,9 +6,8 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
 import trio
-from attrs import Factory, field
+from attrs import Factory, define, field
 
-from gossipfl.common.records import define
 from gossipfl.errors import PeerError, Unreachable
 from gossipfl.protocol.coordinator.links import link_to
 from gossipfl.protocol.gossip.spreading import Contact

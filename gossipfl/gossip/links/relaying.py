@@ -8,8 +8,8 @@ from contextlib import suppress
 from typing import Final
 
 import trio
+from attrs import define, frozen
 
-from gossipfl.common.records import define, frozen
 from gossipfl.errors import PeerError, RemoteProtocolError, Unreachable
 from gossipfl.gossip.links.knocks import Knocks
 from gossipfl.gossip.links.mesh import Mesh, Neighbour

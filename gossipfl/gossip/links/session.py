@@ -5,8 +5,8 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 import trio
+from attrs import frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import PeerError, RemoteProtocolError, Untrusted
 from gossipfl.fleet.viewers import is_viewer
 from gossipfl.gossip.links.handshake import send

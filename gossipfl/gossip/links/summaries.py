@@ -13,9 +13,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 import trio
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.sharing import CHECK_INTERVAL_S, COLLECTING_S, REPEATED_MAX

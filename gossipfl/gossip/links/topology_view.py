@@ -9,7 +9,8 @@ node restarts. An edge list uses the names of devices instead.
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Final
 
-from gossipfl.common.records import define
+from attrs import define
+
 from gossipfl.errors import ConfigError
 
 if TYPE_CHECKING:

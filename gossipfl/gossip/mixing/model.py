@@ -6,10 +6,10 @@ from functools import partial
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.mixing.checkpoints import Checkpoints, restore_replica

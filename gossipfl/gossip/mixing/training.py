@@ -4,10 +4,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.arrays import IndexArray, Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import MomentSet
 from gossipfl.learning.learner import Learner, RateLimited

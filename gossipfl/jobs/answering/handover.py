@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from typing import Final, Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.learning.own.training import FIRST_ROUND
 

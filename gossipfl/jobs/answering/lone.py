@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.answers.assessing.measuring import Met, within_limits
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.transforms.targets import from_scale

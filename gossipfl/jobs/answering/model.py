@@ -15,7 +15,7 @@ from functools import partial
 
 import numpy as np
 import trio
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.assessing.measuring import Met
 from gossipfl.answers.local.definition import is_separate
@@ -24,7 +24,6 @@ from gossipfl.answers.own_models import open_own_training
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import StateError

@@ -4,14 +4,13 @@ Live predictions, commands, Python and exports all call `Snapshot.answering`.
 """
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.measured.experience import Experience
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.learning.learner import NO_OFFSETS

@@ -2,8 +2,9 @@
 
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.cluster.foreign import ForeignManifest
-from gossipfl.common.records import frozen
 from gossipfl.common.systems.memory import memory_bytes
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError

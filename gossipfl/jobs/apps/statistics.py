@@ -9,12 +9,12 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 import trio
+from attrs import define
 
 from gossipfl.adapters.learner import ForeignLearner
 from gossipfl.adapters.pooled_statistics import Pool, Statistics
 from gossipfl.cluster.pieces import PART_BYTES
 from gossipfl.common.arrays import pack_floats, unpack_floats
-from gossipfl.common.records import define
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.protocol.wire.definitions import JobFrame

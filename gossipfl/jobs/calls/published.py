@@ -3,7 +3,8 @@
 from collections.abc import Callable
 from typing import Final
 
-from gossipfl.common.records import define
+from attrs import define
+
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.sources.taught import Taught
 

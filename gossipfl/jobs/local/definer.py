@@ -6,11 +6,11 @@ from contextlib import suppress
 from typing import Final
 
 import trio
+from attrs import frozen
 
 from gossipfl.answers.local.columns import as_read, extend
 from gossipfl.answers.local.definition import is_table, local_manifest
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.records import frozen
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.answering.model import AnsweringModel

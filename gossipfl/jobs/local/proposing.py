@@ -5,11 +5,10 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.local.columns import extend, with_optional
 from gossipfl.common.limits import LESSONS_MIN
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import Finding, names_row_number

@@ -7,11 +7,10 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 import trio
-from attrs import Factory, evolve
+from attrs import Factory, define, evolve
 
 from gossipfl.cluster.disputes import Dispute
 from gossipfl.cluster.lineage import digest_of
-from gossipfl.common.records import define
 from gossipfl.fleet.viewers import is_viewer
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.spreading import Topic

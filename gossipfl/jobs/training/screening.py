@@ -7,12 +7,11 @@ that stops.
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from attrs import Factory, evolve
+from attrs import Factory, define, evolve
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import define
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.quality.checks.jumps import Jump
 from gossipfl.data.quality.checks.nonsense import WILD_MIN

@@ -13,7 +13,8 @@ import struct
 import sys
 from collections.abc import Callable, Mapping
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.kernels.toolchain.elf import Elf
 from gossipfl.kernels.toolchain.executable import place
 

@@ -9,7 +9,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.records import define, frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.answers.growth import LOST, REGAINED, excesses, find_lost_class, find_onset
@@ -36,7 +35,7 @@ HARMLESS: Final = 0.01
 CHANGED_GROWTH: Final = 1.25
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Figures:
     """What a node shows.  evaluation: None for held-out rows, which the learner evaluates."""
 
@@ -47,7 +46,7 @@ class Figures:
     growth: Growth | None = None
 
 
-@define(kw_only=True)
+@attrs.define(kw_only=True)
 class _State:
     """What is stored beside the table. Rows are named by their `Answers.numbers`.
 

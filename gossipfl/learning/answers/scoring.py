@@ -4,7 +4,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.targets import deviations_of, from_scale, learnt_values
 from gossipfl.learning.answers.table import Answers
 from gossipfl.learning.evaluation import evaluate_outputs
@@ -21,7 +20,7 @@ def recency_weights(rows: int) -> Float64Array:
     return 2 * np.arange(1, rows + 1) / (rows + 1)
 
 
-@frozen
+@attrs.frozen
 class Scorer:
     """For the answers of one model.  unit: of its values, or ""."""
 

@@ -4,11 +4,10 @@ from collections.abc import Sequence
 from typing import Any, Final, Self
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import is_time
 from gossipfl.data.known_rows import mixed

@@ -31,7 +31,6 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.errors import StateError
 from gossipfl.kernels import layout
@@ -46,7 +45,7 @@ SHIFT_MAX = 62
 BLOCK = 1 << 22  # number of entries in the patches that are processed at a time
 
 
-@frozen(eq=False, slots=False)
+@attrs.frozen(eq=False, slots=False, getstate_setstate=True)
 class Int8Model:
     """The integers of a trained model.
 

@@ -6,7 +6,6 @@ from typing import Any
 import attrs
 import numpy as np
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
 from gossipfl.kernels.reference.fake_quantisation import codes
@@ -18,7 +17,7 @@ Shape3 = tuple[int, int, int]
 Pair = tuple[int, int]
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Stage:
     """One layer over an image. Windows are images with a height of 1, vectors are images of 1 x 1.
 
@@ -65,7 +64,7 @@ class Stage:
         return self.result[2] if self.kind == layout.CONVOLUTION else 1
 
 
-@frozen
+@attrs.frozen
 class Stages:
     """All stages of a model.  codes: smallest and largest code of its inputs."""
 

@@ -8,7 +8,8 @@ import math
 from collections.abc import Callable
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels import layout
 

@@ -22,10 +22,10 @@ from functools import lru_cache
 from typing import Any, Final
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
 Reals = NDArray[np.floating[Any]]

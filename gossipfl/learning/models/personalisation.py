@@ -12,7 +12,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray, Vector
-from gossipfl.common.records import frozen
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.frequencies import PLAIN, Frequencies, parse_exchange_basis
@@ -31,7 +30,7 @@ def _check_steps(_: object, attribute: "attrs.Attribute[int]", value: object) ->
         raise ConfigError(f"{attribute.name} is a whole number 0 to {STEPS_MAX}, not {value!r}")
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Personalisation:
     """The private parts of a model. By default there are none.
 
@@ -53,7 +52,7 @@ class Personalisation:
             raise ConfigError("private_steps train private layers: say which are private")
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Split:
     """Divides a model's parameter vector into a shared part and the rest, which is never sent.
 

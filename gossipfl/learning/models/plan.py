@@ -12,7 +12,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels import layout
 from gossipfl.learning.models.extents import Row, extents
@@ -22,7 +21,7 @@ LOSSES = range(layout.CROSS_ENTROPY, layout.HUBER + 1)
 LINE = 16
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Plan:
     """The plan of one model for one batch size.
 

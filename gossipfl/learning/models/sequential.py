@@ -11,9 +11,9 @@ from functools import cached_property, lru_cache
 from typing import Literal
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.targets import TargetScale
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout

@@ -3,9 +3,9 @@
 from typing import Final, Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.learning.own.lone import CONSTANT, DEVIATION_MIN
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.recipe import Recipe

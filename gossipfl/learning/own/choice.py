@@ -12,7 +12,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.own.own_model import is_linear
 from gossipfl.learning.own.recipe import Recipe
@@ -23,7 +22,7 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 UNLIKELY: Final = 0.1
 
 
-@frozen
+@attrs.frozen
 class Mix:
     """The factors of the terms of an own model, and the prior probability of these factors."""
 
@@ -34,7 +33,7 @@ class Mix:
     line: float = 0.0
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Candidates:
     """All pairs of a mix and a penalty.
 

@@ -24,7 +24,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
@@ -47,7 +46,7 @@ TRIAL_ROWS: Final = 6
 LoneNetworks = Mapping[Kind, Sequence[Term]]
 
 
-@frozen
+@attrs.frozen
 class Change:
     """The latest growth of the error.
 
@@ -60,7 +59,7 @@ class Change:
     loss: float = 0.0
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Ensemble:
     """models: the own one stands in for each kind that is missing.  offset: that of SENSOR."""
 
@@ -109,7 +108,7 @@ class Ensemble:
         return OwnModel(best.spec, vector, best.temperature, uses_shared=uses_shared, term=term)
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Evidence:
     """What held-out and new rows have shown.  has_rows: whether new ones have arrived.
 

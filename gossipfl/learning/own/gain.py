@@ -19,7 +19,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.learning.quality import ROWS_MIN, Basis
 from gossipfl.learning.verdicts import NEGLIGIBLE, Gain, Helped, Verdict
 
@@ -170,7 +169,7 @@ def _variances_of_sums(centred: Float64Array) -> Float64Array:
     return variances
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class _Blocks:
     """Successive rows. See `measure_gain` for the other fields.
 

@@ -11,7 +11,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
 from gossipfl.learning.own.ensemble import Ensemble
@@ -31,7 +30,7 @@ WORTH: Final = 2.0
 REFUTED: Final = 2 / 3
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Judgement:
     """outputs: f32[n, outputs] of the mix.  weights: after the last row.
 

@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, distinct
-from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -32,7 +31,7 @@ CLASS_PARTS: Final = 2
 Encode = Callable[[ModelRows, Mask], ModelRows]
 
 
-@frozen(eq=False, slots=False)
+@attrs.frozen(eq=False, slots=False, getstate_setstate=True)
 class History:
     """Training rows and held-out rows as one sequence. A place is an index into that.
 

@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.networks import PATIENCE, train_network
@@ -120,7 +119,7 @@ def translate_inputs(term: Term, inputs: Float32Array, rows: ModelRows, recipe: 
     )
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Frame:
     """The device's own scale, relative to the cluster's.
 

@@ -8,7 +8,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask, Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.learner import NO_OFFSETS
 from gossipfl.learning.own.history import History
 from gossipfl.learning.settings import TrainingSettings
@@ -51,7 +50,7 @@ DRAWN_SHARE: Final = 0.02
 DRAWN_SHARES_MAX: Final = 0.2
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Network:
     """The result of a training.
 

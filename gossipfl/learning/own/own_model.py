@@ -11,7 +11,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.calibration import Claims
 from gossipfl.learning.models.layers import Dense, Layer, ReLU
 from gossipfl.learning.models.sequential import Sequential, perceptron
@@ -59,7 +58,7 @@ def with_layers(spec: Sequential, layers: Sequence[Layer]) -> Sequential:
     )
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class OwnModel:
     """A whole model, which contains the shared one as it was at the fit.
 
@@ -101,7 +100,7 @@ class OwnModel:
         return with_layers(self.spec, layers_for(self.spec, len(self.vector)))
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Term:
     """The function heads @ relu(weights @ x + biases) + slopes @ x + offsets.
 

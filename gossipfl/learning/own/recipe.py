@@ -4,14 +4,13 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray, Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.own.own_model import can_join, is_linear
 from gossipfl.learning.settings import TrainingSettings
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Recipe:
     """How the cluster encodes rows and trains.
 

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 
 ROWS_AT_ONCE: Final = 64  # bounds the memory for copies in float64
 # A residual is unexplained beyond this multiple of this quantile: four deviations of normal noise.

@@ -7,9 +7,9 @@ compared with their covariance. The result is only a candidate, which later rows
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.lone import CONSTANT
 from gossipfl.learning.trainer.model_rows import ModelRows

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from typing import Any, Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask, Vector, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.own.own_model import OwnModel, can_join, layers_for
 

@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, IndexArray, Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.calibration import Claims, find_temperature
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.disturbance import find_disturbances, is_sorted_last
@@ -66,7 +65,7 @@ NETWORK_OPERATIONS: Final = 5e9
 NETWORKS: Final = 4
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Terms:
     """What does not change while a node runs.
 
@@ -81,7 +80,7 @@ class Terms:
     first_round: int = FIRST_ROUND
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Moment:
     """The state of a node at an update.
 

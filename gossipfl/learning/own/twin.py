@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces, measure_knots, usual_pieces
 from gossipfl.data.transforms.statistics import Scale, apply
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
@@ -35,7 +34,7 @@ STEPS_MAX: Final = 8000
 PASSES_MAX: Final = 100
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Encoding:
     """Turns rows as the cluster encodes them into those that the device would have alone.
 
@@ -103,7 +102,7 @@ class Encoding:
         return ModelRows(self.spec, self.features(rows.features), targets, rows.weighted)
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Twin:
     """model: the mix of the ensemble.  operations: the multiply-adds that the fit took.
 

@@ -11,9 +11,9 @@ from itertools import combinations_with_replacement
 from typing import Any, Final, Self
 
 import numpy as np
+from attrs import define
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.records import define
 
 
 class Kind(IntEnum):

@@ -3,9 +3,9 @@
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.filters import FILTERS, Filters

@@ -13,9 +13,9 @@ from functools import cache
 from typing import Final, Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference.quick import SLIPS, softmax
 from gossipfl.learning.quick.grid import KNOTS, Grid

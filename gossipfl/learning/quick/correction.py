@@ -8,7 +8,6 @@ import msgpack
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.learning.quick.curves import Curve, Curves
 from gossipfl.learning.quick.grid import COLUMNS
@@ -18,7 +17,7 @@ EXTREME_SHARE: Final = 0.05
 UNBOUNDED: Final = np.array([[-UNLIMITED], [UNLIMITED]], np.float64)
 
 
-@frozen(eq=False, slots=False)
+@attrs.frozen(eq=False, slots=False, getstate_setstate=True)
 class AnsweredRows:
     """Readings f32[n, width] of a sample of all rows, and the model's answers f64[n, outputs]."""
 
@@ -31,7 +30,7 @@ class AnsweredRows:
         return [answers.argsort() for answers in self.answers.T]
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Correction:
     """A level and a sum of curves, in the units of the values or in logits.
 

@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence
 from typing import Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference import curves as reference
 from gossipfl.learning.quick.clocks import with_phases

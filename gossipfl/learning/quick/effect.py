@@ -3,8 +3,8 @@
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.learning.quick.correction import Correction
 from gossipfl.learning.quick.outlook import Outlook
 

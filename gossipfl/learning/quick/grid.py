@@ -4,9 +4,9 @@ from functools import cached_property
 from typing import Final, Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.clocks import PHASE_KNOTS, with_phases
 
@@ -29,7 +29,7 @@ GAP_MIN: Final = 1e-3
 GROUPS: Final = 6
 
 
-@frozen(eq=False, slots=False)
+@frozen(eq=False, slots=False, getstate_setstate=True)
 class Grid:
     """A curve has a height at each knot, and is level beyond the outer ones.
 

@@ -3,10 +3,10 @@
 from typing import Any, Final, Self
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys, mixed
 
 # A row is taught again if it is among this many that follow each other as they did before, each

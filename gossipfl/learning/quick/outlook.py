@@ -4,9 +4,9 @@ from bisect import bisect_right
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.kernels.reference.curves import FLAT
 from gossipfl.learning.quick.candidates import HORIZONS, State
 from gossipfl.learning.quick.correction import UNBOUNDED, AnsweredRows, Correction

@@ -4,16 +4,16 @@ from functools import cached_property
 from typing import Final, Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.learning.quick.lessons import Lessons
 
 SAMPLE_ROWS: Final = 256
 
 
-@frozen(eq=False, slots=False)
+@frozen(eq=False, slots=False, getstate_setstate=True)
 class Stored:
     """sample: a uniform one.  ends: f64[2, outputs], the lowest and the highest of all targets."""
 

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.models.sequential import Sequential

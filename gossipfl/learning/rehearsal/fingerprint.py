@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from typing import Final, Self
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, moments_of_rows, pieces
 from gossipfl.data.known_rows import Keys, mixed
 

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, IndexArray, Mask, distinct
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary, summarise
 

@@ -14,7 +14,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, files_of, is_time, moments_of_rows
 from gossipfl.learning.rehearsal.coverage import COMPARED_ROWS, TOLERANCE, are_inside
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
@@ -31,7 +30,7 @@ NEW_SHARE: Final = 0.05
 EXTREME: Final = -2
 
 
-@frozen(eq=False, kw_only=True)
+@attrs.frozen(eq=False, kw_only=True)
 class Log:
     """The rows of one machine, with stamps.
 
@@ -44,7 +43,7 @@ class Log:
     was_edited: bool = False
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Episode:
     """A summary and the Unix times of its rows. Without dates, they are the time of the summary.
 

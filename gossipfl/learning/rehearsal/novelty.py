@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.coarse import noise_floor
 from gossipfl.learning.rehearsal.coverage import TOLERANCE
 from gossipfl.learning.rehearsal.encoding import SummaryCodec, key_of

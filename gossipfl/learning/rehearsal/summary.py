@@ -4,9 +4,9 @@ import math
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, round_moments
 
 # The least number of distinct rows in a summary.

@@ -4,8 +4,9 @@ Losses on other rows, or with another input scale, are not comparable. After suc
 search starts again.
 """
 
+from attrs import frozen
+
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.learner import Evaluation
 
 

@@ -15,10 +15,10 @@ from functools import lru_cache
 from typing import Any
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import DTypeLike, NDArray
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.errors import LocalProtocolError
 from gossipfl.kernels import layout

@@ -1,10 +1,10 @@
 """Rows in the format of the training kernels, and the evaluation of models on them."""
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, pieces
 from gossipfl.data.transforms.targets import VALUE_MAX, learnt_values
 from gossipfl.errors import DataError

@@ -12,7 +12,6 @@ import msgpack
 import numpy as np
 
 from gossipfl.common.arrays import Vector, pack_floats, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.errors import StateError
 from gossipfl.learning.learner import Evaluation, Fit, Learner
 from gossipfl.learning.models.personalisation import Personalisation, Split
@@ -27,7 +26,7 @@ TUNING_SHARE: Final = np.float32(0.2)
 VERSION: Final = 1
 
 
-@frozen(kw_only=True, eq=False)
+@attrs.frozen(kw_only=True, eq=False)
 class Own:
     """The parts of the model that belong to this node.
 

@@ -11,9 +11,9 @@ from collections.abc import Callable
 from typing import Final
 
 import numpy as np
+from attrs import define
 
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import define
 from gossipfl.learning.learner import Fit, Learner, RateLimited
 from gossipfl.learning.trainer.training import TrainingDiverged
 

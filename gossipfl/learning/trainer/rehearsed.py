@@ -6,7 +6,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.sampling import Sampler
@@ -16,7 +15,7 @@ from gossipfl.learning.trainer.sampling import Sampler
 REACH: Final = 40.0
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class Rehearsal:
     """share: the part of each batch that these rows take, from 0 to 1."""
 

@@ -5,10 +5,10 @@ from contextlib import suppress
 
 import msgpack
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import pack_floats, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.errors import StateError
 from gossipfl.learning.trainer.sampling import SEED_MAX
 

@@ -2,9 +2,8 @@
 
 from typing import Final
 
-from attrs import Factory
+from attrs import Factory, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.fleet.status import NodeStatus
 
 UNKNOWN_ADVICE: Final = (

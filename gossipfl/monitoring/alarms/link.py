@@ -5,15 +5,14 @@ from typing import Final
 from urllib.parse import urlsplit
 from zlib import crc32
 
-from gossipfl.common.patterns import regex
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
 from gossipfl.transports.address import format_address, parse_address
 from gossipfl.transports.interfaces import outward_addresses
 
 # No user, query or fragment, where a password or token would be.
-_PLAIN: Final = regex(r"https?://[\w.:\[\]-]{1,260}(/[\w./~%+-]{0,200})?", re.ASCII)
-_LOCAL: Final = regex(r"localhost|127(\.\d+){3}|::1")
+_PLAIN: Final = re.compile(r"https?://[\w.:\[\]-]{1,260}(/[\w./~%+-]{0,200})?", re.ASCII)
+_LOCAL: Final = re.compile(r"localhost|127(\.\d+){3}|::1")
 
 
 def public_page(config: NodeConfig) -> str:

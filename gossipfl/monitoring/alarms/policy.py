@@ -1,5 +1,6 @@
 """Finds the delivery policy and its receivers in the settings of a node."""
 
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final
@@ -7,7 +8,6 @@ from typing import Final
 from attrs import evolve
 
 from gossipfl.common.machine_names import name_key
-from gossipfl.common.patterns import regex
 from gossipfl.common.suggestion import is_misspelt
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
@@ -24,7 +24,7 @@ from gossipfl.fleet.delivery.routes import (
     split_options,
 )
 
-_RECEIVER: Final = regex(r" *([\w-]{1,40}) *= *(\S.*)")
+_RECEIVER: Final = re.compile(r" *([\w-]{1,40}) *= *(\S.*)")
 
 
 def written_rules(config: NodeConfig) -> list[tuple[str | None, str]]:

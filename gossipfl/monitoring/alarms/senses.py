@@ -1,18 +1,18 @@
 """Gives words such as "open" and "wet" in a rule the meaning that they have for its switch."""
 
 import math
+import re
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.senses import INVERSE, words_of
 from gossipfl.data.cells.words import name_key, without_unit
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.jobs.context import JobContext
 
 # A sign of equality, and the words behind it.
-_STATE: Final = regex(r"(?: is not | is |=) ?(?P<word>[^\W\d][\w -]*?)(?= for |$)")
+_STATE: Final = re.compile(r"(?: is not | is |=) ?(?P<word>[^\W\d][\w -]*?)(?= for |$)")
 
 
 def in_plain_words(text: str, sense: str) -> str:

@@ -3,7 +3,8 @@
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.succession import word_question
 from gossipfl.monitoring.machines.machine import Machine

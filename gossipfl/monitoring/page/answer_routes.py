@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import Any, Final
 
 import numpy as np
+from attrs import frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.learning.answers.scoring import Scorer

@@ -3,10 +3,9 @@
 from collections.abc import Sequence
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.listing import join
-from gossipfl.common.records import frozen
 from gossipfl.fleet.gain import count_others, summarise_gain
 from gossipfl.fleet.timeline import Timeline
 from gossipfl.fleet.view import DeviceView

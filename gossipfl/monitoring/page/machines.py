@@ -5,10 +5,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.listing import NAMES_MAX, join_names
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import clean_text, split_unit, without_unit
 from gossipfl.fleet.colours import WELL, meaning_of
 from gossipfl.fleet.view import Condition, DeviceView, FleetView, Silent

@@ -3,8 +3,9 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.listing import join_names
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.shown_predictions import NOT_A_VIEWER
 from gossipfl.fleet.view import PROBLEMS, Condition, DeviceView, FleetView, by_device

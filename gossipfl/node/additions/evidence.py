@@ -5,11 +5,10 @@ from contextlib import suppress
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.records import frozen
 from gossipfl.data.quality.sizes import is_comparable, lanes_of
 from gossipfl.data.transforms.coarse import noise_floor
 from gossipfl.data.transforms.statistics import OWNER_BYTES, Moments

@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.listing import first_names
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.words import name_words
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.quality.spellings import cheapest, names_are_alike

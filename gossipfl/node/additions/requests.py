@@ -5,11 +5,10 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 import trio
-from attrs import field
+from attrs import field, frozen
 
 from gossipfl.cluster.additions import SEALED_MAX, Additions, seal_additions
 from gossipfl.common.listing import first_names
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import Peers

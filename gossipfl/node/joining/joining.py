@@ -11,11 +11,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import trio
-from attrs import evolve
+from attrs import define, evolve
 
 from gossipfl.common.encodings import as_utf8
 from gossipfl.common.files import read_bytes, read_present, write_private
-from gossipfl.common.records import define
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError, Unreachable, Untrusted
 from gossipfl.node.joining.patience import BRIEF, COMMAND, SERVICE, Patience, is_service

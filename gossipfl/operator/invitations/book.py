@@ -5,11 +5,10 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from attrs import asdict, evolve, field
+from attrs import asdict, evolve, field, frozen
 from nacl.bindings import randombytes
 
 from gossipfl.common.files import read_bytes, write_private
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.operator.directory import PEER, Operator
 from gossipfl.operator.ledger import BYTES_MAX, Ledger, Member, write_ledger

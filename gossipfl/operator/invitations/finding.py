@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Final
 
 import trio
+from attrs import frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import StateError
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.invitations.terms import Terms

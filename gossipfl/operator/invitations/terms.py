@@ -2,7 +2,8 @@
 
 import shlex
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.operator.directory import Operator
 
 

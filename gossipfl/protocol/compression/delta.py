@@ -7,13 +7,11 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import define
-
 _PIECE: Final = 1 << 16  # entries, which stay in the cache as float64
 _equal_arrays = attrs.cmp_using(eq=np.array_equal)
 
 
-@define(eq=True)
+@attrs.define(eq=True)
 class Delta:
     """The changes that one node sends to another. It is never changed.
 

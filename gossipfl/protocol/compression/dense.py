@@ -4,9 +4,9 @@ Payload: the vector as little-endian float32, 4 bytes per entry.
 """
 
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, LocalProtocolError, RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec, check_vector
 from gossipfl.protocol.compression.delta import Delta

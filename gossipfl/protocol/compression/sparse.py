@@ -16,7 +16,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, LocalProtocolError, RemoteProtocolError
 from gossipfl.kernels.engine import payload as kernels
 from gossipfl.protocol.compression.codec import Codec, check_vector
@@ -39,7 +38,7 @@ ONE_BIT_RATIO_MAX = 0.03
 FLOOR = int(np.float32(SCALE_MIN).view(np.int32))
 
 
-@frozen(eq=False)
+@attrs.frozen(eq=False)
 class SparseCodec(Codec):
     """The codec. It can handle one call at a time. Raises ConfigError for settings outside these
     ranges.

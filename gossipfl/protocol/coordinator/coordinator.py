@@ -13,9 +13,9 @@ from typing import Final
 
 import msgpack
 import numpy as np
+from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import StateError
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.coordinator.client_table import Client, ClientTable

@@ -17,8 +17,6 @@ from typing import Final
 import attrs
 from attrs.validators import ge, gt
 
-from gossipfl.common.records import define, frozen
-
 PATIENCE_MAX: Final = 16
 # If a node gossips for this multiple of its waiting time, the return was right and the time is
 # reset.
@@ -38,7 +36,7 @@ class Mode(Enum):
     ALONE = "alone"
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class FallbackSettings:
     """below: a node with fewer living neighbours than this has too few, unless the cluster has no
     more.
@@ -59,7 +57,7 @@ class FallbackSettings:
     prefers_seed: bool = False
 
 
-@frozen
+@attrs.frozen
 class Observation:
     """What a node knows about its neighbours at one moment. Seeds are not counted.
 
@@ -76,7 +74,7 @@ class Observation:
     silent_s: float = 0.0
 
 
-@frozen
+@attrs.frozen
 class Switch:
     """A change of the mode, with its reason in one line."""
 
@@ -84,7 +82,7 @@ class Switch:
     reason: str
 
 
-@define
+@attrs.define
 class _Timer:
     """Measures how long a condition has held without interruption."""
 

@@ -3,8 +3,9 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from attrs import frozen
+
 from gossipfl.common.arrays import Vector
-from gossipfl.common.records import frozen
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit
 
 if TYPE_CHECKING:  # all nodes import `IdleLearner`

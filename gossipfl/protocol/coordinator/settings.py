@@ -2,9 +2,9 @@
 TOML file.
 """
 
+from attrs import frozen
 from attrs.validators import ge, gt, in_, le
 
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.coordinator.names import NAMES, RULES, Name

@@ -12,11 +12,11 @@ start, if the device's firmware supports it.
 import struct
 from typing import Final
 
+from attrs import frozen
 from nacl.bindings import crypto_aead_chacha20poly1305_ietf_decrypt as decrypt
 from nacl.bindings import crypto_aead_chacha20poly1305_ietf_encrypt as encrypt
 from nacl.exceptions import CryptoError
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import RemoteProtocolError, Untrusted
 from gossipfl.protocol.devices.keys import ID_BYTES, Identity
 

@@ -3,9 +3,8 @@
 from typing import Final
 
 import msgpack
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import StateError, Untrusted
 from gossipfl.protocol.devices.frames import Head, open_frame
 from gossipfl.protocol.devices.keys import (

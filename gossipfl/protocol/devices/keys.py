@@ -6,9 +6,8 @@ import base64
 import hashlib
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, LocalProtocolError
 
 CODE_BYTES: Final = 16

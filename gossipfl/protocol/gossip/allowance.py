@@ -12,7 +12,8 @@ briefly, or ends the link.
 import math
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.wire.messages import HALF_OVERHEAD_MAX
 

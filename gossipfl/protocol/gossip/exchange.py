@@ -15,9 +15,8 @@ stable storage before it sends the answer.
 
 from enum import Enum
 
-from attrs import field
+from attrs import define, field
 
-from gossipfl.common.records import define
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.health import Health

@@ -7,9 +7,9 @@ from hashlib import blake2b
 from typing import Final
 
 import numpy as np
+from attrs import define
 from numpy.typing import NDArray
 
-from gossipfl.common.records import define
 from gossipfl.protocol.wire.messages import LINK_DIGEST_BYTES
 
 FRESH: Final = bytes(LINK_DIGEST_BYTES)

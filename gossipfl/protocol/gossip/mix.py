@@ -1,6 +1,7 @@
 """The terms of one merge."""
 
-from gossipfl.common.records import define
+from attrs import define
+
 from gossipfl.protocol.compression.delta import Delta
 
 

@@ -13,7 +13,7 @@ from bisect import bisect_left
 from collections.abc import Iterable
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
 
 # The 32 bits of a novelty are a mark, its grade, and its kind.
 GRADE_MAX: Final = 7

@@ -12,9 +12,8 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Any, Final, Generic, Protocol, Self, TypeVar
 
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.protocol.wire.messages import (
     MOMENTS_MAX,
     REQUESTS_MOMENTS,

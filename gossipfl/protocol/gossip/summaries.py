@@ -11,9 +11,8 @@ import hashlib
 from collections.abc import Container, Iterable
 from typing import Final, Protocol
 
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.gossip.room import Candidate, Room
 from gossipfl.protocol.membership.records import open_statement

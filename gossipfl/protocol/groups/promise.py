@@ -29,9 +29,9 @@ from collections.abc import Iterable
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MIN
 

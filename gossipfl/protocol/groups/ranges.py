@@ -23,10 +23,9 @@ from typing import TYPE_CHECKING, Any, Final
 import attrs
 import msgpack
 import numpy as np
-from attrs import field
+from attrs import field, frozen
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, quantity_of
 from gossipfl.data.cells.words import Names
 from gossipfl.data.schema_inference.outline import END_MAX, Range, usual_range

@@ -24,7 +24,8 @@ import struct
 from enum import IntEnum
 from typing import Final, NamedTuple
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.invitations.knock import MAGIC, is_knock
 from gossipfl.protocol.security.identity import KEY_BYTES

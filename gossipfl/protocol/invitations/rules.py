@@ -4,9 +4,8 @@ from collections.abc import Iterable, Sequence
 from itertools import chain, count
 from typing import Final
 
-from attrs import evolve, field
+from attrs import evolve, field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.invitations.messages import Verdict
 from gossipfl.protocol.security.certificates import CLOCK_SKEW_S
 

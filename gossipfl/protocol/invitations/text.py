@@ -5,9 +5,8 @@ import hashlib
 import re
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.security.certificates import CLUSTER_ID_BYTES
 from gossipfl.protocol.security.fields import sized

@@ -9,7 +9,8 @@ an anchor on both ends, while a new link needs about a hundred exchanges until i
 from collections.abc import Callable
 from typing import Final
 
-from gossipfl.common.records import define, frozen
+from attrs import define, frozen
+
 from gossipfl.protocol.membership.records import Id
 
 # A node with fewer living links is urgent: it may be isolated, or linked only to a node that has no

@@ -4,9 +4,8 @@ from collections.abc import Callable, Container, Iterable
 from typing import Final
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.protocol.membership.entry import Entry
 
 # Seconds after the first failed dial, and the factor for each further one.

@@ -6,9 +6,8 @@ more than everything else that the nodes send.
 
 import math
 
-from attrs import field
+from attrs import define, field
 
-from gossipfl.common.records import define
 from gossipfl.errors import Untrusted
 from gossipfl.protocol.membership.effects import Send
 from gossipfl.protocol.membership.records import Id, read_obituary

@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 import numpy as np
+from attrs import define
 
-from gossipfl.common.records import define
 from gossipfl.protocol.membership.effects import Dead, Effect, End, LogEvent, ProbeConnection, Send
 from gossipfl.protocol.membership.probes import Probe, RelayedProbe, Watched
 from gossipfl.protocol.membership.records import Id

@@ -2,7 +2,8 @@
 
 from typing import Literal
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.protocol.membership.records import Id
 from gossipfl.protocol.wire.messages import Message
 

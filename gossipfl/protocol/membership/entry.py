@@ -1,6 +1,6 @@
 """One entry of the address book."""
 
-from gossipfl.common.records import define
+from attrs import define
 
 
 @define

@@ -6,9 +6,8 @@ from enum import Enum, auto
 from typing import Final
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.errors import Untrusted
 from gossipfl.protocol.membership.records import (
     LIFETIME_MAX_S,

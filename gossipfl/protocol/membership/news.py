@@ -4,9 +4,8 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from attrs import Factory, field
+from attrs import Factory, define, field
 
-from gossipfl.common.records import define
 from gossipfl.errors import Untrusted
 from gossipfl.protocol.membership.book import AddressBook
 from gossipfl.protocol.membership.detector import LocalHealth

@@ -13,9 +13,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import define, evolve
 
-from gossipfl.common.records import define
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.membership.book import AddressBook
 from gossipfl.protocol.membership.detector import Detector

@@ -3,9 +3,8 @@
 import math
 from typing import Final
 
-from attrs import field
+from attrs import define, field
 
-from gossipfl.common.records import define
 from gossipfl.protocol.membership.records import (
     ADDRESSES_MAX,
     INCARNATION_MAX,

@@ -1,6 +1,7 @@
 """The state of liveness probes."""
 
-from gossipfl.common.records import define
+from attrs import define
+
 from gossipfl.protocol.membership.records import Id
 
 

@@ -14,7 +14,6 @@ from typing import Any, Final
 import attrs
 import msgpack
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.admission import CERTIFICATE_MAX
 from gossipfl.protocol.security.certificates import Certificate, decode, open_certificate
@@ -54,7 +53,7 @@ def _check_addresses(_: object, attribute: "attrs.Attribute[Any]", value: Any) -
         raise ConfigError(f"{attribute.name} must be host:port, with 3 to 100 characters")
 
 
-@frozen
+@attrs.frozen
 class Presence:
     """The content of a member's record.
 
@@ -71,7 +70,7 @@ class Presence:
     addresses: tuple[str, ...] = attrs.field(validator=_check_addresses)
 
 
-@frozen
+@attrs.frozen
 class Record:
     """A verified record.
 
@@ -94,7 +93,7 @@ class Record:
         return self.presence.instance.hex()
 
 
-@frozen
+@attrs.frozen
 class Obituary:
     """The statement of `accuser` that `accused` is dead, in the given incarnation."""
 

@@ -6,7 +6,6 @@ from typing import Final
 import attrs
 from attrs.validators import ge, gt, in_
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.wire.messages import NUMBER_MAX
 
@@ -22,7 +21,7 @@ REPLY_SHARE: Final = 1 / 3
 DAY_S: Final = 86_400
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Settings:
     """Times are in seconds. Shorter intervals detect failures sooner and need more traffic.
 

@@ -6,9 +6,8 @@ This is Lifeguard's suspicion timeout (Dadgar, Phillips and Currey, 2018, sectio
 
 import math
 
-from attrs import Factory
+from attrs import Factory, define
 
-from gossipfl.common.records import define
 from gossipfl.protocol.membership.records import Id
 from gossipfl.protocol.membership.settings import Settings
 

@@ -2,7 +2,7 @@
 
 import math
 
-from gossipfl.common.records import define
+from attrs import define
 
 
 @define

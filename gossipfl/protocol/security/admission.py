@@ -5,7 +5,6 @@ from nacl.bindings import crypto_box_SEALBYTES
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.certificates import Certificate, open_certificate
@@ -22,7 +21,7 @@ START_MAX = 16 * 2**20
 JOIN_FILE_MAX = 3 * SIGNED_MAX + CERTIFICATE_MAX + 512 + START_MAX
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Admission:
     """The content of a join file.
 

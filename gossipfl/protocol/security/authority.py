@@ -6,7 +6,6 @@ from collections.abc import Iterable
 import attrs
 from nacl.signing import SigningKey, VerifyKey
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.security.certificates import CLUSTER_ID_BYTES, Certificate, issue
 from gossipfl.protocol.security.fields import check_size, check_whole
 from gossipfl.protocol.security.identity import DeviceKey
@@ -29,7 +28,7 @@ def box_key_of(authority: bytes) -> bytes:
     return bytes(VerifyKey(authority).to_curve25519_public_key())
 
 
-@frozen
+@attrs.frozen
 class Authority:
     """Signs for one cluster. The repr hides the key."""
 

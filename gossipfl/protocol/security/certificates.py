@@ -7,7 +7,6 @@ import re
 import attrs
 from nacl.signing import SigningKey
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.fields import pack, sized, unpack, whole
 from gossipfl.protocol.security.identity import KEY_BYTES
@@ -42,7 +41,7 @@ def _check_roles(
         raise ConfigError(f"roles must be one or more of {', '.join(ROLES)}, in this order")
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class Certificate:
     """The membership of one device.
 

@@ -8,7 +8,6 @@ import attrs
 from nacl.bindings import crypto_scalarmult, crypto_scalarmult_base
 from nacl.hashlib import blake2b
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.fields import check_size
 from gossipfl.protocol.security.marks import new_secret
@@ -25,7 +24,7 @@ def _secret(value: bytes) -> bytes:
     return value
 
 
-@frozen
+@attrs.frozen
 class DeviceKey:
     """A device's static key pair of 32 bytes each. The repr hides the secret."""
 

@@ -6,10 +6,9 @@ sliding replay window as in RFC 4303, appendix A2.
 
 import struct
 
-from attrs import Factory
+from attrs import Factory, define
 from nacl.exceptions import CryptoError
 
-from gossipfl.common.records import define
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.protocol.security.noise_symmetric import (
     MESSAGE_MAX,

@@ -4,7 +4,6 @@ import attrs
 import msgpack
 from nacl.signing import SigningKey
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.fields import check_whole, pack, unpack, whole
 from gossipfl.protocol.security.signed import SIGNED_MAX, open_signed, sign
@@ -38,7 +37,7 @@ def _check_serials(
         check_whole("revoked serial", serial, 1, SERIAL_MAX)
 
 
-@frozen
+@attrs.frozen
 class RevocationList:
     """Revoked serial numbers. A higher version replaces a lower one."""
 
@@ -61,7 +60,7 @@ def _rank(each: RevocationList) -> tuple[int, int, list[int]]:
     return each.version, len(each.serials), sorted(each.serials)
 
 
-@frozen
+@attrs.frozen
 class KnownRevocations:
     """The signed lists that a device stores: the newest, and older ones that revoke additional
     serials.

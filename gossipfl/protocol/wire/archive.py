@@ -8,9 +8,8 @@ from typing import Final, get_args
 
 import attrs
 import msgpack
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.wire.definitions import JobFrame
 from gossipfl.protocol.wire.fields import integer, octets, tuple_of

@@ -3,10 +3,9 @@
 Earlier releases never get these messages, see `generation.py`.
 """
 
-from attrs import field
+from attrs import field, frozen
 from attrs.validators import instance_of
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.fields import integer, octets, pair_of, text, tuple_of
 from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MAX
 

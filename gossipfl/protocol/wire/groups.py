@@ -2,10 +2,9 @@
 
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 from attrs.validators import instance_of
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.fields import integer, octets, tuple_of
 
 SIZE_MIN = 3

@@ -15,10 +15,9 @@ from typing import Any, Final, get_args
 
 import attrs
 import msgpack
-from attrs import field
+from attrs import define, field, frozen
 from attrs.validators import instance_of
 
-from gossipfl.common.records import define, frozen
 from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX, BYTES_PER_PARAMETER
 from gossipfl.protocol.wire.definitions import (

@@ -1,9 +1,8 @@
 """Messages with which a seed relays encrypted frames between two members."""
 
-from attrs import field
+from attrs import field, frozen
 from attrs.validators import instance_of
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.fields import integer, octets, text
 
 _NUMBER_MAX = 2**16 - 1

@@ -3,10 +3,9 @@
 Releases of models, settings, courses and groups have separate numbers. Only models have parts.
 """
 
-from attrs import field
+from attrs import field, frozen
 from attrs.validators import instance_of
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.fields import integer, octets, tuple_of
 
 # Subjects.

@@ -5,9 +5,8 @@ Only peers for which `accepts_new_types` holds get them.
 
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.fields import integer, octets, pair_of, tuple_of
 
 LISTS_MAX: Final = 256

@@ -2,10 +2,9 @@
 
 from typing import Final
 
-from attrs import field
+from attrs import field, frozen
 from attrs.validators import in_, instance_of, optional
 
-from gossipfl.common.records import frozen
 from gossipfl.protocol.wire.fields import integer, octets, text, tuple_of
 
 REPORT_MAX: Final = 64 * 1024

@@ -15,10 +15,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.common.inventory import note_written
 from gossipfl.common.paths import expand
-from gossipfl.common.records import frozen
 from gossipfl.common.systems import system
 from gossipfl.errors import ConfigError, GossipFLError, StateError, Untrusted
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with

@@ -8,11 +8,10 @@ from typing import Any, Final
 
 import msgpack
 import numpy as np
-from attrs import Factory
+from attrs import Factory, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import pack_floats, unpack_floats
-from gossipfl.common.records import frozen
 from gossipfl.fleet.audit.trail import Trail
 from gossipfl.learning.trainer.best import BestModel
 from gossipfl.protocol.gossip.link import Applied, LinkState, Offered, Record, Resynced, Side

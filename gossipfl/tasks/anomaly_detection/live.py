@@ -4,9 +4,8 @@ import struct
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.records import frozen
 from gossipfl.tasks.live.deviations import compared, describe_stuck, finding_of
 from gossipfl.tasks.live.entities import (
     DIAGNOSTIC,

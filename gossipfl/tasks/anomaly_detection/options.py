@@ -2,10 +2,9 @@
 
 from typing import TYPE_CHECKING, Final, Literal
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.options import switch
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.tasks.options import TaskOptions
 

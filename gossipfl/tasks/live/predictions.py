@@ -1,13 +1,11 @@
 """What the model of a device predicts for its newest rows."""
 
 import math
+import re
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from attrs import Factory
-
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import Factory, frozen
 
 # The last day is shown in this many steps.
 DAY_STEPS: Final = 96
@@ -21,7 +19,7 @@ FROZEN: Final = "frozen"
 # The target of reinforcement learning.
 RETURN: Final = "return of recent episodes"
 # How the findings of `window_anomalies` begin.
-_FINDING: Final = regex(
+_FINDING: Final = re.compile(
     r"(more|less) energy (near|between|at a period of) \d|knocks about |(louder|quieter) overall|"
     r"another (pattern|offset)"
 )

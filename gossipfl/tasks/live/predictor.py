@@ -7,13 +7,12 @@ from contextlib import suppress
 from typing import Any, Final, Protocol
 
 import numpy as np
-from attrs import Factory
+from attrs import Factory, define, frozen
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TaskState, TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import define, frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.sampling.readings import Readings

@@ -4,7 +4,8 @@ import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.tasks.live.predictions import Prediction
 
 if TYPE_CHECKING:  # commands that only show or ask start without NumPy

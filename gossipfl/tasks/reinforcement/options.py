@@ -2,8 +2,9 @@
 
 from typing import TYPE_CHECKING, Any
 
+from attrs import frozen
+
 from gossipfl.common.options import Within
-from gossipfl.common.records import frozen
 from gossipfl.common.toml import setting
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.options import Interaction, TaskOptions

@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.tasks.live.predictions import Fault as Fault
 
 # The word for a stretch without a fault.

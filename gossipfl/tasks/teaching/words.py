@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.teaching.labels import NORMAL
 
@@ -21,7 +20,7 @@ _NORMAL: Final = frozenset(
 )
 # Keys of what a machine is without a word.
 _RESERVED: Final = frozenset(("unusual", "unknown", "unavailable"))
-_SEPARATORS: Final = regex(r"[\s_.-]+")
+_SEPARATORS: Final = re.compile(r"[\s_.-]+")
 # Persian, Indic scripts and emoji need these joiners. Python does not call them printable.
 _JOINERS: Final = {0x200C: None, 0x200D: None}
 # Least similarity of a misspelt word, as `difflib` measures it.

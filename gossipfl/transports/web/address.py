@@ -2,14 +2,14 @@
 
 import re
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 from gossipfl.transports.address import ADDRESS_MAX, format_address, parse_address
 
-_FORM = regex(r"([a-z]+)://([^/?#]*)(.*)", re.DOTALL)
+_FORM = re.compile(r"([a-z]+)://([^/?#]*)(.*)", re.DOTALL)
 # visible ASCII without "#", because clients do not send fragments
-_TARGET = regex(r"(/[!-\"$-~]*)?")
+_TARGET = re.compile(r"(/[!-\"$-~]*)?")
 _PORTS = {"wss": 443, "ws": 80}
 
 

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.privacy.batches.budget import pay_for_batch
 from gossipfl.cluster.privacy.batches.new_rows import LEFT_SHARE_MIN
@@ -17,7 +18,6 @@ from gossipfl.cluster.privacy.ledger import BATCH, OF_DAYS, Entry, Span
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import IndexArray, Mask, distinct
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.dataset import file_number
 from gossipfl.data.known_rows import Keys

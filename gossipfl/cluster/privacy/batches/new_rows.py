@@ -13,6 +13,7 @@ from typing import Final
 
 import msgpack
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.privacy.batches.budget import BatchBudget, pay_for_batch
 from gossipfl.cluster.privacy.batches.present import Present
@@ -32,7 +33,6 @@ from gossipfl.cluster.privacy.measured_rows import are_measured
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.schema import Schema
 

@@ -3,11 +3,11 @@
 from collections.abc import Mapping
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.cluster.privacy.spending import Traces
 from gossipfl.cluster.privacy.used_rows import hash_cells
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, are_lessons, file_number, files_of, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.preprocessing.blanks import are_blank

@@ -11,11 +11,10 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.checks.nonsense import find_nonsense
 from gossipfl.data.quality.finding import Cause, Check, Finding, Reference

@@ -10,10 +10,9 @@ from functools import partial
 from typing import Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.quality.finding import Cause, Check, Finding
 from gossipfl.data.quality.law import (

@@ -10,10 +10,10 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
+from attrs import define
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import IndexArray, Mask, distinct
-from gossipfl.common.records import define
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.dataset import Dataset, are_lessons

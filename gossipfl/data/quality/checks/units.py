@@ -11,11 +11,10 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, distinct
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.dataset import Dataset

@@ -4,8 +4,9 @@ import io
 from pathlib import Path
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.encodings import marked_encoding
-from gossipfl.common.records import frozen
 from gossipfl.data.readers.text.encoding import (
     CHUNK,
     FALLBACK,

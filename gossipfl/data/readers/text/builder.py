@@ -13,7 +13,6 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, SwitchParser
 from gossipfl.data.cells.wallclock import has_no_dates
@@ -36,7 +35,7 @@ FIELDS_MAX: Final = 1000  # with more cells per row, NumPy is very slow, unless 
 BROKEN_SHARE: Final = 0.1
 
 
-@frozen
+@attrs.frozen
 class Wanted:
     """A column to read.
 

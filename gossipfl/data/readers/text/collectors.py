@@ -5,10 +5,9 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 import numpy as np
-from attrs import field
+from attrs import define, field
 from numpy.typing import NDArray
 
-from gossipfl.common.records import define
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.counts import to_seconds
 from gossipfl.data.cells.day_first import DayFirst

@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TextIO
 
+from attrs import frozen
+
 from gossipfl.common.encodings import marked_encoding
-from gossipfl.common.records import frozen
 from gossipfl.errors import DataError
 
 if TYPE_CHECKING:

@@ -1,20 +1,20 @@
 """Tables with aligned cells, which are separated by blanks and can contain blanks."""
 
 import itertools
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 import numpy as np
 
 from gossipfl.common.arrays import Mask, stretches
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.moments import is_time
 
 ROWS_MIN: Final = 4
 TITLES_MAX: Final = 20
 LENGTH_MAX: Final = 4096
 FOOTER_MAX: Final = 3
-_NUMBER: Final = regex(r"[-+]?\d[\d.,]*")
+_NUMBER: Final = re.compile(r"[-+]?\d[\d.,]*")
 
 
 def cut_fixed(lines: Iterable[str], edges: Sequence[int]) -> Iterator[str]:

@@ -9,10 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.content import (
     Content,
     column_content,
@@ -52,16 +50,18 @@ CELLS_LOOKED_AT: Final = 5000
 LAST_ROWS: Final = 10
 # This many rows of readings are a table, even if more lines have another width.
 AMONG_MESSAGES_MIN: Final = 10
-_RULE: Final = regex(r"[-=+|: \t]*[-=]{2}[-=+|: \t]*[\r\n]*")
+_RULE: Final = re.compile(r"[-=+|: \t]*[-=]{2}[-=+|: \t]*[\r\n]*")
 # dd.MM.yyyy HH:mm
-_TEMPLATE: Final = regex(r"[djtma]{1,4}([-./ ])[mj]{1,4}\1[yja]{2,4}(?:[T ]h.*)?", re.IGNORECASE)
-_WITH_COMMA: Final = regex(r"\s*[-+]?\d+(?:,\d+)?\s*")
+_TEMPLATE: Final = re.compile(
+    r"[djtma]{1,4}([-./ ])[mj]{1,4}\1[yja]{2,4}(?:[T ]h.*)?", re.IGNORECASE
+)
+_WITH_COMMA: Final = re.compile(r"\s*[-+]?\d+(?:,\d+)?\s*")
 # A comment with a setting or a number, such as "# fs = 2 kHz".
-_REMARK: Final = regex(r"(?:#|//|%).*(?:=|: |\s\d+(?!\S))")
+_REMARK: Final = re.compile(r"(?:#|//|%).*(?:=|: |\s\d+(?!\S))")
 # A comment mark before a word or a date.
-_COMMENTED: Final = regex(r"(?:#+|//|%)(?:\s+[^\W\d]|\s*\d+[-./]\d+[-./]\d)")
-_BELOW_SECOND: Final = regex(r"[(\[][muµμn]s[)\]]")
-_MARK: Final = regex(r"^(?:#+|//|%)\s*")
+_COMMENTED: Final = re.compile(r"(?:#+|//|%)(?:\s+[^\W\d]|\s*\d+[-./]\d+[-./]\d)")
+_BELOW_SECOND: Final = re.compile(r"[(\[][muµμn]s[)\]]")
+_MARK: Final = re.compile(r"^(?:#+|//|%)\s*")
 
 
 @frozen

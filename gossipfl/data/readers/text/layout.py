@@ -7,7 +7,6 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.content import Content
 from gossipfl.data.cells.numbers import Decimal
 from gossipfl.data.readers.text.encoding import LINE_BYTES_MAX
@@ -25,7 +24,7 @@ MARKS: Final[dict[Decimal, str]] = {".": "point", ",": "comma"}
 _SEPARATORS: Final = {"\t": "tabs", " ": "blanks", ";": "semicolons", ",": "commas", "|": "bars"}
 
 
-@frozen
+@attrs.frozen
 class Layout:
     """The format of a table.
 

@@ -6,11 +6,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from attrs import field
+from attrs import define, field
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import define
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.words import Names, name_key, name_words
@@ -27,20 +25,22 @@ from gossipfl.data.resampling.scattered import HEADER
 COMMANDS: Final = frozenset(
     {"set", "get", "cmd", "cmnd", "command", "commands", "cmd_t", "rpc", "request", "response"}
 )
-_ABOUT_DEVICES: Final = regex(
+_ABOUT_DEVICES: Final = re.compile(
     r"^\$|^zigbee2mqtt/bridge/|^tasmota/discovery/"
     r"|/(?:LWT|INFO\d|availability|online|announce|debug|config)$"
 )
 _TIMES: Final = ("tst", "time", "timestamp", "ts", "datetime", "date")
 _PAYLOADS: Final = ("payload", "message", "value")
 _SEPARATORS: Final = ",;\t|"
-_DATED: Final = regex(r"\[?(1\d{9}[\d.]*|\d{4}-\d\d-\d\d[T ]\d\d:[\d:.+Z-]+)\]?([ ,;\t|])(.*/.*)")
+_DATED: Final = re.compile(
+    r"\[?(1\d{9}[\d.]*|\d{4}-\d\d-\d\d[T ]\d\d:[\d:.+Z-]+)\]?([ ,;\t|])(.*/.*)"
+)
 # A topic can have blanks, if JSON or another level follows.
-_BLANKS: Final = regex(
+_BLANKS: Final = re.compile(
     r"([^\s{]*/[^{:]{0,200}?(?= \{)|\S*/\S*(?:(?: [^\W\d][\w-]*){0,4} [\w-]+/\S+(?= ))?)(?: (.*))?"
 )
-_PLAIN: Final = regex(r"[^\s,;:=]*(?:,\d+)?(?: [^\s\d]{1,4})?")
-_FAHRENHEIT: Final = regex(r"(?:(?<=[ _.-])f|(?<=[a-z_.])F|[fF]ahrenheit)$")
+_PLAIN: Final = re.compile(r"[^\s,;:=]*(?:,\d+)?(?: [^\s\d]{1,4})?")
+_FAHRENHEIT: Final = re.compile(r"(?:(?<=[ _.-])f|(?<=[a-z_.])F|[fF]ahrenheit)$")
 # Smallest share of the first lines that are messages.
 SHARE_MIN: Final = 0.9
 NAMED_MAX: Final = 6

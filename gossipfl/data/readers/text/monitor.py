@@ -1,10 +1,11 @@
 """Reads a table that was copied from a serial monitor, which writes the time before each line."""
 
+import re
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.text.header import find_layout
@@ -15,7 +16,7 @@ from gossipfl.data.records.cells import CaptureReader, Numbered, OnMessage
 from gossipfl.errors import DataError
 
 # The Arduino IDE writes "12:00:00.639 -> ", and PlatformIO "12:00:00.639 > ".
-_PREFIX: Final = regex(r"(\d\d:\d\d:\d\d\.\d{3}) -?> ?")
+_PREFIX: Final = re.compile(r"(\d\d:\d\d:\d\d\.\d{3}) -?> ?")
 
 
 @frozen

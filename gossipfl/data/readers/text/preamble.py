@@ -5,13 +5,11 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from gossipfl.common.patterns import regex
-
 # Slower rates are those of logs, whose times count.
 RATES_HZ: Final = (5.0, 1e12)
 PREFIXES: Final = {"": 1.0, "k": 1e3, "K": 1e3, "M": 1e6, "G": 1e9, "m": 1e-3, "u": 1e-6, "n": 1e-9}
 _SAMPLE: Final = r"(?:sampl(?:e|es|ing)|update|scan|data|output|acquisition)[ _]?"
-_SETTING: Final = regex(
+_SETTING: Final = re.compile(
     rf"(?<!\w)(?:(?P<rate>{_SAMPLE}(?:rate|freq(?:uency)?)|fs|odr|abtastrate)"
     rf"|{_SAMPLE}(?:interval|period)|(?:x[ _]?)?increment|xincr?|delta[ _]?[xt]|dt|time[ _]?step)"
     r"(?:[ _]*[(\[]?(?P<named>[a-z/]{1,5})[)\]]?)?[\s\"]*[:=,;\s][:=,;\s\"]*(?:CH\d:)?"
@@ -19,7 +17,7 @@ _SETTING: Final = regex(
     r"[ \t]*(?P<unit>[a-z/]*)",
     re.IGNORECASE,
 )
-_UNIT: Final = regex(r"([kKMGmun]?)(?:((?i:hz|sa?/s|sps|samples/s\w*))|s|sec|seconds?)")
+_UNIT: Final = re.compile(r"([kKMGmun]?)(?:((?i:hz|sa?/s|sps|samples/s\w*))|s|sec|seconds?)")
 
 
 def stated_rate(lines: Sequence[str]) -> float:

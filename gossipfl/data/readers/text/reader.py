@@ -11,7 +11,6 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.numbers import OTHER_MARK, could_group, is_grouped, unsure_mark
 from gossipfl.data.cells.words import Names, distinct_names
 from gossipfl.data.cleaning.date_parts import part_names
@@ -68,7 +67,7 @@ def fit_selection(selection: Selection, header: Collection[str]) -> Selection:
     return selection
 
 
-@frozen
+@attrs.frozen
 class _Text:
     """A file with a known layout.
 
@@ -88,7 +87,7 @@ class _Text:
         return int(1.1 * self.file.size / max(mean, 1)) + 16
 
 
-@frozen(kw_only=True)
+@attrs.frozen(kw_only=True)
 class LineReader:
     """Reads lines with the layout of the first ones.
 

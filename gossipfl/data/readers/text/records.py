@@ -8,7 +8,6 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.words import Names
 from gossipfl.data.readers.text.documents import read_document
 from gossipfl.data.readers.text.header import AMONG_MESSAGES_MIN, TITLES_MAX
@@ -21,9 +20,9 @@ NAMES_MAX: Final = 4096
 _TOPIC: Final = "topic"
 _PAYLOAD: Final = "payload."
 # The sign of a pair, which is no part of a time of day, or the slash of a topic.
-_SIGN: Final = regex(r"=|(?<!\d):|:(?!\d\d)|[^\W\dT] ?\d+:|[^\W\d]\S*/|/[^\W\d]")
-_ONLY_NUMBERS: Final = regex(r"\s*-?\d[-+\d\s.,;:|/TZ]*")
-_WORD: Final = regex(r"[^\W\d](?<!\d[eET])")
+_SIGN: Final = re.compile(r"=|(?<!\d):|:(?!\d\d)|[^\W\dT] ?\d+:|[^\W\d]\S*/|/[^\W\d]")
+_ONLY_NUMBERS: Final = re.compile(r"\s*-?\d[-+\d\s.,;:|/TZ]*")
+_WORD: Final = re.compile(r"[^\W\d](?<!\d[eET])")
 
 
 def find_reader(

@@ -1,17 +1,17 @@
 """Recognises the messages that a board prints between its rows, such as "baseline saved"."""
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.cells.content import Content, content_of, is_reading, sample_cells
 from gossipfl.data.cells.words import is_missing
 from gossipfl.data.readers.text.layout import Cells, Layout
 from gossipfl.data.records.boot_lines import is_boot_line
 
 # A word, or a line of signs such as "-----".
-_TEXT: Final = regex(r"[^\W\d_]{2}|^\s*[-=*.#_]{3}")
-_COMMENT: Final = regex(r"#|//|%\s")
+_TEXT: Final = re.compile(r"[^\W\d_]{2}|^\s*[-=*.#_]{3}")
+_COMMENT: Final = re.compile(r"#|//|%\s")
 
 
 def is_comment(text: str) -> bool:

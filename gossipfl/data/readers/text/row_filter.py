@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.cells.words import Names, clean_text, unquoted
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import DataError, TooFewRows

@@ -1,13 +1,12 @@
 """Reads tables whose header changes, which loggers do when they restart with other sensors."""
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from attrs import field
+from attrs import define, field
 
-from gossipfl.common.patterns import regex
-from gossipfl.common.records import define
 from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import clean_text, without_unit
@@ -18,7 +17,7 @@ from gossipfl.data.records.cells import Record
 # Comparing every row with the header would be slow in longer ones.
 NAMES_MAX: Final = 1000
 # The beginning of a number or a time.
-_CUT_OFF: Final = regex(r"[-+]?\d[\d.,:T+-]*(?=[^\W\d])")
+_CUT_OFF: Final = re.compile(r"[-+]?\d[\d.,:T+-]*(?=[^\W\d])")
 
 
 class HeaderChanged(Exception):

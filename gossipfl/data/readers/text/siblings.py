@@ -9,7 +9,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.text.builder import Wanted
 from gossipfl.data.readers.text.layout import Cells, Layout, split

@@ -5,10 +5,10 @@ no data yet. After the restart, the logger appends its next row to that.
 """
 
 import itertools
+import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.readers.text.blocks import in_blocks
 
 # Number of lines that show how the last cell of a line is written.
@@ -16,8 +16,8 @@ LINES_MIN = 50
 LINES_MAX = 256
 # Up to a gap after which a row begins or the file ends. NUL bytes that pad a cell are followed by
 # its end.
-_TORN: Final = regex(r'.*\0\0(?=[^\0,;\t|"\s]|"[^,;\t|\s]|\Z)')
-_NUMBER: Final = regex(r"[-+]?(\d*)(?:[.,](\d*))?")
+_TORN: Final = re.compile(r'.*\0\0(?=[^\0,;\t|"\s]|"[^,;\t|\s]|\Z)')
+_NUMBER: Final = re.compile(r"[-+]?(\d*)(?:[.,](\d*))?")
 
 
 class IntactLines:

@@ -4,21 +4,20 @@ import json
 import re
 from typing import Any, Final
 
-from gossipfl.common.patterns import regex
 from gossipfl.data.records.values import LeftOut
 
 DEPTH_MAX: Final = 8
 TOO_DEEP: Final = LeftOut(f"nested deeper than {DEPTH_MAX} levels")
 INVALID: Final = LeftOut("invalid JSON")
 # Strings are matched, so that their content stays.
-_LOOSE: Final = regex(
+_LOOSE: Final = re.compile(
     r"(\"(?:[^\"\\]|\\.)*+\"?)|'([^'\"\\]*+)'|([-+]?\b(?i:nan|inf|infinity|ovf|none|undefined)\b)"
     r"|\b(True|False)\b|,(?=\s*+[}\]])"
     # Numbers such as `021.` and `.5`, and words whose quotes a shell has removed.
     r"|(?<![\w.])(\d++\.?\d*+|\.\d++)(?![\w.:-])|(?<![\w.])([^\W\d][\w .-]*+)"
 )
 # A string, or a member's value that is a template's variable, empty, or without quotes.
-_MEMBER: Final = regex(
+_MEMBER: Final = re.compile(
     r"\"(?:[^\"\\]|\\.)*+\"?"
     r"|(?<=\"):\s*+(?:(\$?\{\{?[\w. ]++\}\}?)|([^\"'{}\[\],:]*+))(?=\s*+(?:\}|,\s*+[\"}]))"
 )

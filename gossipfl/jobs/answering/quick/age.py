@@ -3,8 +3,9 @@
 import math
 from typing import Final
 
+from attrs import frozen
+
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.records import frozen
 
 # The usual time between two lessons is the mean of this many, and at least these seconds. So two
 # answers within a few minutes agree, however quickly a program teaches.

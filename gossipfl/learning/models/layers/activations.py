@@ -1,6 +1,7 @@
 """Activation functions, which apply to each entry."""
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.kernels import layout
 from gossipfl.learning.models.layers.base import Bound, Shape
 

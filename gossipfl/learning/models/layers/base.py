@@ -8,9 +8,9 @@ import math
 from typing import Final, Protocol
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 
 SIZE_MAX: Final = 1 << 20  # largest number of entries per example, anywhere in the model

@@ -5,7 +5,6 @@ from typing import Final, Literal
 
 import attrs
 
-from gossipfl.common.records import frozen
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
 from gossipfl.learning.models.layers.base import Bound, Shape, Tensor, image, positive, window
@@ -15,7 +14,7 @@ KERNEL_MAX: Final = 64  # largest side of a kernel, and largest stride
 Padding = Literal["same", "valid"]
 
 
-@frozen
+@attrs.frozen
 class Conv2D:
     """Convolution over images (height, width, channels). The result is (..., filters).
 
@@ -43,7 +42,7 @@ class Conv2D:
         )
 
 
-@frozen
+@attrs.frozen
 class Conv1D:
     """Convolution over windows (times, channels). The result is (..., filters). See Conv2D."""
 

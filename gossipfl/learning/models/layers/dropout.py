@@ -1,6 +1,7 @@
 """Dropout."""
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
 from gossipfl.learning.models.layers.base import Bound, Shape

@@ -3,7 +3,8 @@
 import math
 from typing import ClassVar
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
 from gossipfl.learning.models.layers.base import Bound, Shape, image, positive, window

@@ -2,7 +2,8 @@
 
 import math
 
-from gossipfl.common.records import frozen
+from attrs import frozen
+
 from gossipfl.kernels import layout
 from gossipfl.learning.models.layers.base import Bound, Shape, Tensor, positive, window
 

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes

@@ -5,10 +5,9 @@ from collections.abc import Collection, Mapping, Sequence
 from enum import IntEnum
 
 import numpy as np
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.common.records import frozen
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import FLAGS, find_name, name_key
 from gossipfl.data.cleaning.timeline import Timeline

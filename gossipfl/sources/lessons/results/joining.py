@@ -9,10 +9,9 @@ from pathlib import Path
 from typing import Final
 
 import numpy as np
-from attrs import Factory, evolve
+from attrs import Factory, define, evolve
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.common.records import define
 from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
