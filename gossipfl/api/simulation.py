@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.api.model import Model
+from gossipfl.common.listing import count_of
 from gossipfl.lab.simulation.experiment import Result
 from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.studies.live import FinalModels
@@ -113,7 +114,7 @@ class Simulation:
         nodes = self.result.experiment.nodes
         warning = f"; warning: {self.result.warning}" if self.result.warning else ""
         return (
-            f"<Simulation of {nodes} node{'s' * (nodes != 1)}: score {self.score:.3f}, worst "
+            f"<Simulation of {count_of(nodes, 'node')}: score {self.score:.3f}, worst "
             f"node {self.worst[-1]:.3f}, {self.sent_bytes[-1] / 1000:.0f} kB sent by a node"
             f"{warning}>"
         )

@@ -14,6 +14,7 @@ from gossipfl.cli.options.shared import path_option
 from gossipfl.cli.support.addressed import Addressed
 from gossipfl.cli.support.lazy import Group
 from gossipfl.common.files import write_output
+from gossipfl.common.listing import count_of
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import ConfigError, StateError
@@ -169,7 +170,7 @@ def header(output: Path, cluster: str | None, any_size: bool, chosen: ModelChoic
     schema = facts.manifest.schema
     outputs = f"{len(schema.classes)} classes"
     if facts.values:
-        outputs = f"{schema.values} value{'s' * (schema.values > 1)}"
+        outputs = count_of(schema.values, "value")
     click.echo(f"wrote {output}: {schema.inputs} features, {outputs}")
     click.echo(room_text(facts))
     for line in preparation(schema):

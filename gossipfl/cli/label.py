@@ -8,7 +8,7 @@ import click
 
 from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.plain import print_json, print_note, write_text
-from gossipfl.common.listing import join_names
+from gossipfl.common.listing import count_of, join_names
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.exports.local_zone import local_zone
@@ -233,7 +233,7 @@ def _export(labels: list[Label], path: Path | None) -> None:
     write_text(path, lambda file: write_log(file, labels))
     count = sum(bool(each.until_s) for each in labels)
     if path is not None:
-        click.echo(f"Wrote {count} label{'s' * (count != 1)} to {path}.")
+        click.echo(f"Wrote {count_of(count, 'label')} to {path}.")
     if count < len(labels):
         print_note(f"left out {len(labels) - count} of {len(labels)} labels, which have no times")
 

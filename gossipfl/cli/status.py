@@ -23,7 +23,7 @@ from gossipfl.cli.output.machine_status import (
 )
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.watching import ask_node
-from gossipfl.common.listing import join_names
+from gossipfl.common.listing import count_of, join_names
 from gossipfl.common.paths import expand
 from gossipfl.data.cells.words import clean_text
 from gossipfl.errors import StateError
@@ -538,7 +538,7 @@ def _budget(status: NodeStatus) -> Lines:
 
 def _members(members: dict[str, int], out_of_reach: int) -> str:
     others = members["living"] - out_of_reach
-    text = f"{others} other{'s' * (others != 1)} online"
+    text = f"{count_of(others, 'other')} online"
     absent = out_of_reach + members["dead"]
     return f"{text}, {absent} out of reach" if absent else text
 

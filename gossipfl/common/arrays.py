@@ -2,7 +2,7 @@
 
 import base64
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -13,6 +13,7 @@ Vector = Float32Array
 Float64Array = NDArray[np.float64]
 Mask = NDArray[np.bool_]
 IndexArray = NDArray[np.int64]
+Real = TypeVar("Real", np.float32, np.float64)
 
 
 def pack_floats(values: NDArray[Any]) -> bytes:
@@ -53,6 +54,23 @@ def stretches(flags: Mask) -> list[tuple[int, int]]:
     """(start, end) of each stretch of successive flags that are set."""
     changes = np.flatnonzero(np.diff(np.concatenate([[False], flags, [False]]))).tolist()
     return list(zip(changes[::2], changes[1::2], strict=True))
+
+
+def begins_run(values: NDArray[Any]) -> Mask:
+    """Which values differ from the one before. The first one does, and so does each NaN."""
+    return np.append(True, values[1:] != values[:-1])[: len(values)]
+
+
+def runs(values: NDArray[Any]) -> tuple[IndexArray, IndexArray]:
+    """The start and the length of each run of equal values."""
+    starts = np.flatnonzero(begins_run(values))
+    return starts, np.diff(starts, append=len(values))
+
+
+def softmax(logits: NDArray[Real], axis: int = -1) -> NDArray[Real]:
+    powers: NDArray[Real] = np.exp(logits - logits.max(axis, keepdims=True))
+    powers /= powers.sum(axis, keepdims=True)
+    return powers
 
 
 def encode_vector(vector: Vector) -> str:

@@ -24,6 +24,11 @@ def first_names(names: Sequence[str], most: int) -> str:
     return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
 
 
+def count_of(count: int, noun: str) -> str:
+    """Such as "1 row" and "1,200 rows"."""
+    return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
 def escaped(text: str) -> str:
     """The text with escape sequences for all characters that could control a terminal."""
     return "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)

@@ -9,6 +9,7 @@ from attrs import evolve
 from gossipfl.answers.trained import TRAINED_BYTES_MAX, TrainedModel, UsableModel
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.files import read_bytes, write_output
+from gossipfl.common.listing import count_of
 from gossipfl.data.preprocessing.arrays import takes_windows
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import is_long
@@ -198,7 +199,7 @@ def _windows(schema: Schema) -> list[str]:
     rows, channels = schema.shape
     is_audio = schema.row_columns[:1] in [("signal",), ("channel 1",)] and not schema.captures
     lines = [
-        f"it takes windows of {rows} rows x {channels} channel{'s' * (channels > 1)}{rate}, in the "
+        f"it takes windows of {rows} rows x {count_of(channels, 'channel')}{rate}, in the "
         f"units of training{': WAV files reach from -1 to 1' * is_audio}"
     ]
     if extractor := schema.extractor:

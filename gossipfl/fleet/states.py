@@ -7,6 +7,7 @@ from typing import Final
 from attrs import frozen
 
 from gossipfl.common.listing import join_names
+from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.gain import describe_growth
 from gossipfl.fleet.groups import explain_group
@@ -16,7 +17,6 @@ from gossipfl.fleet.vitals import Activity, Exchanges, Trouble, Vitals
 from gossipfl.fleet.words import name_sensors
 from gossipfl.learning.verdicts import Growth
 
-DAY_S: Final = 86_400.0
 UNKNOWN_ADVICE: Final = (
     "If a node has made the cluster, a node with its key adds a class of 5 rows or more by itself. "
     "Otherwise, and under a protection, the operator adds it with `gossipfl cluster define`. "

@@ -14,7 +14,7 @@ from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
 from gossipfl.common.systems.memory import return_freed, return_large_blocks, return_unused
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.gossip.mixing.model import NodeModel

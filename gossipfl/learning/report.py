@@ -4,7 +4,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, softmax
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import DataError
 from gossipfl.learning.evaluation import binary_losses
@@ -115,10 +115,7 @@ def class_logits(outputs: Float32Array) -> Float32Array:
 
 def probabilities(outputs: Float32Array) -> Float64Array:
     """Class probabilities f64[n, classes] from a classifier's outputs f32[n, k]."""
-    logits = class_logits(outputs)
-    shifted = np.exp(logits.astype(np.float64) - logits.max(1, keepdims=True))
-    found: Float64Array = shifted / shifted.sum(1, keepdims=True)
-    return found
+    return softmax(class_logits(outputs).astype(np.float64))
 
 
 def label_probabilities(outputs: Float32Array) -> Float64Array:

@@ -2,7 +2,8 @@
 
 import trio
 
-from gossipfl.fleet.states import DAY_S, judge_certificate
+from gossipfl.common.time_units import DAY_S
+from gossipfl.fleet.states import judge_certificate
 from gossipfl.gossip.links.membership import MembershipService
 from gossipfl.runtime.context import Context
 

@@ -19,8 +19,8 @@ from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import NAME_MAX, SHARES_MAX, encode_offer
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.machine_names import ONLY, own_name
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.machines import is_of_sibling, without_machine
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import conversion, find_unit, stated_unit, unit_of_name

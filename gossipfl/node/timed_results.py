@@ -10,8 +10,8 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.limits import LESSONS_MIN
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.cursors.files import data_files
 from gossipfl.data.readers.recorded import is_recorded

@@ -18,6 +18,7 @@ from gossipfl.cluster.archive import Archive
 from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.lineage import NO_EDITION, seal_choices, sign_lineage, unseal_choices
 from gossipfl.common.files import read_bytes, read_present, write_private
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.operator.ledger import Ledger, Member, read_ledger, write_ledger
@@ -51,7 +52,6 @@ if TYPE_CHECKING:  # commands that only show or ask start without NumPy
 LOCK_S: Final = 3.0
 LOCK_RETRY_S: Final = 0.05
 VALID_DAYS: Final = 3650
-DAY_S: Final = 86_400
 SIGNED_BYTES_MAX: Final = 128 * 1024
 SECRET_BYTES: Final = 32
 # The role of a program that only watches; see `Certificate.is_viewer`.

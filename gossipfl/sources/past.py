@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 import trio
 from attrs import evolve, frozen
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cursors.days import DayReader
 from gossipfl.data.cursors.files import Mark, Stamp, data_files
 from gossipfl.data.format import PLAIN, FileFormat

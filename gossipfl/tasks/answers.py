@@ -9,6 +9,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
+from gossipfl.common.listing import count_of
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
@@ -107,4 +108,4 @@ class Answers:
 
     def _aim(self) -> str:
         values = self.model.manifest.schema.values
-        return f"{values} value{'s' * (values != 1)}"
+        return count_of(values, "value")

@@ -6,10 +6,10 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.data.streaming.curves import Curves
 
 HOURS = 24
-HOUR_S = 3600
 # Share of the days that may be beyond each end, so that a fault without a label does not widen it.
 OUTLYING: Final = 0.2
 # Share of its width that is added at each end.

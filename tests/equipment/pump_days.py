@@ -5,7 +5,7 @@ from pathlib import Path
 
 import numpy as np
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.schema import Schema
 
 PUMP = Schema(columns=("flow", "motor"), target="state", classes=("off", "ok"))

@@ -6,9 +6,9 @@ import pytest
 from attrs import evolve
 
 from gossipfl.cli.output.fleet_list import _quality, print_fleet
+from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.metrics import write_metrics
 from gossipfl.fleet.roster import Device, Roster
-from gossipfl.fleet.states import DAY_S
 from gossipfl.fleet.view import Condition, DeviceView
 from gossipfl.fleet.vitals import Activity, Exchanges, Trouble, Vitals, encode, to_codes
 from gossipfl.tasks.live.predictions import Prediction

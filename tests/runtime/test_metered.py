@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
 from gossipfl.errors import Unreachable
-from gossipfl.protocol.gossip.allowance import DAY_S
 from gossipfl.runtime.budget.daily_limit import DailyLimit
 from gossipfl.runtime.observer import Observer
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
@@ -82,7 +82,7 @@ async def test_mdns_searches_and_answers_all_day(autojump_clock, tmp_path, is_as
     budget = start(tmp_path, None).budget
     budget.open()
     async with running_responder(budget.pay_discovery) as (_, port, _):
-        for _ in range(DAY_S // 60):
+        for _ in range(24 * 60):
             await trio.sleep(60)
             if is_asked:
                 port.hear(ask([]))

@@ -9,7 +9,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.common.json_records import to_json
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import TooFewRows
 from gossipfl.node.device import Device
 from gossipfl.operator.definitions.proposing import propose

@@ -9,7 +9,7 @@ import trio
 
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.operator.releases import grouping

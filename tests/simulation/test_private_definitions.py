@@ -10,8 +10,8 @@ import pytest
 import trio
 
 from gossipfl.cluster.offer import decode_offer
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import build_config
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.results.matching import Result
 from gossipfl.errors import DataError
 from gossipfl.operator.definitions.proposing import propose

@@ -19,7 +19,7 @@ from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.used_rows import decode_courses, encode_courses
 from gossipfl.cluster.summaries.noised_memory import NoisedMemory
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.jobs.private import batches
 from gossipfl.operator.backups.succession import succeed
 from gossipfl.operator.first_node.private import mechanisms

@@ -12,7 +12,7 @@ import pytest
 import trio
 from attrs import evolve
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.jobs.local.service import LocalLearning
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S

@@ -5,9 +5,10 @@ import time
 import pytest
 import trio
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
 from gossipfl.gossip.links.holding import HOLD_MAX_S, HOLD_MIN_S
-from gossipfl.operator.directory import DAY_S, VALID_DAYS
+from gossipfl.operator.directory import VALID_DAYS
 from gossipfl.protocol.security.identity import DeviceKey
 from tests.simulation.cluster import until
 from tests.simulation.holders import (

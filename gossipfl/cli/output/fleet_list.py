@@ -12,7 +12,8 @@ from rich.text import Text
 from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.machine_list import draw_headline, draw_machines
 from gossipfl.cli.output.terminal import UncutTable, make_console
-from gossipfl.common.listing import NAMES_MAX, first_names
+from gossipfl.common.listing import NAMES_MAX, count_of, first_names
+from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.quality import remark_on
@@ -27,7 +28,6 @@ from gossipfl.monitoring.page.sentence import Headline, make_headline
 
 # Columns of a list that is not printed on a terminal, so that no cell is cut.
 WIDTH: Final = 160
-_DAY_S: Final = 86_400
 # Devices that answer report at least every 90 s.
 _REPORTED_S: Final = 150
 # Errors that show the trend.
@@ -161,10 +161,10 @@ def _seen(device: DeviceView, now_s: float) -> str:
 
 def _time_left(seconds: float) -> str:
     """In the words of the page."""
-    days = int(seconds // _DAY_S)
+    days = int(seconds // DAY_S)
     if days < 0:
         return "expired"
-    return f"{days / 365:.0f} years" if days > 730 else f"{days} day{'s' * (days != 1)}"
+    return f"{days / 365:.0f} years" if days > 730 else count_of(days, "day")
 
 
 def _release(text: str | None) -> str:

@@ -4,7 +4,7 @@ import time
 from typing import Final
 
 from gossipfl.cli.output.durations import describe_duration, describe_moment
-from gossipfl.common.listing import first_names
+from gossipfl.common.listing import count_of, first_names
 from gossipfl.fleet.status import LiveStatus, MachinesStatus, RecordingStatus
 from gossipfl.fleet.view import AddressView, SensorView
 
@@ -78,4 +78,4 @@ def _recording(recording: RecordingStatus) -> str:
     if not rows or recording.first_s is None:
         return f"no rows yet; {step} in {recording.folder}"
     since = describe_moment(recording.first_s)
-    return f"{rows:,} row{'s' * (rows != 1)} since {since}; {step} in {recording.folder}"
+    return f"{count_of(rows, 'row')} since {since}; {step} in {recording.folder}"

@@ -11,7 +11,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.local_time import local_time
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.spreadsheets import write_rows
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.timeline import order

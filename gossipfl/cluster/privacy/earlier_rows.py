@@ -20,7 +20,7 @@ from gossipfl.cluster.privacy.ledger import (
 )
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 
 ADVICE: Final = "If no device has learnt them, start once with --unused-rows"
 

@@ -32,7 +32,7 @@ from gossipfl.cluster.privacy.ledger import (
 from gossipfl.cluster.privacy.terms import STEPS
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.schema import Schema

@@ -8,8 +8,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.time_units import DAY_S
+
 Seconds = NDArray[np.float64]
-DAY_S: Final = 86_400.0
 ONE_WAY: Final = 0.9
 # Two columns of times, such as those of a message and of its receipt, are usually so close.
 NEAR_S: Final = 7 * DAY_S

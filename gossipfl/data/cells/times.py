@@ -13,7 +13,7 @@ from typing import Final, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import Parts, are_stamps, read_parts, zone_s
 from gossipfl.errors import DataError

@@ -9,11 +9,9 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S, HOUR_S, WEEK_S
 
 Times = Float64Array
-HOUR_S: Final = 3600.0
-WEEK_S: Final = 7 * DAY_S
 # Times from a day before 0 up to this have no date. They are times of day, or count from a start.
 UNDATED_S: Final = 366 * DAY_S
 # Spreadsheets and pandas put times of day on a day near 1899-12-31. This is its noon.

@@ -6,7 +6,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import IndexArray, Mask
+from gossipfl.common.arrays import IndexArray, Mask, begins_run
 
 Numbers = NDArray[np.floating[Any]]
 
@@ -118,7 +118,7 @@ def interruptions(
     places = [place for place in places if (present == codes[place]).any()]
     if not places:
         return
-    starts = np.flatnonzero(np.diff(present, prepend=np.nan) != 0)
+    starts = np.flatnonzero(begins_run(present))
     runs = present[starts]
     if len(runs) < MEASURED:
         return

@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Float64Array, IndexArray, Mask
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask, begins_run
 from gossipfl.data.cells.wallclock import largest_usual
 
 Numbers = Float64Array
@@ -117,7 +117,7 @@ def strays(values: Numbers, places: Numbers) -> Mask:
     zeros: Mask = (values == 0) & (np.maximum.accumulate(np.append(0.0, values))[:-1] > 0)
     if zeros.any() and _never_falls(values[~zeros]):
         return zeros
-    starts = np.flatnonzero(np.diff(values, prepend=np.nan) != 0)
+    starts = np.flatnonzero(begins_run(values))
     found = np.zeros(len(starts), np.bool_)
     if len(starts) > 2:
         runs = values[starts]

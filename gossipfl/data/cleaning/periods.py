@@ -7,8 +7,8 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Mask
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import HOUR_S, Times, are_daily, change_nights, usual_step
+from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.data.cells.wallclock import Times, are_daily, change_nights, usual_step
 from gossipfl.data.table import Column
 
 _BEFORE: Final = "(?:period|perioden|interval|intervall|time|date|dt|zeit|mess)?"

@@ -7,7 +7,8 @@ from typing import Final, Literal
 import attrs
 import numpy as np
 
-from gossipfl.data.cells.counts import DAY_S, ONE_WAY
+from gossipfl.common.time_units import DAY_S
+from gossipfl.data.cells.counts import ONE_WAY
 from gossipfl.data.cells.wallclock import are_daily, are_dates, has_no_dates
 from gossipfl.data.cells.words import FLAG_PAIRS, name_key
 from gossipfl.data.cleaning.date_parts import find_parts

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.wallclock import (
     Times,
     are_dates,

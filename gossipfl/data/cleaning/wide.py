@@ -13,7 +13,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.times import parse_times
 from gossipfl.data.cells.words import Names

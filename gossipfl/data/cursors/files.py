@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import field, frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.readers.endings import SUFFIXES, is_text
 from gossipfl.errors import DataError
 

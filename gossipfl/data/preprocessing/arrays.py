@@ -8,6 +8,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.listing import count_of
 from gossipfl.data.cleaning.pace import TOLERANCE
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale, fill_examples, text_places
@@ -131,7 +132,7 @@ def wrong_shape(source: str, shape: tuple[int, ...], schema: Schema) -> DataErro
     rows, channels = schema.shape
     return DataError(
         f"{source}: an array of shape {shape}, but the model takes windows of {rows} rows x "
-        f"{channels} channel{'s' * (channels > 1)}; give [n, {rows}, {channels}] or "
+        f"{count_of(channels, 'channel')}; give [n, {rows}, {channels}] or "
         f"[n, {channels}, {rows}], or one signal [rows, {channels}] of {rows} rows or more"
     )
 

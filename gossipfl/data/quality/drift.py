@@ -7,14 +7,13 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import WEEK_S
 from gossipfl.data.dataset import Dataset, joined_rows, moments_of_rows
 
 SKETCH_ROWS = 1_000
 FEATURES_MAX = 256
 ROWS_MIN = 50  # with fewer new rows, differences are mostly chance
 ALPHA = 1e-3  # probability that chance alone is reported as drift
-WEEK_S = 7 * DAY_S
 
 Columns = NDArray[Any]  # float32, or class indices
 

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.common.listing import first_names
+from gossipfl.common.listing import count_of, first_names
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.readers.endings import is_audio
 from gossipfl.data.recordings.recording import BLOCK, Recording
@@ -34,7 +34,7 @@ class WindowCutter:
         self.rate_hz = schema.rate_hz or rate_hz
         if channels != self.channels and self.channels != 1 and (channels, self.channels) != (1, 2):
             raise DataError(
-                f"has {channels} channel{'s' * (channels > 1)}, but the model takes "
+                f"has {count_of(channels, 'channel')}, but the model takes "
                 f"{self.channels}; record as many, or train a model on recordings like this one"
             )
         is_known = rate_hz and schema.rate_hz
@@ -119,7 +119,7 @@ def _check_like_arrays(recording: Recording, schema: Schema) -> None:
     if recording.channels != channels and not is_sound:
         names = f" ({first_names(recording.names, 8)})" if recording.names else ""
         raise DataError(
-            f"has {recording.channels} channel{'s' * (recording.channels > 1)}{names}, but the "
+            f"has {count_of(recording.channels, 'channel')}{names}, but the "
             f"model takes windows of {rows} rows x {channels}; save one signal with only these "
             "columns, in the order of training, or windows as X in an NPZ file"
         )

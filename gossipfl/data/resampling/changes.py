@@ -13,10 +13,11 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.listing import first_names
+from gossipfl.common.listing import count_of, first_names
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.data.cells.counts import span
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
-from gossipfl.data.cells.wallclock import HOUR_S, usual_step
+from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cells.words import Names, name_key
 from gossipfl.data.cleaning.meters import follow
 from gossipfl.data.cleaning.periods import starts_first
@@ -147,9 +148,7 @@ def widen(
     columns.insert(0, attrs.evolve(times, values=ticks))
     latest = np.clip(np.searchsorted(log.times, ticks, side="right") - 1, 0, None)
     every = "a row for each time" if grid is None else f"a row every {span(grid.step_s)}"
-    note = (
-        f"a log of {len(series.names)} sensor{'s' * (len(series.names) != 1)}, {MADE_INTO} {every}"
-    )
+    note = f"a log of {count_of(len(series.names), 'sensor')}, {MADE_INTO} {every}"
     wide = attrs.evolve(table, columns=tuple(columns), lines=log.lines[latest], header=(), notes=())
     return wide.replaced(columns, *table.notes, *notes, note), grid
 

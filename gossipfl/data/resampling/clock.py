@@ -14,8 +14,8 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import HOUR_S, elapsed
+from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.data.cells.wallclock import elapsed
 from gossipfl.data.cells.words import name_words
 from gossipfl.data.cells.zones import local_offsets, standard_offset, utc_offsets
 from gossipfl.data.resampling.signal import Signal

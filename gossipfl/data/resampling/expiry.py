@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 
 # No reading is valid for longer.
 HOLD_S: Final = 7 * DAY_S

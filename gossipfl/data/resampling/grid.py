@@ -10,7 +10,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.wallclock import HOUR_S, PAUSE_STEPS, usual_step
+from gossipfl.common.time_units import HOUR_S
+from gossipfl.data.cells.wallclock import PAUSE_STEPS, usual_step
 from gossipfl.data.cells.words import FLAGS, name_key
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
 from gossipfl.data.cleaning.meters import follow, without_dips

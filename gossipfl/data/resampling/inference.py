@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
 from gossipfl.data.cells.words import any_word, name_words

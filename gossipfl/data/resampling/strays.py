@@ -5,8 +5,8 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import HOUR_S, longest_step
+from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.data.cells.wallclock import longest_step
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.table import count_rows
 

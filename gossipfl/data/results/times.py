@@ -8,7 +8,7 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import join_names
 from gossipfl.common.local_time import local_time
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S, HOUR_S
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
@@ -23,7 +23,6 @@ _LATER: Final = any_word(
     r"(?:report|receiv|analy|approv|releas|tested|enter|complet|export|eingang)\w*|end|until|to"
 )
 _TIME_OF_DAY: Final = re.compile(r"\d:\d|\dT\d|\d{10}")
-_HOUR_S: Final = 3600.0
 
 
 class SampleTimes(NamedTuple):
@@ -76,7 +75,7 @@ def read_times(table: Table, written: Table, log: LogClock, given: FileFormat) -
     else:
         times = times - local_offsets(times, given.zone)
         zone = f"in {given.zone or local_time(float(np.median(times))).tzname()}"
-        is_twice = utc_offsets(times + _HOUR_S, given.zone) < utc_offsets(times, given.zone)
+        is_twice = utc_offsets(times + HOUR_S, given.zone) < utc_offsets(times, given.zone)
         ambiguous["was it before or after the clocks went back? Write offsets"] = is_twice
     names = join_names([repr(column.name) for column in columns or [clock]])
     return SampleTimes(np.where(clock.missing, np.nan, times), f"{names} {zone}", ambiguous)

@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset, files_of, mixed_rows, moments_of_rows
 from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.data.sampling.rewrites import example_keys

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.common.arrays import Float64Array, Mask, begins_run
 from gossipfl.data.cells.wallclock import Times
 from gossipfl.data.cells.zones import local_offsets
 from gossipfl.data.cleaning.timeline import row_keys
@@ -184,7 +184,7 @@ def unique_keys(keys: Keys) -> Keys:
     """
     order = np.argsort(keys, kind="stable")
     ordered = keys[order]
-    begins = np.concatenate([[True], ordered[1:] != ordered[:-1]])[: len(keys)]
+    begins = begins_run(ordered)
     if begins.all():
         return keys
     places = np.arange(len(keys))

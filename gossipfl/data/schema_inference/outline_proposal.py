@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from typing import ClassVar, Final
 
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.kinds import ColumnKind

@@ -8,7 +8,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.listing import escaped, first_names
+from gossipfl.common.listing import count_of, escaped, first_names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.pictures.decoding import load_pillow
 from gossipfl.data.pictures.weights import WEIGHTS_SHA256
@@ -35,7 +35,7 @@ class PicturesProposal:
     def notes(self) -> tuple[str, ...]:
         schema = self.schema
         found = self.collection
-        text = f"{len(found.clips):,} picture{'s' * (len(found.clips) > 1)}"
+        text = count_of(len(found.clips), "picture")
         if schema.target != ("none",):
             aim = f"{len(schema.classes)} classes" if schema.classes else "values"
             shown = found.shown(found.target)

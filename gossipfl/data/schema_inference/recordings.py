@@ -10,7 +10,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.listing import first_names
+from gossipfl.common.listing import count_of, first_names
 from gossipfl.common.options import flag_of
 from gossipfl.data.cells.positions import name_at, position_names, width_in
 from gossipfl.data.cells.words import find_name
@@ -79,9 +79,9 @@ class RecordingsProposal:
         rows = schema.windowing.length
         count = len(found.clips)
         files = len({clip.path for clip in found.clips})
-        text = f"{count:,} recording{'s' * (count > 1)}"
+        text = count_of(count, "recording")
         if files < count:
-            text += f" in {files:,} file{'s' * (files > 1)}"
+            text += f" in {count_of(files, 'file')}"
         text += f", in windows of {rows:,} rows"
         if schema.rate_hz:
             text += f" ({rows / schema.rate_hz:.2g} s at {schema.rate_hz:,g} Hz)"

@@ -10,8 +10,7 @@ from typing import Any, Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, pack_floats, unpack_floats
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import WEEK_S
+from gossipfl.common.time_units import DAY_S, WEEK_S
 
 SLOT_MAX_S: Final = 3600.0
 # A rule that looks ahead for less than a day divides that time into this number of slots.

@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 
 from attrs import evolve, frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
 from gossipfl.fleet.alarm_rules.lapse import Lapse, word_lapse
 from gossipfl.fleet.view import Silence, Silent

@@ -11,9 +11,9 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.time_units import DAY_S, HOUR_S
+
 Times = NDArray[np.float64]
-HOUR_S: Final = 3600.0
-DAY_S: Final = 24 * HOUR_S
 # A pause is much longer than usual from this multiple on, but not below LEAST_S.
 TIMES: Final = 3
 LEAST_S: Final = 120.0

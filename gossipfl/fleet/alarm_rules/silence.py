@@ -12,8 +12,9 @@ from typing import Any, Final
 import numpy as np
 from attrs import Factory, define
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.streaming.signals import SensorReadings, Signals
-from gossipfl.fleet.alarm_rules.rhythm import DAY_S, LEAST_S, OFTEN, TIMES, Rhythm, Times
+from gossipfl.fleet.alarm_rules.rhythm import LEAST_S, OFTEN, TIMES, Rhythm, Times
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.tasks.live.predictions import AHEAD_S
 

@@ -15,6 +15,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.common.suggestion import is_misspelt, suggest
+from gossipfl.common.time_units import WEEK_S
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.board import Change
 from gossipfl.fleet.alarm_rules.language import parse_duration, parse_waiting
@@ -26,7 +27,6 @@ from gossipfl.fleet.delivery.notices import Notice, rule_of
 DEFAULT: Final = "default"
 REPEAT_MIN_S: Final = 1.0
 GROUP_WAIT_MAX_S: Final = 3600.0
-_WEEK_S: Final = 7 * 86_400
 _OPTIONS: Final = ("during", "to", "repeat", "urgent")
 _FORMS: Final = "write 'during 22:00-07:00', 'to RECEIVER', 'repeat 1 h' or 'urgent'"
 
@@ -53,7 +53,7 @@ class Route:
         """Whether it applies at a Unix time, or at any time between two."""
         if not self.during:
             return True
-        minutes = math.ceil(min(max(until_s - since_s, 0), _WEEK_S) / 60)
+        minutes = math.ceil(min(max(until_s - since_s, 0), WEEK_S) / 60)
         times = (max(since_s, min(since_s + 60 * n, until_s)) for n in range(minutes + 1))
         return any(x.contains(each) for each in times for x in self.during)
 

@@ -10,6 +10,7 @@ from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.sizes import lanes_of
+from gossipfl.learning.report import probabilities
 
 SAMPLE_ROWS: Final = 64
 # An input matters if it changes the answers by this many of their deviations.
@@ -101,14 +102,11 @@ def explained(answers: Float64Array, labels: Float64Array) -> float:
 
 def answers_of(model: TrainedModel, features: Float32Array) -> Float64Array:
     """f64[n, outputs]: probabilities, or values in deviations from the mean of the target."""
-    outputs = model.outputs(features).astype(np.float64)
-    schema = model.manifest.schema
-    if schema.classes:
-        logits = outputs if outputs.shape[1] > 1 else np.hstack([np.zeros_like(outputs), outputs])
-        odds = np.exp(logits - logits.max(1, keepdims=True))
-        return np.asarray(odds / odds.sum(1, keepdims=True))
+    outputs = model.outputs(features)
+    if model.manifest.schema.classes:
+        return probabilities(outputs)
     means, deviations = _scale_of(model)
-    return np.asarray((outputs - means) / deviations)
+    return np.asarray((outputs.astype(np.float64) - means) / deviations)
 
 
 def _scale_of(model: TrainedModel) -> Float64Array:

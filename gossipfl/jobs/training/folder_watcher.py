@@ -9,7 +9,7 @@ import trio
 
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.systems.memory import return_unused
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.quality.drift import ROWS_MIN, DriftWatch, compare_weeks
 from gossipfl.errors import DataError
 from gossipfl.fleet.states import State

@@ -13,7 +13,7 @@ from attrs import evolve
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S, HOUR_S
 from gossipfl.data.dataset import mixed_rows
 from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.data.transforms.pipeline import own_scale, prepare
@@ -27,7 +27,6 @@ from gossipfl.learning.trainer.training import Trainer
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
 from gossipfl.tasks.anomaly_detection.online import phase
 from gossipfl.tasks.anomaly_detection.online.predictor import AnomalyPredictor
-from gossipfl.tasks.anomaly_detection.online.together import HOUR_S
 from gossipfl.tasks.live.predictor import Setup
 from gossipfl.tasks.live.registry import live_task
 from gossipfl.tasks.manifests import make_manifest

@@ -6,7 +6,7 @@ import numpy as np
 from attrs import asdict, frozen
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.lab.replay.zones import Zone
 from gossipfl.tasks.anomaly_detection.online.changes import FROZEN

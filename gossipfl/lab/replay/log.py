@@ -8,9 +8,9 @@ import numpy as np
 from attrs import evolve, frozen
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
 from gossipfl.data.builder import CONTEXT_ROWS
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched

@@ -11,6 +11,7 @@ from attrs import frozen
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.readings import Readings
@@ -24,7 +25,7 @@ from gossipfl.tasks.anomaly_detection.online.events import Event
 from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts
 from gossipfl.tasks.anomaly_detection.online.phase import Phase
 from gossipfl.tasks.anomaly_detection.online.predictor import AnomalyPredictor
-from gossipfl.tasks.anomaly_detection.online.together import HOUR_S, discounted
+from gossipfl.tasks.anomaly_detection.online.together import discounted
 from gossipfl.tasks.live.deviations import NoiseFilter
 from gossipfl.tasks.live.predictor import Effects
 from gossipfl.tasks.teaching.stretches import runs_of

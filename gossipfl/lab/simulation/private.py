@@ -16,7 +16,7 @@ from gossipfl.cluster.privacy.units import Units
 from gossipfl.cluster.summaries.batch_rehearsal import rehearse_batch
 from gossipfl.cluster.summaries.noised_memory import NoisedMemory
 from gossipfl.cluster.summaries.rehearsal import prepare_rehearsal
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.errors import DataError

@@ -16,6 +16,8 @@ from attrs import frozen
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.listing import count_of
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.selection import Selection
@@ -35,7 +37,6 @@ from gossipfl.runtime.status_socket import read_answer
 
 CHIPS: Final = ("chip-1", "chip-2", "chip-3")
 AHEAD_S = 3600
-DAY_S = 86_400
 DAYS_MIN = 2
 DAYS_MAX = 10
 # Chips interpolate over gaps up to this length, see BRIDGED_MS in src/forecast.c.
@@ -125,7 +126,7 @@ def _warn_of_gaps(times_s: Float64Array, readings: Float64Array) -> str | None:
         return None
     return (
         f"the chips leave out {gaps_s.sum() / 3600:,.1f} hours of the log "
-        f"({gaps_s.sum() / pauses_s.sum():.1%}), in {gaps_s.size:,} gap{'s' * (gaps_s.size > 1)} "
+        f"({gaps_s.sum() / pauses_s.sum():.1%}), in {count_of(gaps_s.size, 'gap')} "
         f"of more than {BRIDGED_S / 60:.0f} minutes without a reading. The errors are those of "
         "the other times. If the log has rows only at changes, repeat the last reading every 15 "
         "minutes."

@@ -9,7 +9,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.answers.growth import LOST, REGAINED, excesses, find_lost_class, find_onset
 from gossipfl.learning.answers.scoring import Scorer, recency_weights

@@ -8,7 +8,7 @@ from attrs import Factory, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import is_time
 from gossipfl.data.known_rows import mixed
 

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask, softmax
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 STEPS: Final = 20
@@ -52,12 +52,6 @@ def fit_logistic(
     result = np.zeros((len(weights), len(inputs), spec.outputs))
     result[..., fitted] = coefficients.swapaxes(1, 2)
     return result
-
-
-def softmax(logits: Float32Array, axis: int) -> Float32Array:
-    powers = np.exp(logits - logits.max(axis, keepdims=True))
-    powers /= powers.sum(axis, keepdims=True)
-    return np.asarray(powers)
 
 
 def _multiply(stack: Float32Array, matrix: Float32Array) -> Float32Array:

@@ -16,10 +16,9 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, softmax
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.history import History
-from gossipfl.learning.own.logistic import softmax
 from gossipfl.learning.own.own_model import OwnModel, Term
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.probes import draw_between, draw_combinations, quantiles_of

@@ -4,7 +4,7 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.lapse import Watch
 from gossipfl.fleet.alarm_rules.rhythm import LEAST_S

@@ -13,7 +13,7 @@ import trio
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.plain_words import in_words, way_of
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.streaming.curves import Curves

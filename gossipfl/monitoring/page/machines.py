@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from gossipfl.common.listing import NAMES_MAX, join_names
+from gossipfl.common.listing import NAMES_MAX, count_of, join_names
 from gossipfl.data.cells.words import clean_text, split_unit, without_unit
 from gossipfl.fleet.colours import WELL, meaning_of
 from gossipfl.fleet.view import Condition, DeviceView, FleetView, Silent
@@ -102,7 +102,7 @@ def describe_changes(view: FleetView) -> list[str]:
             newest = max(changes, key=lambda each: each.since_s)
             others = len(changes) - 1
             what = describe_change(_shorten(newest.column), newest.way)
-            more = f", with {others} earlier change{'s' * (others > 1)}" if others else ""
+            more = f", with {count_of(others, 'earlier change')}" if others else ""
             day = since(newest.since_s, view.now_s)
             found.append(f"At {device.name}, {what} since {day}{more}.")
     if len(found) > ALARMS_MAX:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 from attrs import evolve
 
+from gossipfl.common.listing import count_of
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.words import moment, stretch
@@ -334,7 +335,7 @@ class Labeller:
         if not label.until_s:
             return f"“{label.word}”, recovered from the cluster"
         times = stretch(label.since_s, None if entry.grows else label.until_s, now_s)
-        rows = "" if entry.rows is None else f" ({entry.rows:,} row{'s' * (entry.rows != 1)})"
+        rows = "" if entry.rows is None else f" ({count_of(entry.rows, 'row')})"
         lasts = ", until the event ends" * entry.grows
         return f"{label.machine or 'this machine'}, “{label.word}” {times}{lasts}{rows}"
 

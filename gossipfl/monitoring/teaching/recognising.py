@@ -9,11 +9,11 @@ from typing import Any, Final
 import numpy as np
 from attrs import evolve
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.teaching.book import Entry
 from gossipfl.runtime.state.saved import Kept
-from gossipfl.tasks.live.history import DAY_S
 from gossipfl.tasks.teaching.baseline import KNEE, Baseline, select
 from gossipfl.tasks.teaching.labels import Fault, Label, Recognised
 from gossipfl.tasks.teaching.lasting import lasting

@@ -6,7 +6,7 @@ from datetime import UTC, date, datetime, time, timedelta
 from typing import Final
 
 from gossipfl.common.local_time import local_time, timestamp
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.times import parse_times

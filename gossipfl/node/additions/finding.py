@@ -10,7 +10,7 @@ from attrs import evolve
 from gossipfl.cluster.additions import NAMES_MAX, Additions
 from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import NAME_MAX
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.words import find_name

@@ -17,6 +17,7 @@ from gossipfl import __version__
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.files import read_bytes, read_present
 from gossipfl.common.systems import system
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
 from gossipfl.errors import GossipFLError, StateError
 from gossipfl.fleet.states import RENEW_DAYS
@@ -41,8 +42,6 @@ from gossipfl.runtime.state.reading import check_store
 FREE_BYTES_MIN: Final = 64 * 1024 * 1024
 # A clock outside of these years has not been set.
 YEARS: Final = range(2025, 2100)
-# Days before its end at which a certificate gives a warning.
-DAY_S: Final = 86_400
 # What `gossipfl node` runs, with all packages that it needs. `numpy.unique` loads masked arrays.
 PROGRAM: Final = (
     *("gossipfl.cli.node", "gossipfl.node.device", "gossipfl.monitoring.alarms.device"),

@@ -9,7 +9,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.common.listing import first_names, join_names
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.units import conversion, find_unit
 from gossipfl.data.cells.words import Names, find_name, name_key, name_words

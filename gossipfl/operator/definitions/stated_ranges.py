@@ -9,8 +9,8 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import ColumnOutline, Range

@@ -15,8 +15,8 @@ from gossipfl.cluster.offer import by_machine
 from gossipfl.common.files import write_private
 from gossipfl.common.listing import first_names
 from gossipfl.common.machine_names import ONLY
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import Outline

@@ -23,11 +23,11 @@ from gossipfl.cluster.lineage import seal_choices, sign_lineage, unseal_choices
 from gossipfl.cluster.releases.envelope import FILE_MAX, decode_file, encode_file
 from gossipfl.cluster.releases.release import open_release
 from gossipfl.common.files import read_present, write_private
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import GossipFLError, Untrusted
 from gossipfl.operator.definitions.released_settings import note_adoption
 from gossipfl.operator.directory import (
     CHOICES,
-    DAY_S,
     DEFINITION,
     RELEASES,
     SIGNED_BYTES_MAX,
@@ -248,5 +248,5 @@ def _extended(old: Certificate, now_s: float) -> Certificate:
     be wrong. So the start moves by only one second, which marks the later edition.
     """
     overdue_days = max(0, int(now_s - old.not_after_s) // DAY_S)
-    not_after_s = old.not_after_s + 1 + (overdue_days + VALID_DAYS) * DAY_S
+    not_after_s = old.not_after_s + 1 + int((overdue_days + VALID_DAYS) * DAY_S)
     return evolve(old, not_before_s=old.not_before_s + 1, not_after_s=not_after_s)

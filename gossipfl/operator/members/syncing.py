@@ -6,11 +6,12 @@ from typing import Final
 
 import trio
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cursors.files import Stamp
 from gossipfl.errors import GossipFLError
 from gossipfl.node.opened_device import OpenedDevice
 from gossipfl.operator import ledger
-from gossipfl.operator.directory import DAY_S, DEFINITION, Operator
+from gossipfl.operator.directory import DEFINITION, Operator
 from gossipfl.operator.members.merging import Signed, merge, merge_release
 from gossipfl.protocol.membership.records import Record
 from gossipfl.runtime.file_watch import FileWatch

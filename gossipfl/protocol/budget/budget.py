@@ -15,8 +15,9 @@ from typing import Final
 
 from attrs import define
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.protocol.budget.ledger import Ledger
-from gossipfl.protocol.gossip.allowance import DAY_S, SAVINGS_S, SENSIBLE, Allowance, Limits
+from gossipfl.protocol.gossip.allowance import SAVINGS_S, SENSIBLE, Allowance, Limits
 
 # Shares of the limit. The margin is for packets that the system has sent before they are counted.
 MARGIN: Final = 1 / 50

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
-from gossipfl.protocol.gossip.allowance import DAY_S
+from gossipfl.common.time_units import DAY_S
 
 # Bytes are summed over this time, and count as if all were sent at its end.
 SLOT_S: Final = 3600.0

@@ -14,12 +14,12 @@ from typing import Final
 
 from attrs import frozen
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.wire.messages import HALF_OVERHEAD_MAX
 
 MESSAGE_MIN: Final = 64
 DAY_MIN: Final = 10_000
-DAY_S: Final = 86_400
 # Unused bytes are saved for later, up to the income of this time.
 SAVINGS_S: Final = 3600
 # A message uses at most this share of the balance, so that all rounds of a day get some.

@@ -6,6 +6,7 @@ from typing import Final
 import attrs
 from attrs.validators import ge, gt, in_
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.wire.messages import NUMBER_MAX
 
@@ -18,7 +19,6 @@ SHARE: Final = 1 / 5
 # A short reply, and the share of a limit with which a node answers neighbours that have more.
 REPLY_BYTES: Final = 200
 REPLY_SHARE: Final = 1 / 3
-DAY_S: Final = 86_400
 
 
 @attrs.frozen(kw_only=True)

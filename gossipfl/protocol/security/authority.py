@@ -6,6 +6,7 @@ from collections.abc import Iterable
 import attrs
 from nacl.signing import SigningKey, VerifyKey
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.protocol.security.certificates import CLUSTER_ID_BYTES, Certificate, issue
 from gossipfl.protocol.security.fields import check_size, check_whole
 from gossipfl.protocol.security.identity import DeviceKey
@@ -15,7 +16,6 @@ from gossipfl.protocol.security.signed import sign
 
 SEED_BYTES = 32
 VALID_DAYS_MAX = 36_500
-_DAY_S = 86_400
 
 
 def cluster_id_of(authority: bytes) -> bytes:
@@ -89,7 +89,7 @@ class Authority:
             public_key=public_key,
             serial=serial,
             not_before_s=int(now_s),
-            not_after_s=int(now_s) + valid_days * _DAY_S + marks_viewer,
+            not_after_s=int(now_s) + int(valid_days * DAY_S) + marks_viewer,
         )
         return issue(self._signing_key, certificate)
 

@@ -7,6 +7,7 @@ import re
 import attrs
 from nacl.signing import SigningKey
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.fields import pack, sized, unpack, whole
 from gossipfl.protocol.security.identity import KEY_BYTES
@@ -21,7 +22,6 @@ VIEWER = "viewer"
 ROLES = ("gateway", "peer", SEED, VIEWER)
 KIND = "certificate"
 
-_DAY_S = 86_400
 _TIME_MAX_S = 2**40  # far beyond any date, and within 64 bits
 NAME = re.compile(r"[A-Za-z0-9_.-]{1,63}")
 
@@ -71,7 +71,7 @@ class Certificate:
         Where earlier releases would refuse that role, the certificate has the role of a peer. It
         is then valid for whole days and one second, which no other certificate is.
         """
-        return VIEWER in self.roles or (self.not_after_s - self.not_before_s) % _DAY_S == 1
+        return VIEWER in self.roles or (self.not_after_s - self.not_before_s) % DAY_S == 1
 
     @property
     def only_watches(self) -> bool:

@@ -7,11 +7,11 @@ from typing import Final
 import trio
 
 from gossipfl.common.files import read_bytes, write_private
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
 from gossipfl.errors import StateError
 from gossipfl.protocol.budget.budget import INCOME, Budget
 from gossipfl.protocol.budget.ledger import Ledger
-from gossipfl.protocol.gossip.allowance import DAY_S
 from gossipfl.runtime.budget.metered import MeteredTransport
 from gossipfl.runtime.budget.neighbour_account import NeighbourAccount
 from gossipfl.runtime.environment import Environment

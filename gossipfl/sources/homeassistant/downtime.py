@@ -9,11 +9,11 @@ from collections.abc import Awaitable, Callable, Sequence
 from itertools import pairwise
 from typing import Final
 
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.sources.homeassistant.connection import Message, as_mappings, as_text
 from gossipfl.sources.homeassistant.entities import is_missing, number
 from gossipfl.sources.homeassistant.house import Entity
 
-HOUR_S: Final = 3600
 # A silence counts after this many seconds, if there were this many changes in the hour before.
 QUIET_S: Final = 600.0
 LIVELY_CHANGES: Final = 12
@@ -60,7 +60,7 @@ class Downtime:
         found = list[tuple[float, float]]()
         recent: deque[Change] = deque()
         start_s = from_s - HOUR_S
-        span_s = float(SPAN_S)
+        span_s = SPAN_S
         while start_s < until_s:
             end_s = min(start_s + span_s, until_s)
             answer = await self._ask(watched, start_s, end_s, True)

@@ -13,6 +13,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.time_units import DAY_S, HOUR_S
 from gossipfl.data.records.values import scale_between
 from gossipfl.sources.homeassistant.connection import (
     TOO_LARGE,
@@ -22,7 +23,7 @@ from gossipfl.sources.homeassistant.connection import (
     as_mappings,
     as_text,
 )
-from gossipfl.sources.homeassistant.downtime import HOUR_S, Downtime, sample_of
+from gossipfl.sources.homeassistant.downtime import Downtime, sample_of
 from gossipfl.sources.homeassistant.entities import (
     ATTRIBUTES,
     is_word,
@@ -36,9 +37,8 @@ from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.rows import time_text
 
-DAY_S: Final = 86_400
 # Lengths of a span, in seconds.
-SPANS_S: Final[tuple[int, ...]] = (DAY_S, 6 * HOUR_S, HOUR_S, 900, 300)
+SPANS_S: Final[tuple[float, ...]] = (DAY_S, 6 * HOUR_S, HOUR_S, 900, 300)
 # States that a span should have at most. They take about 2 MB as JSON.
 STATES_IN_SPAN: Final = 50_000
 # A state with its attributes is as large as this number of states without.
@@ -154,7 +154,7 @@ class Backfill:
                     elif len(states) < PROBED_STATES:
                         doubtful.append(entity)
 
-    def _bearable(self, read_s: float, spans_s: Sequence[int]) -> tuple[int, ...]:
+    def _bearable(self, read_s: float, spans_s: Sequence[float]) -> tuple[float, ...]:
         """Those spans that are short enough, at the rate of states in the latest `read_s`."""
         fitting = (each for each in spans_s if self._states * each <= STATES_IN_SPAN * read_s)
         return tuple(fitting) or SPANS_S[-1:]

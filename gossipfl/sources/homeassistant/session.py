@@ -5,6 +5,7 @@ from typing import Final, NoReturn
 
 import trio
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import RemoteProtocolError, Unreachable
 from gossipfl.sources.homeassistant.connection import (
     MESSAGE_CHARACTERS_MAX,
@@ -17,7 +18,7 @@ from gossipfl.sources.homeassistant.connection import (
     as_text,
 )
 from gossipfl.sources.homeassistant.entities import unix_s
-from gossipfl.sources.homeassistant.history import DAY_S, Backfill
+from gossipfl.sources.homeassistant.history import Backfill
 from gossipfl.sources.homeassistant.house import House
 from gossipfl.sources.homeassistant.registry import EVENTS, ask_for_registry, read_registry
 

@@ -15,8 +15,8 @@ from attrs import evolve
 
 from gossipfl.common.addresses import Address, Addresses
 from gossipfl.common.systems.processes import stop_signals
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.sources.live.driver import Driver
 from gossipfl.sources.live.feed import GRACE_S, Feed, Notice

@@ -8,7 +8,7 @@ import attrs
 import msgpack
 from attrs import evolve, frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.records.values import scale_between
 from gossipfl.sources.live.day import Line

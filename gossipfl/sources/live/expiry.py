@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import define, field
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.resampling.expiry import HOLD_S, READINGS_MIN, STANDBY
 
 # Readings that follow each other more quickly are one report. Zigbee2MQTT sends a message for each

@@ -11,7 +11,7 @@ import trio
 from attrs import evolve, frozen
 
 from gossipfl.common.addresses import BROKERS, STREAMS, is_one_topic
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.errors import PeerError, Untrusted, first_error
 from gossipfl.sources.live.calibration import Calibration

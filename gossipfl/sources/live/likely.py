@@ -6,7 +6,7 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.senses import words_of
 from gossipfl.data.cells.words import name_words
 from gossipfl.data.records.values import scale_between

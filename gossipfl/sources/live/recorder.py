@@ -13,8 +13,8 @@ import trio
 from gossipfl.common.addresses import Addresses, stored_text
 from gossipfl.common.listing import first_names
 from gossipfl.common.machine_names import ONLY
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
 from gossipfl.runtime.environment import RunBlocking, run_in_thread

@@ -25,7 +25,7 @@ from gossipfl.common.files import write_private
 from gossipfl.common.inventory import note_written, read_inventory
 from gossipfl.common.machine_names import name_key, own_name
 from gossipfl.common.systems import links, system
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.readers.endings import SUFFIXES
 from gossipfl.data.readers.recorded import is_recorded
 from gossipfl.errors import StateError

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from attrs import evolve
 
 from gossipfl.common.listing import join_names
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import Names, find_name
 from gossipfl.data.cursors.files import Mark, Stamp, data_files

@@ -6,7 +6,7 @@ from typing import Final
 
 from attrs import field, frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.pictures.decoding import Picture, load_pillow
 
 Region = tuple[float, float, float, float]

@@ -7,6 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
+from gossipfl.common.listing import count_of
 from gossipfl.data.cells.words import FLAGS, name_key
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.faults import file_errors
@@ -52,8 +53,8 @@ def assess_events(report: EventReport) -> Assessment:
     """Two lines: the events that were found, and the false alarms."""
     share = report.unusual / report.normal if report.normal else 0
     lines = [
-        f"found {report.found} of {report.events} event{'s' * (report.events != 1)}",
-        f"{report.false} false alarm{'s' * (report.false != 1)}, on {share:.1%} of the "
+        f"found {report.found} of {count_of(report.events, 'event')}",
+        f"{count_of(report.false, 'false alarm')}, on {share:.1%} of the "
         f"{report.normal:,} rows outside of events",
     ]
     return Assessment(report, attrs.asdict(report), lines)

@@ -7,8 +7,7 @@ the seconds between two rows, or 0 if rows have no times.
 import math
 from typing import Final
 
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import WEEK_S
+from gossipfl.common.time_units import DAY_S, WEEK_S
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
 

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import IndexArray
+from gossipfl.common.arrays import IndexArray, begins_run
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.kinds import ColumnKind
@@ -44,7 +44,7 @@ def merged_rows(
     if not is_dense or any(column.measures for column in timeline.table.columns):
         return timeline, None
     numbers = (np.ceil if timeline.stamps_end else np.floor)(older / span_s)
-    firsts = np.flatnonzero(np.concatenate([[True], numbers[1:] != numbers[:-1]]))
+    firsts = np.flatnonzero(begins_run(numbers))
     del numbers
     firsts, count = firsts[:-1], firsts[-1]  # the last span is not complete
     stamped = np.append(firsts[1:], count) - 1 if timeline.stamps_end else firsts

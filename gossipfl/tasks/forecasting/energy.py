@@ -9,13 +9,12 @@ import re
 from shlex import quote
 from typing import Any, Final
 
+from gossipfl.common.time_units import DAY_S, HOUR_S
 from gossipfl.data.cells.units import conversion
 from gossipfl.tasks.live.predictions import Ahead, Prediction, reading
 
-DAY_S: Final = 86_400.0
 # Home Assistant records at most 16,384 bytes of attributes.
 STEPS_MAX: Final = 96
-HOUR_S: Final = 3600.0
 # Parts of the names of columns that can be a power or an energy.
 _POWER: Final = re.compile(
     r"power|energ|watt|consum|produc|generat|demand|solar|grid|electr|leistung|verbrauch"

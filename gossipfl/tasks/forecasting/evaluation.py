@@ -10,7 +10,8 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.common.arrays import IndexArray
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.listing import count_of
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import doubts
@@ -147,7 +148,7 @@ def assess_forecasts(report: ForecastReport, name: str) -> Assessment:
         f"{name}: root mean squared error {report.error:.4g}; the usual day, a mean of the last "
         f"seven, gives {report.usual_error:.4g}{better}",
         f"the {report.level:g} % range held {report.held:.0%} of {report.samples:,} values in "
-        f"{report.forecasts:,} forecast{'s' * (report.forecasts != 1)}",
+        f"{count_of(report.forecasts, 'forecast')}",
     ]
     return Assessment(report, attrs.asdict(report), lines)
 

@@ -7,7 +7,7 @@ import numpy as np
 
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.exports import Wrapper
 from gossipfl.tasks.forecasting import baseline, components, limits, outlook, response, trend
 from gossipfl.tasks.forecasting.components import DAYS

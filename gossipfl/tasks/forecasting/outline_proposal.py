@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import attrs
 import numpy as np
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.recipe import ColumnRule

@@ -12,7 +12,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.recipe import FORECAST_INPUTS
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.forecasting.baseline import Baseline, find_baseline, history_days, known_ahead

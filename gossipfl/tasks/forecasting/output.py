@@ -8,9 +8,9 @@ from typing import Any, Final, TextIO
 
 import numpy as np
 
-from gossipfl.common.listing import join_names
+from gossipfl.common.listing import count_of, join_names
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.spreadsheets import write_rows
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import doubts
@@ -65,7 +65,7 @@ def forecast_notes(found: Forecast, series: Series, schema: Schema, now_s: float
         days = int((now_s - first.timestamp()) // DAY_S)
         if days > 0:
             yield (
-                f"the readings end at {_written(first, found)}, {days:,} day{'s' * (days > 1)} "
+                f"the readings end at {_written(first, found)}, {count_of(days, 'day')} "
                 "ago, so the forecast begins then, and not now"
             )
 

@@ -5,9 +5,9 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import HOUR_S, WEEK_S, usual_step
+from gossipfl.common.arrays import Float64Array, Mask, runs
+from gossipfl.common.time_units import DAY_S, HOUR_S, WEEK_S
+from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.resampling.clock import Clock
 from gossipfl.data.resampling.signal import Signal
@@ -42,7 +42,7 @@ def find_frozen(signal: Signal, *, is_total: bool) -> Mask:
     """
     values = signal.values
     spans = signal.ends - signal.starts
-    firsts = np.flatnonzero(np.diff(values, prepend=np.nan) != 0)
+    firsts, counts = runs(values)
     lengths = np.add.reduceat(spans, firsts)
     found = np.zeros(len(signal) + 1, np.bool_)
     days = round(float(spans.sum()) / DAY_S)
@@ -50,7 +50,7 @@ def find_frozen(signal: Signal, *, is_total: bool) -> Mask:
         return found[:-1]
     longest = max(FROZEN_S, FROZEN * np.sort(lengths)[-days // 2])
     is_long = lengths >= longest
-    afters = np.append(firsts[1:], len(signal))
+    afters = firsts + counts
     for run in np.flatnonzero(is_long).tolist():
         elsewhere = lengths[(values[firsts] == values[firsts[run]]) & ~is_long].sum()
         is_season = values[firsts[run]] == 0 and lengths[run] > WEEK_S  # as of a heating in summer

@@ -11,7 +11,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.resampling.expiry import is_periodic
 

@@ -19,7 +19,6 @@ ODD_COSTS: Final = 2
 SETTLED: Final = 3
 # A row counts for this multiple of the usual distance between two rows, at most.
 HELD: Final = 1.5
-DAY_S: Final = DAY_STEPS * STEP_S
 
 
 @define

@@ -11,11 +11,12 @@ from numpy.typing import NDArray
 from gossipfl.answers.assessing.out_of_range import RangeCheck
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.preprocessing.features import readings_of
 from gossipfl.data.store.recent import EXAMPLES_MAX, Recent
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.tasks.live.backlog import ROWS_MAX
-from gossipfl.tasks.live.history import DAY_S, History
+from gossipfl.tasks.live.history import History
 from gossipfl.tasks.live.predictions import AHEAD_S, NewestRow, Prediction
 from gossipfl.tasks.live.predictor import KEPT, Predictor, Setup
 from gossipfl.tasks.live.targets import Targets

@@ -3,7 +3,7 @@
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.format import FileFormat

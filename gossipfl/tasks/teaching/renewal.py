@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from attrs import frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.tasks.teaching.baseline import HISTORY_ROWS_MIN, Baseline, Stretch
 from gossipfl.tasks.teaching.recogniser import Lesson, Recogniser

@@ -11,7 +11,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.teaching.windows import CELLS_MAX, Flags, Floats
 
 STATES_MAX: Final = 16

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.live.predictions import Episode
 from gossipfl.tasks.teaching.labels import Label, Recognised
 from gossipfl.tasks.teaching.windows import Floats

@@ -10,6 +10,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gossipfl.common.arrays import begins_run
 from gossipfl.tasks.teaching.usual import PARTS, usual_peak
 from gossipfl.tasks.teaching.windows import Flags, Floats
 
@@ -44,11 +45,11 @@ class _Column:
     def repeats(self, rows: Floats) -> tuple[Flags, NDArray[np.intp], NDArray[np.intp]]:
         """Which rows have a reading. For each reading, its run's number and repeats so far."""
         is_read = np.isfinite(rows[:, self.place])
-        is_new = _is_new(rows[is_read, self.place])
+        is_new = begins_run(rows[is_read, self.place])
         counts = ~is_new
         if self.partner is not None:
             others = rows[is_read, self.partner]
-            counts &= _is_new(others) & np.isfinite(others)
+            counts &= begins_run(others) & np.isfinite(others)
         sums = np.cumsum(counts)
         return is_read, np.cumsum(is_new), sums - np.maximum.accumulate(sums * is_new)
 
@@ -98,13 +99,9 @@ class Repeats:
         return found
 
 
-def _is_new(readings: Floats) -> Flags:
-    return np.append(True, readings[1:] != readings[:-1])[: len(readings)]
-
-
 def _rest(readings: Floats) -> float:
     """The value that is repeated most. Infinite if none is, and NaN if too few readings change."""
-    is_new = _is_new(readings)
+    is_new = begins_run(readings)
     if is_new.sum() < max(MOVING_MIN * len(readings), PARTS):
         return np.nan
     values, counts = np.unique(readings[~is_new], return_counts=True)

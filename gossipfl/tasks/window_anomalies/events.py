@@ -8,7 +8,7 @@ import numpy as np
 from attrs import Factory, define
 
 from gossipfl.common.arrays import Float32Array, pack_floats, unpack_floats
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.window_anomalies.findings import Finding, Kind
 
 # An event begins when NEEDED of the last SPAN windows are unusual, and ends when none is. So

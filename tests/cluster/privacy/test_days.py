@@ -14,7 +14,7 @@ from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.cluster.protection import Protection
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS
 from gossipfl.data.sampling.days import DAY_ROWS_MAX

@@ -12,7 +12,7 @@ from gossipfl.cluster.privacy.ledger import Account, Book, Entry
 from gossipfl.cluster.privacy.repeated_lessons import CALL_MAX, LessonHistory
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.results.marks import mark_given, mark_of
 from gossipfl.data.results.matching import Result

@@ -2,9 +2,10 @@
 
 import pytest
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.experiment import run
-from gossipfl.protocol.gossip.allowance import DAY_S, Limits
+from gossipfl.protocol.gossip.allowance import Limits
 from tests.lab.simulator.task import experiment, manifest, rows
 
 

@@ -6,9 +6,10 @@ import time
 import pytest
 
 from gossipfl.cluster.draft import Draft
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import build_config
 from gossipfl.operator.backups.succession import succeed
-from gossipfl.operator.directory import DAY_S, Operator
+from gossipfl.operator.directory import Operator
 from gossipfl.operator.members.merging import Signed, merge
 from gossipfl.operator.places import list_state
 from gossipfl.protocol.security.identity import DeviceKey

@@ -6,8 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
-from gossipfl.protocol.gossip.allowance import DAY_MIN, DAY_S, MESSAGE_MIN, Allowance, Limits
+from gossipfl.protocol.gossip.allowance import DAY_MIN, MESSAGE_MIN, Allowance, Limits
 from gossipfl.protocol.wire.messages import HALF_OVERHEAD_MAX
 
 DAYS = st.integers(DAY_MIN, 10**9)

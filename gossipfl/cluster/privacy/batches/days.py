@@ -18,7 +18,7 @@ from gossipfl.cluster.privacy.ledger import BATCH, OF_DAYS, Entry, Span
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import IndexArray, Mask, distinct
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import file_number
 from gossipfl.data.known_rows import Keys
 

@@ -13,8 +13,8 @@ import numpy as np
 from attrs import define
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import IndexArray, Mask, distinct
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.arrays import IndexArray, Mask, distinct, runs
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.dataset import Dataset, are_lessons
 from gossipfl.data.format import FileFormat
@@ -142,8 +142,7 @@ def _find_held(rows: Dataset, place: int) -> tuple[Mask, Band] | None:
 
 def _odd_runs(values: Numbers, times: int) -> tuple[IndexArray, IndexArray]:
     """The starts and ends of runs of `times` the usual length, except for rests and limits."""
-    starts = np.flatnonzero(np.diff(values, prepend=np.nan) != 0)
-    lengths = np.diff(starts, append=len(values))
+    starts, lengths = runs(values)
     long = np.flatnonzero((lengths >= times * np.median(lengths)) & (values[starts] != 0))
     _, kinds, counts = np.unique(values[starts[long]], return_inverse=True, return_counts=True)
     odd = long[counts[kinds] < HOLDS_MIN]

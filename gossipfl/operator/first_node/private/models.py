@@ -17,8 +17,8 @@ from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names
+from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.counts import DAY_S
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name, name_words, without_unit

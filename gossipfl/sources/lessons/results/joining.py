@@ -12,7 +12,7 @@ import numpy as np
 from attrs import Factory, define, evolve
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.cursors.files import Stamp, data_files, rotated_logs

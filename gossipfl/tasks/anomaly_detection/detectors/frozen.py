@@ -5,7 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, runs
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, Observed, Scores, vector
 
 # A frozen reading lasts these multiples of the three longest normal runs, and at least ROWS_MIN
@@ -142,19 +142,17 @@ def _rounding_steps(values: Float32Array) -> Float64Array:
     return steps
 
 
-def runs(column: Float32Array) -> tuple[Float32Array, IndexArray]:
+def repeated_readings(column: Float32Array) -> tuple[Float32Array, IndexArray]:
     """The reading and the length of each run. NaN ends one, and is none itself."""
-    is_start = np.append(True, column[1:] != column[:-1])
-    starts = np.flatnonzero(is_start[: len(column)])  # an empty column has no start
+    starts, lengths = runs(column)
     values = column[starts]
-    lengths = np.diff(starts, append=len(column))
     is_run = ~np.isnan(values)
     return values[is_run], lengths[is_run]
 
 
 def too_long(column: Float32Array) -> float:
     """The number of repeats from which a reading of this column is frozen."""
-    _, lengths = runs(column)
+    _, lengths = repeated_readings(column)
     if len(lengths) < CHANGES_MIN:
         return UNLIMITED
     longest = np.sort(lengths)[::-1][: len(MULTIPLES)]
@@ -166,7 +164,7 @@ def _rests(column: Float32Array) -> list[float]:
 
     They are 0, both ends of its range, and the other reading that repeats for longest.
     """
-    values, lengths = runs(column)
+    values, lengths = repeated_readings(column)
     ends = [0.0, float(column.min()), float(column.max())]
     rests = []
     for end in ends:

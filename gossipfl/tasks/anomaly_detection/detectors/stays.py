@@ -16,7 +16,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED, Observed, Scores, vector
-from gossipfl.tasks.anomaly_detection.detectors.frozen import ROWS_MIN, runs
+from gossipfl.tasks.anomaly_detection.detectors.frozen import ROWS_MIN, repeated_readings
 from gossipfl.tasks.anomaly_detection.detectors.rare import LONG_OCCASIONS
 from gossipfl.tasks.anomaly_detection.detectors.state_search import divide
 
@@ -102,7 +102,7 @@ def measure_stays(
         if cut is None:
             continue
         cuts[place] = cut
-        sides, lengths = runs((known > cut).astype(np.float32))
+        sides, lengths = repeated_readings((known > cut).astype(np.float32))
         for side in limited:
             if len(own := lengths[sides == side]) >= STAYS_MIN:
                 usual = _without_rare(own) if side == active and rare != "normal" else own

@@ -8,8 +8,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
-from gossipfl.data.cells.wallclock import WEEK_S
+from gossipfl.common.time_units import DAY_S, WEEK_S
 from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
 from gossipfl.tasks.anomaly_detection.online.drift import Drifted
 from gossipfl.tasks.anomaly_detection.online.events import LABELLED_SHARE, SHOWN_S, Event, Events

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.anomaly_detection.readings import SLOW
 from gossipfl.tasks.live.predictions import AHEAD_S
 

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.calibration import (

@@ -9,7 +9,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.anomaly_detection.dated import DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.normal import fields_of, of_fields
 from gossipfl.tasks.anomaly_detection.detectors.relations import UNUSED, Relations

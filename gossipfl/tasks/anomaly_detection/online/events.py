@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from attrs import define, evolve, field, frozen
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.anomaly_detection.detectors.history import (
     PAUSE_MAX_S,
     RECURRING_S,

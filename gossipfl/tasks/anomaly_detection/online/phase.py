@@ -14,7 +14,8 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
-from gossipfl.data.cells.counts import DAY_S, span
+from gossipfl.common.time_units import DAY_S
+from gossipfl.data.cells.counts import span
 
 # The rows have to contain all ways in which the machine usually works.
 ROWS: Final = 1000

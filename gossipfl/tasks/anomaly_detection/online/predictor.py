@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TaskState, TrainedModel
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.sampling.readings import Readings

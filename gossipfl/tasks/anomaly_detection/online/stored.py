@@ -5,7 +5,7 @@ from typing import Any
 
 import attrs
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.detectors.normal import decode_normal
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile, decode_profile

@@ -8,10 +8,10 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.peers import OTHERS_MIN
 
-HOUR_S: Final = 3600
 # A column is restless from this score on. It is below 1, so that the first machine to reach its
 # threshold already knows of the others.
 RESTLESS: Final = 0.6

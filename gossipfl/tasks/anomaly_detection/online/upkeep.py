@@ -13,7 +13,7 @@ import numpy as np
 
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.calibration import (
     CALIBRATED_S,

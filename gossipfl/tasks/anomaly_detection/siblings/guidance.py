@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     FROZEN,

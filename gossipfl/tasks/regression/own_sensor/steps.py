@@ -9,6 +9,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
+from gossipfl.common.time_units import DAY_S
 from gossipfl.data.transforms.chip_forecast import INPUTS, ChipForecast
 
 AHEAD = 4
@@ -17,7 +18,6 @@ MEAN_STEPS = 96
 HISTORY_MAX = 2048
 FLAT_STEPS = 16
 LIMIT: Final = 6.0
-DAY_S: Final = 86_400
 
 
 @frozen(eq=False)
@@ -44,7 +44,7 @@ class Steps:
 
 def history_steps(forecast: ChipForecast) -> int:
     """Number of steps that a chip keeps."""
-    return min((DAYS + 1) * DAY_S * AHEAD // forecast.ahead_s, HISTORY_MAX)
+    return min(int((DAYS + 1) * DAY_S * AHEAD // forecast.ahead_s), HISTORY_MAX)
 
 
 def history_s(forecast: ChipForecast) -> float:
@@ -73,7 +73,7 @@ def make_steps(times_s: Float64Array, readings: Float64Array, forecast: ChipFore
 
 def _changes(numbers: Float64Array, levels: Float64Array, forecast: ChipForecast) -> Float64Array:
     """f64[m, 9]: the inputs, with the last step in place of the own trend, and the target."""
-    day = DAY_S * AHEAD // forecast.ahead_s
+    day = int(DAY_S * AHEAD // forecast.ahead_s)
     history = history_steps(forecast)
     days = range(day, (DAYS + 1) * day, day)
 

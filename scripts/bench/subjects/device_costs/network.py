@@ -21,11 +21,11 @@ import trio
 from attrs import frozen
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.time_units import DAY_S
 from gossipfl.lab.swarm.member import Member
 from gossipfl.lab.swarm.parts import make_parts
 from gossipfl.lab.swarm.swarm import Swarm, from_files
 from gossipfl.learning.models.sequential import perceptron
-from gossipfl.protocol.gossip.allowance import DAY_S
 from gossipfl.tasks.reading import infer_schema
 from scripts.bench.common.datasets import digits_files
 from scripts.bench.common.environments import ROOT

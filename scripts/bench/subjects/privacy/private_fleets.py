@@ -16,7 +16,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.lab.gains.fleet import Fleet
 from scripts.bench.common.figures import Figures, make_parser, progress, small
 from scripts.bench.subjects.fleets.cases import Holdouts, Measurer, shortened, with_gap

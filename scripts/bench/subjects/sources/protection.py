@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 import trio
 
-from gossipfl.data.cells.counts import DAY_S
+from gossipfl.common.time_units import DAY_S
 from gossipfl.sources.live.day import day_name
 from gossipfl.sources.live.recording import RECORDING
 from scripts.bench.common.counters import cpu_s
