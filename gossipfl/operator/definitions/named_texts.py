@@ -29,6 +29,8 @@ def named_by_owner(machines: Iterable[NodeConfig]) -> set[str]:
 def named_by_operator(options: Options) -> list[str]:
     """The columns that a command with --like names: as targets, inputs, or with their texts."""
     spec, _ = read_specs(without_files(options, frozenset()))
+    if spec.task and spec.task.interaction:  # it learns from code, and has no columns
+        return []
     renamed = (name for name, own in spec.format.columns if own)
     return [*spec.target, *spec.choices().columns, *renamed, *Declared.of(options).states]
 
