@@ -187,8 +187,7 @@ def create(
     if former is not None and manifests[0].has_groups:
         check_group_size(former)
     cluster_key = new_secret("cluster key")
-    named = [name for each in tasks for name in named_by_operator(each)]
-    hiding = Hiding(text_key_of(cluster_key), named=named)
+    hiding = Hiding(text_key_of(cluster_key), named=named_by_operator(spec, options))
     manifests = [own_texts.hide_in_manifest(hiding, each) for each in manifests]
     operator = Operator.create(path, manifests[0], cluster_key)
     if manifest is None and features is None:

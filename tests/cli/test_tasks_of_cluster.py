@@ -111,7 +111,8 @@ def test_join_files_have_a_definition_only_if_it_changes_their_manifest(ok, refu
 @pytest.mark.parametrize("options", [("--privacy", "epsilon=3"), ()])
 def test_a_new_target_is_no_longer_an_input_of_a_task_from_a_file(ok, tmp_path, options):
     file = write(tmp_path / "room.csv", 100)
-    ok("cluster", "create", "cold", "--like", file, "--target", "power", *options)
+    named = "--use-column", "state"  # a protection leaves other texts out
+    ok("cluster", "create", "cold", "--like", file, "--target", "power", *named, *options)
     assert "drops state (power)" in ok(*defining(file), "--add", "--target", "state")
 
 

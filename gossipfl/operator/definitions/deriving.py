@@ -81,7 +81,7 @@ def derive_from_file(
     spec, cluster = read_specs(options if former is None else without_files(options, former.named))
     spec = evolve(spec, format=given or spec.format)
     if is_protected(options):
-        named = [*spec.target] if given else named_by_operator(options)
+        named = [*spec.target] if given else named_by_operator(spec, options)
         named += former.manifest.schema.row_columns if former else ()
         texts = unnamed_texts(like, spec.format, next(iter(spec.target), ""), named)
         spec = evolve(spec, without=(*spec.without, *texts))

@@ -18,7 +18,8 @@ from gossipfl.data.schema_inference.opening import open_file
 from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
-from gossipfl.tasks.draft_options import Declared, Options, read_specs, without_files
+from gossipfl.tasks.draft_options import Declared, Options
+from gossipfl.tasks.spec import ModelSpec
 
 
 def named_by_owner(machines: Iterable[NodeConfig]) -> set[str]:
@@ -26,13 +27,10 @@ def named_by_owner(machines: Iterable[NodeConfig]) -> set[str]:
     return set.intersection(*({name for name, own in each.columns if own} for each in machines))
 
 
-def named_by_operator(options: Options) -> list[str]:
+def named_by_operator(spec: ModelSpec, options: Options) -> list[str]:
     """The columns that a command with --like names: as targets, inputs, or with their texts."""
-    spec, _ = read_specs(without_files(options, frozenset()))
-    if spec.task and spec.task.interaction:  # it learns from code, and has no columns
-        return []
     renamed = (name for name, own in spec.format.columns if own)
-    return [*spec.target, *spec.choices().columns, *renamed, *Declared.of(options).states]
+    return [*spec.target, *spec.column, *renamed, *Declared.of(options).states]
 
 
 def is_protected(options: Options) -> bool:
