@@ -69,7 +69,7 @@ def test_a_trained_model_is_shown_with_what_it_predicts(ok, refused, tmp_path):
     shown = ok("model", "show", str(path))
     assert shown.startswith("trained model, predicts y (a, b) from 5 columns\n")
     assert re.search(r"Dense1 +4 +24", shown)
-    said = refused("cluster", "create", "home", "--features=5", "--model", str(path))
+    said = refused("cluster", "create", "home", "--features=5", "--architecture", str(path))
     assert "my.model is a trained model" in said
 
 
@@ -78,10 +78,12 @@ def test_a_model_can_be_described_by_flags_only(ok):
 
 
 def test_clusters_and_single_trainings_use_the_same_model_file(ok, run, model, windows):
-    created = ok("cluster", "create", "home", "--like", str(windows), "--model", str(model))
+    created = ok("cluster", "create", "home", "--like", str(windows), "--architecture", str(model))
     assert "GRU1 6" in created
     assert "the layers GRU 6, Dense 2" in ok("cluster", "show")
-    status, _, told = run("train", "--data", str(windows), "--model", str(model), "--epochs=1")
+    status, _, told = run(
+        "train", "--data", str(windows), "--architecture", str(model), "--epochs=1"
+    )
     assert status == 0
     assert "GRU1 6" in told
 

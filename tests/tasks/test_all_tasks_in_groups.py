@@ -43,7 +43,8 @@ def test_a_task_learns_in_a_group_and_sends_nothing_of_its_own(name, run, tmp_pa
     options = (*sample.OPTIONS, "--time-zone", "UTC", "--secure-aggregation")
     if name not in TASKS:
         (tmp_path / "model.toml").write_text(CONVOLUTION)
-        options += ("--window", "4", "--stride", "1", "--model", str(tmp_path / "model.toml"))
+        options += ("--window", "4", "--stride", "1")
+        options += ("--architecture", str(tmp_path / "model.toml"))
     write = getattr(sample, "write", write_house)
     files = tuple(write(tmp_path / f"house-{i}.csv", i) for i in (0, 2, 3))
     ok("cluster", "create", "houses", "--like", files[0], *options)
