@@ -1,11 +1,11 @@
 """Adds flags to the saved ones, and writes their files."""
 
-import json
 import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+import tomli_w
 from attrs import evolve
 
 from gossipfl.common.files import write_private
@@ -70,16 +70,11 @@ def write_saved(state: Path, saved: SavedSettings) -> Path:
 
 
 def _encode(table: Mapping[str, Any]) -> bytes:
-    lines = [HEAD, *(f"{key} = {_toml(value)}" for key, value in table.items()), ""]
     try:
-        return "\n".join(lines).encode()
+        return f"{HEAD}\n{tomli_w.dumps(table)}".encode()
     except UnicodeEncodeError:
         raise ConfigError("--save: a flag or a path is not UTF-8; rename that file") from None
 
 
 def _toml(value: Any) -> str:
-    if isinstance(value, dict):
-        pairs = (f"{_toml(name)} = {_toml(text)}" for name, text in value.items())
-        return f"{{ {', '.join(pairs)} }}"
-    # TOML reads the texts, numbers and lists of JSON, except for DEL and escaped surrogates.
-    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
+    return tomli_w.dumps({"value": value})
