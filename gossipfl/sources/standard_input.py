@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Final, TextIO, cast
 
 from attrs import frozen
 
+from gossipfl.common.encodings import encoding_of
 from gossipfl.common.systems.streams import is_readable
-from gossipfl.data.readers.text.encoding import FILE_BYTES_MAX, encoding_of
+from gossipfl.data.readers.text.encoding import FILE_BYTES_MAX
 from gossipfl.errors import DataError
 
 if TYPE_CHECKING:

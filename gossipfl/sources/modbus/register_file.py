@@ -11,11 +11,11 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from gossipfl.common.encodings import encoding_of
 from gossipfl.common.files import read_bytes
 from gossipfl.common.listing import first_names
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.kinds import KINDS, ColumnKind
-from gossipfl.data.readers.text.encoding import encoding_of
 from gossipfl.data.records.keys import unit_of_key
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.sources.live.driver import Sensor

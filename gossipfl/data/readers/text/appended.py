@@ -6,15 +6,8 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.common.encodings import marked_encoding
-from gossipfl.data.readers.text.encoding import (
-    CHUNK,
-    FALLBACK,
-    LINE_BYTES_MAX,
-    LineLimit,
-    is_mostly_utf8,
-    utf16_byte_order,
-)
+from gossipfl.common.encodings import START_BYTES, narrow_encoding, unicode_form
+from gossipfl.data.readers.text.encoding import CHUNK, LINE_BYTES_MAX, LineLimit
 from gossipfl.data.readers.text.layout import Layout
 
 # Largest number of bytes to read at a time. The rest is read later.
@@ -47,8 +40,8 @@ class LineEnds:
 def find_line_ends(path: Path) -> LineEnds:
     """The line ends, from the file's first lines. Raises OSError."""
     with path.open("rb") as file:
-        start = file.read(4096)
-    encoding = marked_encoding(start) or utf16_byte_order(start)
+        start = file.read(START_BYTES)
+    encoding = unicode_form(start)
     if encoding == "utf-8-sig":
         encoding = None
     elif encoding in ("utf-16", "utf-32"):  # only the file's first bytes show the byte order
@@ -92,7 +85,9 @@ def read_appended(
     for place in range(0, len(content), CHUNK):
         limit.check(content[place : place + CHUNK].decode(code, "replace"))
     length = ends.last_in(content)
-    text = _decode(content[:length], ends.encoding or encoding)
+    complete = content[:length]
+    encoding = ends.encoding or encoding or narrow_encoding(complete) or "utf-8"
+    text = complete.decode(encoding, "replace")
     return list(io.StringIO(text, newline=None)), start + length
 
 
@@ -124,15 +119,6 @@ def has_later_header(path: Path, layout: Layout, start: int = 0) -> bool:
             if any(line in text for line in lines):
                 return True
     return False
-
-
-def _decode(content: bytes, encoding: str | None) -> str:
-    if encoding is None:
-        try:
-            return content.decode()
-        except UnicodeDecodeError:
-            encoding = "utf-8" if is_mostly_utf8(content) else FALLBACK
-    return content.decode(encoding, "replace")
 
 
 def bytes_above(path: Path, line: int | None) -> int:

@@ -1,4 +1,4 @@
-"""Detects the encoding of text files."""
+"""Scans a text file for its encoding, its quotes and overlong lines."""
 
 import codecs
 import io
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, TextIO
 
 from attrs import frozen
 
-from gossipfl.common.encodings import marked_encoding
+from gossipfl.common.encodings import START_BYTES, WINDOWS, narrow_encoding, unicode_form
 from gossipfl.errors import DataError
 
 if TYPE_CHECKING:
@@ -17,8 +17,6 @@ if TYPE_CHECKING:
 FILE_BYTES_MAX: Final = 512 * 2**20
 LINE_BYTES_MAX: Final = 4 * 2**20
 CHUNK: Final = 2**20
-# The encoding of Windows programs without Unicode. It has a character for nearly every byte.
-FALLBACK: Final = "cp1252"
 
 
 @frozen
@@ -76,8 +74,8 @@ def scan_file(path: Path, encoding: str | None = None, size: int | None = None) 
     if size > FILE_BYTES_MAX:
         raise DataError(f"{path}: above {FILE_BYTES_MAX >> 20} MiB; keep fewer rows")
     with path.open("rb") as file:
-        start = file.read(4096)
-    marked = marked_encoding(start) or utf16_byte_order(start)
+        start = file.read(START_BYTES)
+    marked = unicode_form(start)
     if marked is not None:
         limit = LineLimit(path, {"utf-16": 2, "utf-32": 4}.get(marked[:6], 1))
         text = TextFile(path, size, marked, quoted=True, ended=True)
@@ -85,48 +83,26 @@ def scan_file(path: Path, encoding: str | None = None, size: int | None = None) 
             while part := characters.read(CHUNK):
                 limit.check(part)
         return text
-    valid = True
-    accented = False
+    guessed = None
+    is_damaged = False
     quoted = False
     last = b""
     lines = 0
-    decoder = codecs.getincrementaldecoder("utf-8")()
+    decoder = codecs.getincrementaldecoder("utf-8")("replace")
     for chunk in _chunks(path, size):
         quoted = quoted or b'"' in chunk
         last = chunk
         lines = lines + chunk.count(b"\n")
-        if valid and not (chunk.isascii() and not decoder.getstate()[0]):
-            try:
-                accented = not decoder.decode(chunk).isascii() or accented
-            except UnicodeDecodeError:
-                accented = accented or is_mostly_utf8(chunk)
-                valid = False
+        guessed = guessed or narrow_encoding(chunk)
+        if guessed == "utf-8":
+            is_damaged = is_damaged or "\ufffd" in decoder.decode(chunk)
     ended = last.rstrip(b"\0").endswith((b"\n", b"\r")) or not last
-    if encoding is not None or valid:
-        return TextFile(path, size, encoding or "utf-8", quoted, ended, lines)
-    if accented:  # mostly UTF-8, with a few damaged bytes
-        return TextFile(path, size, "utf-8", quoted, ended, lines, "some bytes are no UTF-8 text")
-    doubt = f"not UTF-8 text, so it is read as {FALLBACK}; --encoding sets another encoding"
-    return TextFile(path, size, FALLBACK, quoted, ended, lines, doubt)
-
-
-def encoding_of(start: bytes) -> str:
-    """The encoding of a text that begins with these bytes."""
-    marked = marked_encoding(start) or utf16_byte_order(start)
-    if marked is not None:
-        return marked
-    try:
-        codecs.getincrementaldecoder("utf-8")().decode(start)
-    except UnicodeDecodeError:
-        return "utf-8" if is_mostly_utf8(start) else FALLBACK
-    return "utf-8"
-
-
-def is_mostly_utf8(chunk: bytes) -> bool:
-    """Whether most non-ASCII characters are valid UTF-8, so that the others are damage."""
-    text = chunk.decode("utf-8", "replace")
-    lost = text.count("\ufffd")
-    return len(text) - len(text.encode("ascii", "ignore")) > 2 * lost
+    doubt = ""
+    if encoding is None and guessed == WINDOWS:
+        doubt = f"not UTF-8 text, so it is read as {WINDOWS}; --encoding sets another encoding"
+    elif encoding is None and is_damaged:
+        doubt = "some bytes are no UTF-8 text"
+    return TextFile(path, size, encoding or guessed or "utf-8", quoted, ended, lines, doubt)
 
 
 class LineLimit:
@@ -157,15 +133,3 @@ def _chunks(path: Path, size: int) -> Iterator[bytes]:
         while chunk := file.read(CHUNK):
             limit.check(chunk.decode("latin-1"))  # a character for each byte
             yield chunk
-
-
-def utf16_byte_order(start: bytes) -> str | None:
-    """The byte order of UTF-16 without its mark: every other byte of plain letters is 0."""
-    if len(start) < 8:
-        return None
-    even = start[: len(start) // 2 * 2 : 2]
-    odd = start[1::2]
-    for zeros, letters, name in ((odd, even, "utf-16-le"), (even, odd, "utf-16-be")):
-        if zeros.count(0) > 0.7 * len(zeros) and letters.count(0) < 0.1 * len(letters):
-            return name
-    return None
