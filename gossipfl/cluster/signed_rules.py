@@ -6,12 +6,14 @@ The key is needed only where that number is not 0, as with the offset of a large
 """
 
 import math
-from typing import Any
+from typing import Any, Final
 
 from attrs import evolve
 
 from gossipfl.common.conversion import Reader, Writer
 from gossipfl.data.recipe import ColumnRule
+
+_READER: Final = Reader({})
 
 
 def write_rule(rule: ColumnRule) -> dict[str, Any]:
@@ -26,7 +28,7 @@ def write_rule(rule: ColumnRule) -> dict[str, Any]:
 
 def read_rule(plain: object) -> ColumnRule:
     """Raises InvalidValue."""
-    rule = Reader({}).read(ColumnRule, plain)
+    rule = _READER.read(ColumnRule, plain)
     return evolve(rule, offset=0.0, is_fill_given=True) if _is_flag(rule.offset) else rule
 
 

@@ -1,15 +1,18 @@
-"""Converts records to and from the plain values of TOML and MessagePack, by their annotations.
+"""Converts attrs classes to and from the plain values of TOML and MessagePack.
 
-cattrs does the same with generated code. A node converts a few records once, and importing cattrs
-and generating that code would take a twentieth of its start.
+cattrs reads them. The writer is our own, because signatures depend on the order of its keys.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import cached_property, partial
+from operator import eq
 from types import NoneType
-from typing import Any, Final, Literal, TypeVar, cast, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, get_args, get_origin
 
 import attrs
+
+if TYPE_CHECKING:
+    from cattrs import Converter
 
 T = TypeVar("T")
 Convert = Callable[[Any], Any]
@@ -17,62 +20,99 @@ _SCALARS: Final = frozenset((str, bytes, int, float, bool))
 
 
 class InvalidValue(ValueError):
-    """key: the innermost field with the value, or "" if the fields do not fit together."""
+    """A plain value that does not fit its annotation.
 
-    def __init__(self, reason: str, key: str = "") -> None:
+    path: the names of fields and the indices that lead to the value, as in ".points[1].x".
+    key: the innermost field, or "" if the fields do not fit together.
+    """
+
+    def __init__(self, reason: str, path: str, key: str) -> None:
         super().__init__(reason)
+        self.path = path
         self.key = key
 
 
 class Reader:
-    """Builds records from plain values, and ignores keys that are no fields.
+    """Builds attrs classes from plain values, and ignores keys that are no fields.
 
     special: the function that reads each of these annotations.
     """
 
     def __init__(self, special: Mapping[Any, Convert]) -> None:
-        self._special = special
+        self._special = {bool: bool, **special}  # cattrs would use the function of int
 
     def read(self, kind: type[T], value: object) -> T:
-        """The value as an instance of `kind`. Raises InvalidValue for the first mistake."""
-        with _blaming(""):
-            return cast("T", self._read(kind, value))
+        """Return the value as an instance of `kind`. Raises InvalidValue for the first mistake."""
+        converter = self.converter
+        try:
+            return converter.structure(value, kind)
+        except Exception as error:  # converters and validators get values of any type and size
+            raise _first_mistake(error) from error
 
-    def _read(self, kind: Any, value: Any) -> Any:
-        if kind in self._special:
-            return self._special[kind](value)
-        if kind in _SCALARS:
-            return kind(value)
-        if kind is Any:
-            return value
-        origin = get_origin(kind)
-        parts = get_args(kind)
-        if origin is tuple:
-            return tuple(self._read(*entry) for entry in _entries(parts, value))
-        if origin is dict:
-            return dict(self._read_pairs(parts, _table(value)))
-        if origin is Literal:
-            if value not in parts:
-                raise ValueError(f"{value!r} is not one of {', '.join(map(repr, parts))}")
-            return value
-        if _is_optional(parts):
-            return None if value is None else self._read(parts[0], value)
-        return self._read_record(kind, _table(value))
+    @cached_property
+    def converter(self) -> "Converter":
+        from cattrs import Converter  # many commands read nothing
 
-    def _read_pairs(self, parts: tuple[Any, ...], table: Mapping[str, Any]) -> Iterator[Any]:
-        key_kind, value_kind = parts
-        for key, value in table.items():
-            yield self._read(key_kind, key), self._read(value_kind, value)
+        converter = Converter()
+        converter.register_structure_hook_factory(attrs.has, partial(self._record_hook, converter))
+        converter.register_structure_hook_func(_is_literal, _read_literal)
+        for kind, convert in self._special.items():
+            hook = partial(_without_annotation, convert)
+            if isinstance(kind, type):
+                converter.register_structure_hook(kind, hook)
+            else:
+                converter.register_structure_hook_func(partial(eq, kind), hook)
+        return converter
 
-    def _read_record(self, kind: Any, table: Mapping[str, Any]) -> Any:
-        arguments = {}
-        for field in attrs.fields(kind):
-            if field.name in table:
-                with _blaming(field.name):
-                    arguments[field.alias] = self._read(field.type, table[field.name])
-            elif field.default is attrs.NOTHING:
-                raise InvalidValue(f"{field.name} is missing", field.name)
-        return kind(**arguments)
+    def _record_hook(self, converter: "Converter", kind: Any) -> Callable[[Any, Any], Any]:
+        structure = converter.gen_structure_attrs_fromdict(kind)
+
+        def read_record(value: object, _: object) -> object:
+            if not isinstance(value, Mapping):  # cattrs would give a list all defaults
+                raise ValueError(f"{value!r:.40} is not a table")
+            return structure(self._arrange(kind, value), kind)
+
+        return read_record
+
+    def _arrange(self, kind: Any, table: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the table with a key for each field. Subclasses read other layouts."""
+        return table
+
+
+def _is_literal(kind: Any) -> bool:
+    return get_origin(kind) is Literal
+
+
+def _read_literal(value: object, kind: Any) -> object:
+    """The message of cattrs would show the value whole, and with its control characters."""
+    if value not in get_args(kind):
+        raise ValueError(f"{value!r:.40} is not one of {', '.join(map(repr, get_args(kind)))}")
+    return value
+
+
+def _without_annotation(convert: Convert, value: object, _: object) -> object:
+    return convert(value)
+
+
+def _first_mistake(error: Exception) -> InvalidValue:
+    """Follow the nested exception groups of cattrs, whose notes name fields and indices."""
+    from cattrs import AttributeValidationNote, IterableValidationNote
+
+    path = ""
+    key = ""
+    is_missing = False
+    while isinstance(error, ExceptionGroup):
+        error = error.exceptions[0]
+        for note in getattr(error, "__notes__", ()):
+            if isinstance(note, AttributeValidationNote):
+                key = note.name
+                path += f".{key}"
+                is_missing = isinstance(error, KeyError) and error.args == (key,)
+            elif isinstance(note, IterableValidationNote):
+                path += f"[{note.index!r:.40}]"
+    if is_missing:
+        return InvalidValue(f"{key} is missing", path.removesuffix(f".{key}"), key)
+    return InvalidValue(str(error.args[0] if error.args else error), path, key)
 
 
 class Writer:
@@ -110,43 +150,21 @@ class Writer:
         table = {}
         for field in sorted(attrs.fields(kind), key=lambda field: field.name in optional):
             value = getattr(record, field.name)
-            if field.name not in optional or value != _default(field, record):
+            if field.name not in optional or value != _default(field):
                 table[field.name] = self._write(field.type, value)
         return table
 
 
-def _default(field: Any, record: object) -> Any:
-    default = field.default
-    if not isinstance(default, cast("type", attrs.Factory)):
-        return default
-    maker: Any = default
-    return maker.factory(record) if maker.takes_self else maker.factory()
-
-
-@contextmanager
-def _blaming(key: str) -> Iterator[None]:
-    try:
-        yield
-    except InvalidValue:
-        raise
-    except Exception as error:  # converters and validators get values of any type and size
-        reason = error.args[0] if error.args else error
-        raise InvalidValue(str(reason), key) from error
+def _default(field: Any) -> Any:
+    is_made = hasattr(field.default, "factory")
+    return field.default.factory() if is_made else field.default
 
 
 def _entries(parts: tuple[Any, ...], values: Collection[Any]) -> Iterable[tuple[Any, Any]]:
     """Each entry of a tuple, after its annotation."""
     if ... in parts:
         return ((parts[0], value) for value in values)
-    if len(values) != len(parts):
-        raise ValueError(f"{values!r} does not have {len(parts)} entries")
     return zip(parts, values, strict=True)
-
-
-def _table(value: object) -> Mapping[str, Any]:
-    if not isinstance(value, Mapping):
-        raise ValueError(f"{value!r:.40} is not a table")
-    return value
 
 
 def _is_optional(parts: tuple[Any, ...]) -> bool:

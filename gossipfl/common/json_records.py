@@ -1,11 +1,18 @@
 """Converts attrs classes to the values of JSON and back. Their annotations are the schema."""
 
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from enum import StrEnum
+from functools import cached_property
 from types import NoneType, UnionType
-from typing import Any, Final, Literal, TypeVar, cast, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, TypeVar, get_args, get_origin
 
 import attrs
+
+from gossipfl.common.conversion import InvalidValue, Reader
+
+if TYPE_CHECKING:
+    from cattrs import Converter
 
 T = TypeVar("T")
 # Metadata of fields. INLINE: the keys of the field's record are keys of its parent, and None has no
@@ -41,52 +48,70 @@ def from_json(kind: type[T], value: object) -> T:
     A missing key gets the default of its field, and an unknown key is ignored. So the writer can
     be of an earlier or a later release. Raises ValueError, which names the key.
     """
-    return cast("T", _decode(kind, value, ""))
+    try:
+        return _READER.read(kind, value)
+    except InvalidValue as error:
+        place = f"{error.path.lstrip('.')}: " if error.path else ""
+        raise ValueError(f"{place}{error!s:.200}") from None
 
 
-def _decode(kind: Any, value: object, place: str) -> object:
-    if type(value) is kind and kind in _SCALARS:  # most are, and the tests below are slow
-        return value
-    origin = get_origin(kind) or kind
-    parts = get_args(kind)
-    is_flag = isinstance(value, bool) and origin is not bool  # for Python, True is also a number
-    if origin is UnionType:
-        first, *others = parts
+class _JsonReader(Reader):
+    """Also reads inline records and unions, and converts no value to another type."""
+
+    @cached_property
+    def converter(self) -> "Converter":
+        converter = super().converter
+        for kind in _SCALARS:
+            converter.register_structure_hook(kind, _read_scalar)
+        converter.register_structure_hook_func(_has_alternatives, self._read_union)
+        converter.register_structure_hook_factory(_is_sequence, self._sequence_hook)
+        return converter
+
+    def _sequence_hook(self, kind: Any) -> Callable[[Any, Any], Any]:
+        from cattrs.cols import list_structure_factory
+
+        structure = list_structure_factory(kind, self.converter)
+        make = get_origin(kind)
+
+        def read_sequence(value: object, _: object) -> object:
+            if not isinstance(value, list | tuple):  # cattrs would take the letters of a text
+                raise ValueError(f"{value!r:.40} is not a list")
+            return make(structure(value, kind))
+
+        return read_sequence
+
+    def _read_union(self, value: object, union: Any) -> object:
+        first, *others = get_args(union)
         for other in others:
-            with suppress(ValueError):
-                return _decode(other, value, place)
-        return _decode(first, value, place)
-    if isinstance(value, dict) and attrs.has(origin):
-        return _decode_record(origin, parts, value, place)
-    if isinstance(value, dict) and origin is dict:
-        return {key: _decode(parts[1], x, f"{place}[{key!r:.40}]") for key, x in value.items()}
-    if isinstance(value, list | tuple) and origin in (list, tuple):
-        kinds = parts[:1] * len(value) if origin is list or ... in parts else parts
-        if len(kinds) == len(value):
-            return origin(_decode(kinds[n], x, f"{place}[{n}]") for n, x in enumerate(value))
-    elif origin is Literal:
-        if value in parts:
-            return value
-    elif issubclass(origin, StrEnum) and value in list(origin):
-        return origin(cast("str", value))
-    elif isinstance(value, (int | float) if origin is float else origin) and not is_flag:
-        return value
-    raise ValueError(f"{place.lstrip('.') or 'it'} cannot be {value!r:.40}")
+            with suppress(InvalidValue):
+                return self.read(other, value)
+        return self.converter.structure(value, first)
+
+    def _arrange(self, kind: Any, table: Mapping[str, Any]) -> Mapping[str, Any]:
+        arranged = dict(table)
+        for field in attrs.fields(get_origin(kind) or kind):
+            if field.metadata == INLINE:
+                inner, *others = get_args(field.type) or (field.type,)
+                is_absent = NoneType in others and table.keys().isdisjoint(attrs.fields_dict(inner))
+                arranged[field.name] = None if is_absent else table
+        return arranged
 
 
-def _decode_record(kind: Any, parts: tuple[Any, ...], keys: dict[str, Any], place: str) -> object:
-    """parts: the arguments of a generic record."""
-    arguments = dict(zip(getattr(kind, "__parameters__", ()), parts, strict=True))
-    found: dict[str, object] = {}
-    for field in attrs.fields(kind):
-        own = arguments.get(field.type, field.type)
-        path = f"{place}.{field.name}"
-        if field.metadata == INLINE:
-            inner, *rest = get_args(own) or (own,)
-            is_absent = NoneType in rest and keys.keys().isdisjoint(attrs.fields_dict(inner))
-            found[field.name] = None if is_absent else _decode(inner, keys, place)
-        elif field.name in keys:
-            found[field.name] = _decode(own, keys[field.name], path)
-        elif field.default is attrs.NOTHING:
-            raise ValueError(f"{path.lstrip('.')} is missing")
-    return kind(**found)
+def _is_sequence(kind: Any) -> bool:
+    return get_origin(kind) is list or ... in get_args(kind)
+
+
+def _has_alternatives(kind: Any) -> bool:
+    return get_origin(kind) is UnionType and len({*get_args(kind)} - {NoneType}) > 1
+
+
+def _read_scalar(value: Any, kind: type) -> object:
+    if issubclass(kind, StrEnum) and value in list(kind):
+        return kind(value)
+    is_flag = isinstance(value, bool) and kind is not bool  # for Python, True is also a number
+    if is_flag or not isinstance(value, (int | float) if kind is float else kind):
+        raise ValueError(f"{value!r:.40} is not of the type {kind.__name__}")
+    return value
+
+
+_READER: Final = _JsonReader({})

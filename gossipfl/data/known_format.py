@@ -119,7 +119,7 @@ NOTHING_KNOWN: Final = KnownFormat()
 def decode_known(packed: bytes) -> KnownFormat:
     """The reverse of `encode`, without facts that only later releases know. Raises ValueError."""
     try:
-        return Reader({str: _text}).read(KnownFormat, msgpack.unpackb(packed))
+        return _READER.read(KnownFormat, msgpack.unpackb(packed))
     except (ValueError, TypeError):
         raise ValueError("not a known format") from None
 
@@ -128,3 +128,6 @@ def _text(value: object) -> str:
     if not isinstance(value, str):
         raise TypeError("not a text")
     return value if value.isspace() else clean_text(value)  # a separator can be a tab
+
+
+_READER: Final = Reader({str: _text})

@@ -65,7 +65,7 @@ def test_special_functions_apply_at_each_depth():
         ({"inner": {}}, "count", "count is missing"),
         ({"inner": {"count": float("inf")}}, "count", "infinity"),
         ({"inner": {"count": 1, "mark": ";"}}, "mark", "';' is not one of"),
-        ({"pairs": [["a"]]}, "pairs", "does not have 2 entries"),
+        ({"pairs": [["a"]]}, "pairs", "Not enough values"),
         ({"digest": b"too long"}, "", "'digest' must be <= 4"),
     ],
 )

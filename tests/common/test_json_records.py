@@ -68,19 +68,28 @@ def test_missing_keys_get_their_default_and_unknown_ones_are_ignored():
 @pytest.mark.parametrize(
     ("value", "message"),
     [
-        ([], "it cannot be []"),
+        ([], "[] is not a table"),
         ({"points": []}, "count is missing"),
-        ({"count": 1, "points": [], "side": "left"}, "x is missing"),
-        (PLAIN | {"count": None}, "count cannot be None"),
-        (PLAIN | {"count": 1.5}, "count cannot be 1.5"),
-        (PLAIN | {"count": True}, "count cannot be True"),
-        (PLAIN | {"side": "up"}, "side cannot be 'up'"),
-        (PLAIN | {"points": "ab"}, "points cannot be 'ab'"),
-        (PLAIN | {"points": [{"x": 1}, {"x": "1"}]}, "points[1].x cannot be '1'"),
-        (PLAIN | {"pairs": {"a": [1]}}, "pairs['a'] cannot be [1]"),
-        (PLAIN | {"pairs": {"a": [1, 1]}}, "pairs['a'][1] cannot be 1"),
-        (PLAIN | {"mixed": [{}]}, "mixed[0] cannot be {}"),
-        (PLAIN | {"count": "\x1b" + 1000 * "a"}, "count cannot be '\\x1b" + 35 * "a"),
+        ({"count": 1, "points": [], "side": "left"}, "centre: x is missing"),
+        (PLAIN | {"count": None}, "count: None is not of the type int"),
+        (PLAIN | {"count": 1.5}, "count: 1.5 is not of the type int"),
+        (PLAIN | {"count": True}, "count: True is not of the type int"),
+        (PLAIN | {"side": "up"}, "centre.side: 'up' is not of the type Side"),
+        (PLAIN | {"points": "ab"}, "points: 'ab' is not a list"),
+        (
+            PLAIN | {"points": [{"x": 1}, {"x": "1"}]},
+            "points[1].value.x: '1' is not of the type float",
+        ),
+        (
+            PLAIN | {"pairs": {"a": [1]}},
+            "pairs['a']: Not enough values in [1] to structure as tuple[int, bool]",
+        ),
+        (PLAIN | {"pairs": {"a": [1, 1]}}, "pairs['a'][1]: 1 is not of the type bool"),
+        (PLAIN | {"mixed": [{}]}, "mixed[0]: {} is not of the type str"),
+        (
+            PLAIN | {"count": "\x1b" + 1000 * "a"},
+            f"count: '\\x1b{35 * 'a'} is not of the type int",
+        ),
     ],
 )
 def test_a_wrong_value_is_named(value, message):
