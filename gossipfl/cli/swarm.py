@@ -164,6 +164,7 @@ def command(
     raise_file_limit()
     from gossipfl.cluster.foreign import ForeignManifest
     from gossipfl.cluster.groups import divide
+    from gossipfl.data.readers.edge_file import read_topology
     from gossipfl.lab.studies.outputs import check_plot
     from gossipfl.lab.swarm.comparison import Baselines
     from gossipfl.lab.swarm.namespaces import Namespaces
@@ -172,7 +173,6 @@ def command(
     from gossipfl.lab.swarm.swarm import Swarm
     from gossipfl.lab.swarm.work import app_work, data_work
     from gossipfl.runtime.kernels import warm_kernels
-    from gossipfl.topologies.named import parse_topology
     from gossipfl.transports.fault_scripts.script import QUIET, read_script
 
     # Mistakes are reported before anything takes time.
@@ -181,7 +181,7 @@ def command(
     size = options.group_size
     if cluster.secure_aggregation:
         divide(nodes, size)
-    graph = parse_topology(options.topology, spec.seed) if options.topology else None
+    graph = read_topology(options.topology, spec.seed) if options.topology else None
     script = read_script(options.faults) if options.faults else QUIET
     script.check(nodes)
     for place in (options.json, options.report):

@@ -162,9 +162,9 @@ def draw(name: str, output: Path, mesh: Mesh) -> None:
 
 def _mixing(name: str, mesh: Mesh) -> tuple[Mixing, list[str]]:
     """The mixing of the topology, and the labels of its nodes."""
-    from gossipfl.topologies.named import parse_topology
+    from gossipfl.data.readers.edge_file import read_topology
 
-    topology = parse_topology(name, mesh.seed)
+    topology = read_topology(name, mesh.seed)
     nodes = mesh.nodes or (len(topology.ids) if topology.ids else 16)
     if nodes > NODES_MAX:
         raise ConfigError(f"{name} has {nodes} nodes; at most {NODES_MAX} are looked at")

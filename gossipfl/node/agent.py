@@ -30,6 +30,7 @@ from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.sensors import SensorAnswers
 from gossipfl.node.certificate_watch import CertificateWatch
 from gossipfl.node.parts import Parts
+from gossipfl.node.settings import read_own_topology
 from gossipfl.node.words import WordTopic
 from gossipfl.protocol.membership.records import Record
 from gossipfl.runtime.durations import watch_lateness
@@ -63,7 +64,8 @@ class Agent:
         """Raises DataError when the readings do not suit the cluster's model."""
         self.context = context
         self.started = trio.Event()
-        self.peers = Peers(context)
+        topology = read_own_topology(context.config.topology, context.name, context.agreement.seed)
+        self.peers = Peers(context, topology)
         first = RunningJob(context, self.peers)
         self.jobs = [first, *_run_further(context, self.peers, first)]
         self.training = first.training

@@ -18,6 +18,7 @@ from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.sensors import SensorAnswers
 from gossipfl.monitoring.machines.troubles import find_troubles
 from gossipfl.node.listeners import Listeners
+from gossipfl.node.settings import read_own_topology
 from gossipfl.runtime.service import running
 from gossipfl.runtime.status_socket import STARTING, Query
 
@@ -61,7 +62,10 @@ class Starting:
 
     def __init__(self, context: JobContext) -> None:
         """Raises ConfigError."""
-        self.context, self.peers, self.machines = context, Peers(context), Machines(context, ())
+        topology = read_own_topology(context.config.topology, context.name, context.agreement.seed)
+        self.context = context
+        self.peers = Peers(context, topology)
+        self.machines = Machines(context, ())
         self.teaching, self.vitals_report = _NoLabels(), _Vitals()
         self._started_s = time.monotonic()
 

@@ -20,13 +20,13 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError, Untrusted
 from gossipfl.fleet.join_wait import JoinWait
-from gossipfl.gossip.links.topology_view import parse_own_topology
 from gossipfl.jobs.defined import DefinedJobs, OpenJob
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.further import FurtherJobs
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.opening import JobOpener, open_job, open_unread, open_without_model
 from gossipfl.learning.models.sizes import PARAMETERS_ADVISED
+from gossipfl.node.settings import read_own_topology
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, Admission, open_with
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.identity import DeviceKey, encode_public
@@ -411,7 +411,7 @@ class OpenedDevice:
             "limits": self.config.limits and self._has_readings,
         }
         check({*filter(used.get, used), *agreement.protection.features})
-        parse_own_topology(self.config.topology, self._name, agreement.seed)
+        read_own_topology(self.config.topology, self._name, agreement.seed)
         return job
 
     def _has_question(self, agreement: Agreement) -> bool:

@@ -4,7 +4,7 @@ import json
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve
 
@@ -16,6 +16,9 @@ from gossipfl.config import COMMAND_LINE, NodeConfig, load_config
 from gossipfl.errors import ConfigError, OptionError
 from gossipfl.transports.address import parse_address
 from gossipfl.transports.web.address import parse_web_address
+
+if TYPE_CHECKING:
+    from gossipfl.topologies.base import Topology
 
 ADDRESSES: Final = ("listen", "listen_web", "peer", "advertise", "page")
 # The settings by which an owner answers the questions of a node.
@@ -114,3 +117,16 @@ def with_answer(config: NodeConfig, answer: str) -> NodeConfig:
     except (ValueError, TypeError, AttributeError, RecursionError):
         raise ConfigError("the answer is not readable") from None
     return evolve(config, **pairs)
+
+
+def read_own_topology(text: str | None, name: str, seed: int) -> "Topology | None":
+    """The topology from the settings. Raises ConfigError if it lacks the node of this name."""
+    if text is None:
+        return None
+    from gossipfl.data.readers.edge_file import read_topology  # slow, and most nodes need none
+    from gossipfl.topologies.members import padded
+
+    topology = read_topology(text, seed)
+    if topology.ids is not None and padded(name) not in topology.ids:
+        raise ConfigError(f"topology {text}: this node, {name}, is not in it: add its edges")
+    return topology

@@ -12,7 +12,6 @@ from gossipfl.topologies.base import Topology
 from gossipfl.topologies.base_graph import BaseGraph
 from gossipfl.topologies.clusters import Clusters
 from gossipfl.topologies.complete import Complete
-from gossipfl.topologies.edge_file import read_edges
 from gossipfl.topologies.epidemic import EpidemicLocal, EpidemicOracle
 from gossipfl.topologies.equidyn import EquiDyn
 from gossipfl.topologies.erdos_renyi import ErdosRenyi
@@ -150,13 +149,11 @@ USAGE: Final = (*(kind.usage(name) for name, kind in KINDS.items()), f"{EDGES}FI
 
 
 def parse_topology(text: str, seed: int = 0) -> Topology:
-    """The topology that `text` names, in a form of USAGE.
+    """The topology that `text` names, in a form of USAGE. `data/readers/edge_file.py` reads files.
 
     seed: random seed of topologies with random links.
     Raises ConfigError.
     """
-    if text.startswith(EDGES):
-        return read_edges(text.removeprefix(EDGES))
     name, *given = text.split(":")
     where = f"topology {text[:40]!r}"
     kind = KINDS.get(name)

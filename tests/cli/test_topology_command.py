@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from gossipfl.cli.topology import command
+from gossipfl.data.readers.edge_file import read_topology
 from gossipfl.errors import ConfigError
 from gossipfl.topologies.members import member_ids
 from gossipfl.topologies.named import KINDS, parse_topology
@@ -40,7 +41,7 @@ def test_the_output_of_show_can_be_used_as_an_edge_list(tmp_path: Path) -> None:
     links = table(run("show", "small-world", "--nodes", 20, "--seed", 3, "--csv"))
     edges = tmp_path / "edges.csv"
     edges.write_text("\n".join(f"{link['source']},{link['target']}" for link in links))
-    again = parse_topology(f"edges:{edges}").adjacency(member_ids(20), 0)
+    again = read_topology(f"edges:{edges}").adjacency(member_ids(20), 0)
     assert again == parse_topology("small-world", 3).adjacency(member_ids(20), 0)
     shown = run("show", f"edges:{edges}")
     assert len(shown.splitlines()) == 21

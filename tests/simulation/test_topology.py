@@ -10,7 +10,8 @@ import pytest
 import trio
 
 from gossipfl.errors import ConfigError
-from gossipfl.gossip.links.topology_view import TopologyView, parse_own_topology
+from gossipfl.gossip.links.topology_view import TopologyView
+from gossipfl.node.settings import read_own_topology
 from gossipfl.topologies.links import both_ways
 from gossipfl.topologies.named import parse_topology
 from tests.simulation.cluster import MANIFEST, SteadyCluster, until
@@ -128,7 +129,7 @@ def test_peers_change_with_the_epoch_and_the_live_members():
 
 
 def test_without_a_topology_every_peer_is_accepted():
-    view = TopologyView(parse_own_topology(None, "lamp", 0), ("a", "lamp"), dict, lambda: 0)
+    view = TopologyView(read_own_topology(None, "lamp", 0), ("a", "lamp"), dict, lambda: 0)
     assert view.is_free
     assert view.wants("b")
     assert view.is_turn("b")
@@ -162,7 +163,7 @@ def test_a_name_of_two_devices_selects_both(tmp_path):
     path = tmp_path / "edges.csv"
     path.write_text("lamp,7\n7,door\n")
     live = {"b": "7", "c": "7", "d": "door"}
-    topology = parse_own_topology(f"edges:{path}", "lamp", 0)
+    topology = read_own_topology(f"edges:{path}", "lamp", 0)
     view = TopologyView(topology, ("a", "lamp"), lambda: live, lambda: 0)
     assert [id for id in live if view.wants(id)] == ["b", "c"]
 
@@ -171,6 +172,6 @@ def test_a_node_must_be_in_its_edge_list(tmp_path):
     path = tmp_path / "edges.csv"
     path.write_text("\n".join(f"{i},{j}" for i, j in pairwise(range(5))))
     with pytest.raises(ConfigError, match="this node, lamp, is not in it"):
-        parse_own_topology(f"edges:{path}", "lamp", 0)
+        read_own_topology(f"edges:{path}", "lamp", 0)
     with pytest.raises(ConfigError, match="did you mean 'ring'"):
-        parse_own_topology("rign", "lamp", 0)
+        read_own_topology("rign", "lamp", 0)

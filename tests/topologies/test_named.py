@@ -2,6 +2,7 @@
 
 import pytest
 
+from gossipfl.data.readers.edge_file import read_topology
 from gossipfl.errors import ConfigError
 from gossipfl.topologies.clusters import Clusters
 from gossipfl.topologies.erdos_renyi import ErdosRenyi
@@ -52,7 +53,7 @@ def test_every_topology_works_without_arguments(name: str) -> None:
 )
 def test_error_messages_name_cause_and_remedy(text: str, lesson: str) -> None:
     with pytest.raises(ConfigError, match=lesson):
-        parse_topology(text)
+        read_topology(text)
 
 
 def test_usage_nests_optional_arguments() -> None:

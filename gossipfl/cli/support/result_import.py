@@ -145,7 +145,7 @@ def _read(path: Path, models: list[Any]) -> list[tuple[Any, Reading]]:
         targets = " and ".join(map(repr, models[0]["targets"]))
         raise DataError(
             f"{path} has no column {targets} with results, and no column 'word' with faults: in "
-            "its first line, give one column such a heading"
+            "its header, give one column such a heading"
         )
     return readings
 

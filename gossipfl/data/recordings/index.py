@@ -1,10 +1,9 @@
 """Reads tables with a row for each recording, such as those of ESC-50 and UrbanSound8K.
 
-Their cells stay text: the reader of sensor logs would take file names for numbers or times.
+Their cells stay text, because file names can look like numbers or times.
 """
 
-import csv
-import io
+import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
@@ -15,6 +14,7 @@ from unicodedata import normalize
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.endings import is_audio
 from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.text.written import read_rows
 from gossipfl.data.recordings.folder import PARTS, index_tables
 from gossipfl.data.recordings.lists import is_submission
 from gossipfl.data.recordings.spans import Span, spans_in, track_of
@@ -25,6 +25,11 @@ BYTES_MAX: Final = 2**26
 ONE_HOT: Final = "one-hot"
 # The place of a recording in a row that names none, or several.
 UNNAMED: Final = -1
+# The usual names of the columns for recordings and for their labels.
+_USUAL_COLUMNS: Final = (
+    re.compile(r"(?i)(file|image|audio|clip|recording)?[ _]?(f?name|path|id|file|image|recording)"),
+    re.compile(r"(?i)(label|class|category|target)s?([ _]?(name|id))?"),
+)
 
 # The cells of a table, line by line.
 Cells = Sequence[Sequence[str]]
@@ -173,15 +178,13 @@ def _rivals(matched: Mapping[Path, Sequence[Match]]) -> set[str]:
 def _cells(path: Path, given: FileFormat) -> list[list[str]]:
     with file_errors(path):
         data = path.read_bytes() if path.stat().st_size <= BYTES_MAX else b""
-        is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
-        try:
-            text = data.decode(given.encoding or ("utf-16" if is_wide else "utf-8-sig"))
-        except UnicodeError:
-            text = data.decode("cp1252", "replace")
-        first_line, _, _ = text.partition("\n")
-        separator = max(",;\t|", key=first_line.count)
-        rows = csv.reader(io.StringIO(text, newline=""), delimiter=separator)
-        return [[cell.strip() for cell in row] for row in rows if any(row)]
+        return [row.cells for row in read_rows(data, _count_columns, given.encoding)]
+
+
+def _count_columns(header: Sequence[str]) -> int:
+    """Count which of the two usual columns a line names."""
+    names = [cell.strip("# ") for cell in header]
+    return sum(any(map(column.fullmatch, names)) for column in _USUAL_COLUMNS)
 
 
 def _matched(cells: Cells, places: Mapping[str, Sequence[int]], count: int) -> Iterator[Match]:

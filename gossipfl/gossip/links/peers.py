@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 from functools import partial
 from itertools import chain
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -12,7 +12,7 @@ from gossipfl.gossip.links.handshake import Handshakes
 from gossipfl.gossip.links.membership import MembershipService
 from gossipfl.gossip.links.mesh import LINKS_MAX, Mesh
 from gossipfl.gossip.links.relaying import Relaying
-from gossipfl.gossip.links.topology_view import TopologyView, parse_own_topology
+from gossipfl.gossip.links.topology_view import TopologyView
 from gossipfl.protocol.membership.active_view import ActiveView
 from gossipfl.protocol.membership.book import AddressBook
 from gossipfl.protocol.membership.member_table import Member
@@ -20,6 +20,9 @@ from gossipfl.protocol.membership.overlay import Overlay
 from gossipfl.protocol.membership.records import Id, Record
 from gossipfl.runtime.context import Context
 from gossipfl.transports.relay import relay_address
+
+if TYPE_CHECKING:
+    from gossipfl.topologies.base import Topology
 
 # Addresses from other sources than member records, above all from mDNS.
 SIGHTINGS_MAX: Final = 256
@@ -40,8 +43,7 @@ class Peers:
     membership, relaying: the services that exchange messages about members and relayed links.
     """
 
-    def __init__(self, context: Context) -> None:
-        """Raises ConfigError when the configured topology does not contain this node."""
+    def __init__(self, context: Context, topology: "Topology | None") -> None:
         config = context.config
         rng = context.rng
         seat = context.job.coordinator
@@ -54,7 +56,6 @@ class Peers:
         self._wishes: dict[Mesh, _Wish] = {}
         self._context = context
         self._is_seed = context.is_seed
-        topology = parse_own_topology(config.topology, context.name, context.agreement.seed)
         self.topology_view = TopologyView(
             topology,
             (context.instance, context.name),

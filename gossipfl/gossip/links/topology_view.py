@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import define
 
-from gossipfl.errors import ConfigError
-
 if TYPE_CHECKING:
     from gossipfl.topologies.base import Topology
 
@@ -90,16 +88,3 @@ class TopologyView:
         # Several devices can have one name in an edge list: all of them are meant.
         self._turn = frozenset(instance for instance, id in id_of.items() if id in partners)
         self._wanted = frozenset(instance for instance, id in id_of.items() if id in linked)
-
-
-def parse_own_topology(text: str | None, name: str, seed: int) -> "Topology | None":
-    """The topology from the settings. Raises ConfigError if it lacks the node of this name."""
-    if text is None:
-        return None
-    from gossipfl.topologies.members import padded
-    from gossipfl.topologies.named import parse_topology  # slow to import, and most nodes need none
-
-    topology = parse_topology(text, seed)
-    if topology.ids is not None and padded(name) not in topology.ids:
-        raise ConfigError(f"topology {text}: this node, {name}, is not in it: add its edges")
-    return topology

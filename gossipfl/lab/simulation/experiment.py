@@ -17,6 +17,7 @@ from gossipfl.cluster.groups import divide
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import ROUNDS_A_STEP, STEPS
 from gossipfl.common.options import Within
+from gossipfl.data.readers.edge_file import read_topology
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import DataError, StateError
 from gossipfl.kernels.entry_points.simulation import are_compiled
@@ -51,7 +52,6 @@ from gossipfl.tasks.trial import Trial
 from gossipfl.topologies.base import Topology
 from gossipfl.topologies.links import Adjacency
 from gossipfl.topologies.members import members_for
-from gossipfl.topologies.named import parse_topology
 from gossipfl.transports.fault_scripts.script import QUIET, FaultScript, to_table
 
 TOPOLOGY: Final = "random:4"
@@ -447,7 +447,7 @@ def _make_world(experiment: Experiment, members: Sequence[Member], threat: Threa
 
 def _make_topology(experiment: Experiment) -> Topology:
     topology = experiment.topology
-    return parse_topology(topology, experiment.seed) if isinstance(topology, str) else topology
+    return read_topology(topology, experiment.seed) if isinstance(topology, str) else topology
 
 
 def _adjacency(experiment: Experiment) -> Adjacency:

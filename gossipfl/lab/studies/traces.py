@@ -5,8 +5,10 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.selection import Selection
+from gossipfl.data.readers.text.encoding import scan_file
 from gossipfl.data.readers.text.reader import read_text
 from gossipfl.data.table import Table, missing_columns
 from gossipfl.errors import ConfigError, DataError
@@ -24,7 +26,9 @@ def read_trace(path: Path, nodes: int) -> Trace:
     overlap.
     """
     with file_errors(path):
-        table = read_text(path, Selection(names=COLUMNS))
+        # A stated encoding causes no note. Only titles and ignored columns depend on it.
+        given = FileFormat(encoding=scan_file(path).encoding)
+        table = read_text(path, Selection(names=COLUMNS), given)
     if table.notes:  # data files may have damaged rows, but here they would change the simulation
         raise DataError(f"{path}: {table.notes[0]}")
     if len(table) > SESSIONS_MAX:

@@ -1,19 +1,17 @@
 """Reads and writes labels as CSV, such as a maintenance log."""
 
-import csv
-import io
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Final, TextIO
 
 from attrs import frozen
 
-from gossipfl.common.encodings import marked_encoding
 from gossipfl.common.files import read_bytes
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.spreadsheets import without_marks, write_rows
+from gossipfl.data.readers.text.written import read_rows
 from gossipfl.errors import ConfigError, DataError, StateError
 from gossipfl.monitoring.teaching.times import is_time_of_day, parse_stretch
 from gossipfl.tasks.teaching.labels import NORMAL, Label
@@ -70,7 +68,7 @@ def write_log(file: TextIO, labels: Iterable[Label]) -> None:
 
 
 def has_fault_columns(path: Path) -> bool:
-    """Whether a heading in its first line announces the words of faults."""
+    """Whether a heading announces the words of faults."""
     try:
         (_, headings), *_ = _rows(path) or [(0, [])]
     except (DataError, StateError):  # a workbook, or too large
@@ -94,7 +92,7 @@ def read_log(
     needed = ("word", "start") if flagged is None else ("start",)
     for name in (name for name in needed if not places[name]):
         raise DataError(
-            f"{path} has no column '{name}': in its first line, give one column a heading such as "
+            f"{path} has no column '{name}': in its header, give one column a heading such as "
             + ", ".join(COLUMNS[name][0].split()[:4])
         )
     words = _words(path, headings, table, places["word"], flagged)
@@ -223,22 +221,17 @@ def _unnamed(headings: list[str], row: list[str]) -> str:
 
 
 def _rows(path: Path) -> list[tuple[int, list[str]]]:
-    """The number and the cells of each line that is not empty."""
+    """The number and the cells of the header and of each line below it."""
     content = read_bytes(path, FILE_MAX)
-    try:
-        text = content.decode(marked_encoding(content) or "utf-8")
-    except UnicodeDecodeError:  # as spreadsheets write it on Windows
-        text = content.decode("cp1252", "replace")
-    text = text.removeprefix("\ufeff")
-    if _JSON.match(text):
+    if _JSON.match(content.decode("utf-8-sig", "ignore").replace("\0", "")):
         raise DataError(f"{path} is JSON: save it as CSV with the columns {', '.join(COLUMNS)}")
-    delimiter = max(",;\t", key=text.lstrip().partition("\n")[0].count)
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=delimiter, skipinitialspace=True)
-    try:
-        rows = [(reader.line_num, [without_marks(x.strip()) for x in row]) for row in reader]
-    except csv.Error as error:
-        raise DataError(f"{path}, line {reader.line_num}: {error}; save the file as CSV") from None
-    return [(line, cells) for line, cells in rows if any(cells)]
+    rows = read_rows(content, _count_columns)
+    return [(row.line, list(map(without_marks, row.cells))) for row in rows]
+
+
+def _count_columns(headings: Sequence[str]) -> int:
+    keys = list(map(key_of, headings))
+    return sum(bool(_places(name, keys)) for name in COLUMNS)
 
 
 def _day_first(times: Iterable[str]) -> bool | None:

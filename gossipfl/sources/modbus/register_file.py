@@ -1,9 +1,8 @@
 """Reads the file of registers: CSV with a header, as a spreadsheet saves it."""
 
-import csv
 import re
 import struct
-from collections.abc import Iterator
+from collections.abc import Sequence
 from difflib import get_close_matches
 from fractions import Fraction
 from pathlib import Path
@@ -11,11 +10,11 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from gossipfl.common.encodings import encoding_of
 from gossipfl.common.files import read_bytes
 from gossipfl.common.listing import first_names
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.kinds import KINDS, ColumnKind
+from gossipfl.data.readers.text.written import read_rows
 from gossipfl.data.records.keys import unit_of_key
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.sources.live.driver import Sensor
@@ -24,8 +23,9 @@ from gossipfl.sources.modbus.registers import FLOATS, ORDERS, TYPES, Register, S
 
 BYTES_MAX: Final = 512 * 1024
 REGISTERS_MAX: Final = 1000
-# Lines in which the header is looked for, and different faults in one message.
-TITLES_MAX = 20
+# Characters in the title of a column.
+TITLE_MAX: Final = 200
+# Different faults in one message.
 FAULTS_MAX = 12
 COLUMNS: Final = (
     *("name", "address", "type", "scale", "unit", "missing", "offset", "table", "unit_id"),
@@ -97,23 +97,19 @@ class RegisterFile:
         self.texts: list[str] = []
         self.ignored: list[str] = []
         self._faults: list[tuple[int, ConfigError]] = []
-        lines = list(_lines(path))
-        # Exports have titles above their header.
-        meanings = [{*_meanings(cells)} for _, cells in lines[:TITLES_MAX]]
-        at = next((at for at, names in enumerate(meanings) if names >= {"name", "address"}), None)
-        if lines and at is None:
-            known = [len(each.intersection(COLUMNS)) for each in meanings]
-            number, cells = lines[known.index(max(known))]
-            names = _meanings(cells)
+        lines = _lines(path)
+        number, cells = lines[0] if lines else (0, [])
+        names = _meanings(cells)
+        if lines and not {"name", "address"} <= set(names):
             unknown = [repr(a[:40]) for a, b in zip(cells, names, strict=True) if b not in COLUMNS]
             raise ConfigError(
                 f"{path}, line {number}: begin with a header such as name,address,type,scale,unit. "
                 f"No column is the {' or '.join(e for e in COLUMNS[:2] if e not in names)}"
                 + (f"; not understood: {first_names(unknown, 12)}" if unknown else "")
             )
-        titles = {} if at is None else dict(zip(_meanings(lines[at][1]), lines[at][1], strict=True))
-        header = [] if at is None else self._header(*lines[at])
-        for number, cells in lines[(at or 0) + 1 :]:
+        titles = dict(zip(names, cells, strict=True))
+        header = self._header(number, cells)
+        for number, cells in lines[1:]:
             try:
                 if _TEXT.fullmatch((line := _named(header, cells))["type"]):
                     self.texts.append(line["name"])
@@ -196,32 +192,26 @@ class RegisterFile:
             raise (ConfigError if others else Ambiguous)(f"{self._path}, " + "\n  ".join(told))
 
 
-def _lines(path: Path) -> Iterator[tuple[int, list[str]]]:
+def _lines(path: Path) -> list[tuple[int, list[str]]]:
+    """The number and the cells of the header, and of each line below it that is no comment."""
     try:
         content = read_bytes(path, BYTES_MAX)
     except StateError as error:
         raise ConfigError(str(error)) from None
-    text = content.decode(encoding_of(content), "replace")
-    if "\0" in text:
+    rows = read_rows(content, _count_columns)
+    if any("\0" in row.text for row in rows):
         raise ConfigError(f"{path} is no text file; save it as CSV")
-    lines = ["\n" if each.startswith(("#", "sep=")) else each for each in text.splitlines(True)]
-    filled = [each for each in lines if each.strip()][:TITLES_MAX]
-    heads = (
-        each
-        for each in filled
-        if re.search(r"(?i)(ad+r|reg).*[,;\t]|[,;\t].*(ad+r|reg)", each[:999])
-    )
-    mark = max(",;\t", key=next(heads, "").count)
-    reader = csv.reader(lines, delimiter=mark, skipinitialspace=True)
-    try:
-        for cells in reader:
-            if any(each.strip() for each in cells):
-                yield reader.line_num, [each.strip() for each in cells]
-    except csv.Error:
-        raise ConfigError(f"{path}, line {reader.line_num}: a quote is not closed") from None
+    below = [row for row in rows[1:] if not row.text.startswith("#")]
+    return [(row.line, row.cells) for row in rows[:1] + below]
 
 
-def _meanings(cells: list[str]) -> list[str]:
+def _count_columns(cells: Sequence[str]) -> int:
+    """A line that names both required columns wins over all lines that do not."""
+    names = {*_meanings([cell[:TITLE_MAX] for cell in cells])}.intersection(COLUMNS)
+    return len(COLUMNS) if names >= {"name", "address"} else len(names)
+
+
+def _meanings(cells: Sequence[str]) -> list[str]:
     """A column with our own name wins over its synonyms, which then count as unknown."""
     titles = [re.sub(r"[ .-]+", "_", each.lower()).strip("_") for each in cells]
     names = []

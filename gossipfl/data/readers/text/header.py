@@ -35,7 +35,7 @@ from gossipfl.data.readers.text.headless import (
     propose_header,
     takes_positions,
 )
-from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_line
+from gossipfl.data.readers.text.layout import HEAD_LINES, Cells, Layout, is_blank, split_line
 from gossipfl.data.readers.text.precedents import contradictions, find_mark, known_header
 from gossipfl.data.readers.text.remarks import has_mostly_readings, is_comment
 from gossipfl.data.records.boot_lines import is_boot_line
@@ -50,6 +50,7 @@ CELLS_LOOKED_AT: Final = 5000
 LAST_ROWS: Final = 10
 # This many rows of readings are a table, even if more lines have another width.
 AMONG_MESSAGES_MIN: Final = 10
+_SEPARATORS: Final = "\t|;,"
 _RULE: Final = re.compile(r"[-=+|: \t]*[-=]{2}[-=+|: \t]*[\r\n]*")
 # dd.MM.yyyy HH:mm
 _TEMPLATE: Final = re.compile(
@@ -104,6 +105,34 @@ def find_layout(
     return plain
 
 
+def find_rows(lines: Sequence[str], rate: Callable[[Sequence[Row]], int]) -> list[Row]:
+    """Split the lines of a table of words, in which blanks do not separate cells.
+
+    rate: scores the first rows that a separator gives. The rows' widths decide a tie.
+    """
+    stated, numbered = _filled_lines(lines)
+    numbered = [(n, line) for n, line in numbered if not _RULE.fullmatch(line)]
+    head = numbered[:HEAD_LINES]
+    if not head:
+        return []
+    tried = [(separator, _rows(head, separator)) for separator in stated or _SEPARATORS]
+    scores = [(rate(rows), _fitness(rows, ()), len(rows[0].cells)) for _, rows in tried]
+    separator, _ = tried[scores.index(max(scores))]
+    rows = (
+        evolve(row, cells=list(map(str.strip, row.cells))) for row in _rows(numbered, separator)
+    )
+    return [row for row in rows if any(row.cells)]
+
+
+def _filled_lines(lines: Sequence[str]) -> tuple[str, list[tuple[int, str]]]:
+    """The separator that Excel's line "sep=;" states or "", and the other lines with content."""
+    stated = re.match(r"\s*sep=(.)\s*$", lines[0]) if lines else None
+    numbered = [(n, line) for n, line in enumerate(lines, 1) if not is_blank(line)]
+    if stated:
+        return stated[1], [(n, line) for n, line in numbered if n > 1]
+    return "", numbered
+
+
 def _without_comments(lines: Sequence[str]) -> list[str]:
     """With blank lines in their place. Below the header, a row can begin with an id such as #7."""
     kept = []
@@ -130,11 +159,8 @@ def _count_readings(layout: Layout, wanted: Collection[str]) -> int:
 def _find_layout(
     lines: Sequence[str], source: str, wanted: Collection[str], given: FileFormat, *, is_new: bool
 ) -> Layout:
-    told = re.match(r"\s*sep=(.)\s*$", lines[0]) if lines else None
-    numbered = [(n, line) for n, line in enumerate(lines, 1) if not is_blank(line)]
+    stated, numbered = _filled_lines(lines)
     numbered = [(n, line) for n, line in numbered if not is_boot_line(line)]
-    if told:
-        numbered = [(n, line) for n, line in numbered if n > 1]
     if given.header is not None and numbered:
         numbered = [(n, line) for n, line in numbered if n >= given.header]
         if not numbered:
@@ -148,10 +174,10 @@ def _find_layout(
     if given.separator is not None:
         choice = [SEPARATORS[given.separator]]
     else:
-        choice = [told[1]] if told else ["\t", "|", ";", ",", " "]
+        choice = [stated] if stated else [*_SEPARATORS, " "]
         if _has_one_column([line for _, line in numbered], wanted):
             choice = ["\t"]
-        elif not told and _end_in_semicolons([line for _, line in numbered]):
+        elif not stated and _end_in_semicolons([line for _, line in numbered]):
             choice.remove(";")
     finder = partial(_Finder, source, wanted, given, underlined, is_new)
     for known in reversed(given.known.headers):

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gossipfl.data.readers.edge_file import read_edges, read_topology
 from gossipfl.errors import ConfigError
-from gossipfl.topologies.edge_file import read_edges
 from gossipfl.topologies.edge_list import EdgeList
 from gossipfl.topologies.members import member_ids, members_for
 from gossipfl.topologies.named import parse_topology
@@ -65,7 +65,7 @@ def test_ids_that_are_whole_numbers_sort_as_numbers(tmp_path: Path) -> None:
     """10 comes after 9, not after 1."""
     content = "\n".join(f"{i},{i + 1}" for i in range(11))
     path = written(tmp_path, "line.csv", content)
-    graph = parse_topology(f"edges:{path}")
+    graph = read_topology(f"edges:{path}")
     assert members_for(graph, 12) == member_ids(12)
     line = parse_topology("line")
     assert graph.adjacency(member_ids(12), 0) == line.adjacency(member_ids(12), 0)

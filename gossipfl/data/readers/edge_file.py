@@ -8,26 +8,41 @@ Links have both directions, also those of a directed graph. Ids that are whole n
 numbers, starting at 0.
 """
 
-import csv
 import json
-from collections.abc import Callable, Iterable
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, Final
 from xml.parsers import expat
 
 from gossipfl.common.files import read_start
 from gossipfl.errors import ConfigError
+from gossipfl.topologies.base import Topology
 from gossipfl.topologies.edge_list import EdgeList
 from gossipfl.topologies.members import padded
+from gossipfl.topologies.named import EDGES, parse_topology
 
 FILE_BYTES_MAX: Final = 8 * 1024 * 1024
 IDS_MAX: Final = 10_000
 EDGES_MAX: Final = 200_000
 ID_MAX: Final = 64
 _GRAPHML: Final = "http://graphml.graphdrawing.org/xmlns "
+_HEADER: Final = re.compile(
+    r"(?i)(source|from|src)([ _]?(node|id|name))?,(target|to|dst|destination)\2?"
+)
+# "Node A,Node B" can also be the names of two devices.
+_NUMBERED_HEADER: Final = re.compile(r"(?i)((?:node|device|member|vertex|id)[ _]?)[a1],\1[b2]")
 
 # Ids that the file lists besides its edges, and the edges.
 Found = tuple[list[str], list[tuple[str, str]]]
+
+
+def read_topology(text: str, seed: int = 0) -> Topology:
+    """Like `parse_topology`, and also for edges:FILE. Raises ConfigError."""
+    if text.startswith(EDGES):
+        return read_edges(text.removeprefix(EDGES))
+    return parse_topology(text, seed)
 
 
 def read_edges(name: str | Path) -> EdgeList:
@@ -86,19 +101,42 @@ def _edge(one: Any, other: Any) -> tuple[str, str]:
 
 
 def _parse_csv(content: bytes) -> Found:
-    edges = []
-    for number, row in enumerate(csv.reader(content.decode("utf-8-sig").splitlines()), 1):
-        if not row or (number == 1 and [cell.strip().lower() for cell in row] in _HEADERS):
-            continue
-        if len(row) != 2:
+    from gossipfl.data.readers.text.written import read_rows  # other topologies do not need it
+
+    rows = [row for row in read_rows(content, _count_names) if not row.text.startswith("# ")]
+    for row in rows:
+        if len(row.cells) < 2 or any(row.cells[2:]):
             raise ValueError(
-                f"line {number} has {len(row)} columns: write two ids per line, such as 0,1"
+                f"line {row.line} has {len(row.cells)} columns: write two ids per line, such as 0,1"
             )
-        edges.append(_edge(*row))
-    return [], edges
+    pairs = [row.cells[:2] for row in rows]
+    if pairs and _is_header(pairs[0], pairs[1:], rows[0].line):
+        del pairs[0]
+    return [], [_edge(*pair) for pair in pairs]
 
 
-_HEADERS: Final = (["source", "target"], ["from", "to"])
+def _count_names(cells: Sequence[str]) -> int:
+    return 2 if _HEADER.fullmatch(",".join(cells[:2])) else 0
+
+
+def _is_header(first: Sequence[str], below: Sequence[Sequence[str]], line: int) -> bool:
+    """Whether the first line names the columns. Raises ValueError if it can also be an edge."""
+    if _count_names(first):
+        return True
+    degrees = Counter(id for pair in below for id in pair)
+    if not below or any(id in degrees or id.isdecimal() for id in first):
+        return False
+    if all(map(str.isdecimal, degrees)):
+        return True
+    numbered = _NUMBERED_HEADER.fullmatch(",".join(first))
+    if numbered and not any(id.startswith(numbered[1]) for id in degrees):
+        return True
+    if max(degrees.values()) == 1:  # all edges are separate pairs
+        return False
+    raise ValueError(
+        f"line {line} can be a header, or an edge that no other edge touches: "
+        "begin the file with the header source,target"
+    )
 
 
 def _parse_json(content: bytes) -> Found:
