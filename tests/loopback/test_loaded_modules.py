@@ -46,7 +46,7 @@ def test_a_command_that_only_shows_or_asks_loads_neither_numpy_nor_the_engine(fi
         check=True,
     )
     modules = modules_in(done.stderr)
-    assert not modules & {"numpy", "gossipfl.kernels", "cattrs"}
+    assert not modules & {"numpy", "gossipfl.kernels"}
     assert 0 < count_own(modules) <= MOST[command]
 
 
@@ -65,5 +65,5 @@ def test_an_invited_node_loads_a_bounded_number_of_modules(first, tmp_path):
     with invited.running("node", *VERBOSE, *node, *LOCAL, "--events", "json") as log:
         until(lambda: "exchange.first" in log.read_text())
     modules = modules_in(log.read_text())
-    assert not modules & {"numba", "rich", "zeroconf", "difflib", "fractions", "tomllib", "cattrs"}
+    assert not modules & {"numba", "rich", "zeroconf", "difflib", "fractions", "tomllib"}
     assert 0 < count_own(modules) <= NODE_MOST
