@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from gossipfl.cluster.offer import open_targets
 from gossipfl.errors import Untrusted
 from gossipfl.gossip.links.job_messages import JobMessages
 from gossipfl.gossip.links.peers import Peers
@@ -181,6 +180,8 @@ class RunningJob:
             return await self._summed_offers.offer(call)
         targets: tuple[str, ...] = ()
         if isinstance(request, ClassesWanted):
+            from gossipfl.cluster.offer import open_targets  # few nodes are asked for an offer
+
             with suppress(Untrusted):  # any other viewer gets the usual offer
                 targets = open_targets(request.signed, self.context.credentials.authority)
         return b"" if self.context.offer is None else await self.context.offer(targets)
