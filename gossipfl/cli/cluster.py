@@ -330,8 +330,7 @@ def _describe_losses(old: Agreement, new: Agreement) -> Iterator[str]:
 
 
 def _print_limits(manifest: Agreement) -> None:
-    """Devices can have classes that the file of the cluster lacks, or an older version."""
-
+    """Devices can have classes that the file of the cluster lacks."""
     if isinstance(manifest, Manifest) and manifest.schema.classes:
         classes = shorten(", ".join(manifest.schema.classes), CLASSES_LENGTH, placeholder=" ...")
         where = "" if manifest.protection.is_plain("signatures") else ", to one device at a time"
@@ -339,8 +338,6 @@ def _print_limits(manifest: Agreement) -> None:
             not manifest.schema.rate_hz
         )
         click.echo(f"Classes: {classes}.{teaching}")
-    if isinstance(manifest, Manifest) and manifest.schema.knots:
-        click.echo("Devices with an older version of gossipfl need an update, or --pieces 0 here.")
 
 
 @click.command("list")

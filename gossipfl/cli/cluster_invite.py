@@ -185,8 +185,7 @@ def _invite(
         issue(found.addresses, found.terms)
         with suppress(StateError):  # it has just stopped, and answers after its start
             digests, until_s = book.announcement()
-            call = {"seed": seed} if seed else {}  # a node of release 0.7 would refuse it
-            ask_node(found.state, "announce", digests=digests, until_s=until_s, **call)
+            ask_node(found.state, "announce", digests=digests, until_s=until_s, seed=seed)
         return
     if len(operator.devices) <= len(listed) and not operator.ledger.numbers_from:
         raise StateError(describe_absence(operator, found.refusals))  # no member is elsewhere

@@ -33,6 +33,6 @@ def command(state: Path, since: str | None, machine: str | None) -> None:
     if "accepted" not in answer:
         raise ConfigError(str(answer.get("error")))
     click.echo(f"{answer['accepted']}.")
-    for since_s, until_s, column in answer.get("events", ()):  # not from nodes until release 0.3
+    for since_s, until_s, column in answer["events"]:
         times = stretch(since_s, until_s, time.time())
         click.echo(clean_text(f"{answer['machine']}: {column}, {times}"))

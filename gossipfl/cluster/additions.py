@@ -33,7 +33,6 @@ class Additions:
     columns: its sensors that are no inputs yet.  lacking: the inputs for which it has no sensor.
     texts: those of each input that it does not have yet, the most frequent first.
     ranges: of the targets that have outgrown their scale.
-    is_confirmed: whether the device asks its owner about columns that may be the lacking ones.
     own_texts: the plain forms of its opaque names, for the device's log. They are not sent.
     """
 
@@ -42,7 +41,6 @@ class Additions:
     lacking: tuple[str, ...] = ()
     texts: Mapping[str, tuple[str, ...]] = Factory(dict)
     ranges: Mapping[str, Range] = Factory(dict)
-    is_confirmed: bool = False
     own_texts: tuple[str, ...] = ()
 
     @property
@@ -54,7 +52,7 @@ class Additions:
         return frozenset((*words, *columns, *self.lacking, *self.ranges))
 
 
-def seal_additions(additions: Additions, definer: bytes) -> bytes:
+def seal_additions(additions: Additions, reader: bytes) -> bytes:
     """Encrypted for this public key. What exceeds SEALED_MAX bytes is left for a later request."""
     most = NAMES_MAX
     while True:
@@ -62,9 +60,9 @@ def seal_additions(additions: Additions, definer: bytes) -> bytes:
         offer = encode_offer(Outline(columns=additions.columns[:most]), COLUMN_BYTES_MAX)
         texts = {name: own[:most] for name, own in [*additions.texts.items()][:most]}
         ranges = dict([*additions.ranges.items()][:most])
-        more = texts, ranges, additions.is_confirmed
-        packed = msgpack.packb((classes, offer, additions.lacking[:most], *more))
-        sealed = bytes(SealedBox(PublicKey(definer)).encrypt(packed))
+        # The last field tells release 0.11 that this device asks its owner about similar names.
+        packed = msgpack.packb((classes, offer, additions.lacking[:most], texts, ranges, True))
+        sealed = bytes(SealedBox(PublicKey(reader)).encrypt(packed))
         if len(sealed) <= SEALED_MAX or not most:
             return sealed
         most //= 2
@@ -74,8 +72,7 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
     """Later releases can append fields. Raises RemoteProtocolError."""
     try:
         packed = SealedBox(PrivateKey(key.secret)).decrypt(sealed)
-        classes, offer, lacking, *more = msgpack.unpackb(packed, use_list=False)
-        texts, ranges, is_confirmed, *_ = more or ({}, {}, False)  # release 0.6 has none
+        classes, offer, lacking, texts, ranges, *_ = msgpack.unpackb(packed, use_list=False)
         _check_words(classes)
         _check_words(texts)
         _check_names(lacking, NAME_MAX)
@@ -83,14 +80,7 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
         columns = decode_offer(offer).columns[:NAMES_MAX]
     except (CryptoError, ValueError, TypeError, msgpack.UnpackException):
         raise RemoteProtocolError("sent a malformed list of classes and columns") from None
-    return Additions(
-        classes=classes,
-        columns=columns,
-        lacking=lacking,
-        texts=texts,
-        ranges=ranges,
-        is_confirmed=is_confirmed is True,
-    )
+    return Additions(classes=classes, columns=columns, lacking=lacking, texts=texts, ranges=ranges)
 
 
 def _check_words(by_column: object) -> None:

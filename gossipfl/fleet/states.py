@@ -113,18 +113,6 @@ QUESTION: Final = _troubled(
 ERROR_GROWN: Final = _troubled(
     "Its error on new rows has clearly grown.", SENTENCES["error.grown"].advice
 )
-# Viewers of earlier releases do not know these problems, so nodes send a known one with each.
-STAND_INS: Final = {
-    Trouble.SOURCE: Trouble.DATA_LOST,
-    Trouble.NO_ROWS: Trouble.DATA_LOST,
-    Trouble.NO_READINGS: Trouble.COLUMN,
-    Trouble.CHIP: Trouble.DATA_LOST,
-    Trouble.FIRMWARE: Trouble.DEFINITION,
-    Trouble.ERROR_GROWN: Trouble.DRIFT,
-    Trouble.QUESTION: Trouble.COLUMN,
-    Trouble.NONSENSE: Trouble.COLUMN,
-    Trouble.DOUBT: Trouble.USELESS,
-}
 # The most important first, because only one is shown.
 _TROUBLES: Final = {
     Trouble.TWIN: _troubled("Another device uses its key.", SENTENCES["member.copied"].advice),

@@ -1,7 +1,7 @@
 """The status of a node: the schema of `gossipfl status --json`.
 
-A field has a default if an earlier release lacks it, because a command also reads their nodes. A
-node imports this module only when it is asked for its status.
+A new field needs a default, because a command also reads the nodes of the last release. A node
+imports this module only when it is asked for its status.
 """
 
 from typing import Generic, TypeVar

@@ -167,7 +167,7 @@ class DeviceView:
     alarm_rules: all alarms that the owner wants, and `alarms` those that hold now.
     hides_alarms: this computer does not get its alarms, so their absence says nothing.
     silences: what has been silent for much longer than usual.
-    tells_silence: whether the device notices that itself, as those of earlier releases do not.
+    tells_silence: whether the device has told this viewer if its rows or sensors are silent.
     group, waits_for: see `Vitals`.
     sources, sensors, successions: only on the device's own page.
     device: if a device has several machines, each has a view with its own `name`, and this is the

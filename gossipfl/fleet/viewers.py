@@ -1,8 +1,6 @@
 """How nodes recognise a viewer: a member that only watches.
 
-Nodes of version 0.1.0 refuse messages, roles and wishes that they do not know. So a viewer shows
-what it is by the start of its instance id, which is otherwise random. For older nodes it is an
-ordinary peer.
+A viewer shows what it is by the start of its instance id, which is otherwise random.
 """
 
 from typing import Final

@@ -127,8 +127,7 @@ class Vitals:
     release: number of the newest model release. neighbours: the first bytes of their ids.
     rests_until: what ends the pause of a resting node, such as "the device has external power".
     classes, shares, days, unusual: what its model says. See `predictions_in`.
-    silent_s: Unix time since which its rows or a sensor are silent, or 0. Nodes of earlier releases
-        do not send it.
+    silent_s: Unix time since which its rows or a sensor are silent, or 0. Only a viewer gets it.
     group, waits_for: with secure aggregation, the state of its group, and (device, reason) for each
         one that the group waits for. See `explain_group`.
     """

@@ -22,7 +22,6 @@ from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.learning.own.gain import summed_gain
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import USUAL_ERRORS_MAX, UsualErrors
 from gossipfl.runtime.file_watch import FileWatch
 from gossipfl.runtime.state.maintenance import MaintenanceFile
@@ -368,14 +367,13 @@ class Predictions:
         for name, stored in effects.kept.items():
             self._context.journal.put(Kept(name, stored))
         for neighbour in self._mesh.alike if 0 < len(effects.message) <= USUAL_ERRORS_MAX else ():
-            if _accepts(neighbour, self._place):
-                await neighbour.try_send(UsualErrors(effects.message))
+            await neighbour.try_send(UsualErrors(effects.message))
 
     async def greet(self, neighbour: Neighbour) -> None:
         """Send the task's messages about all machines to a new neighbour."""
         for place in range(self._machines):
             greeting = self.task.greeting(place)
-            if 0 < len(greeting) <= USUAL_ERRORS_MAX and _accepts(neighbour, place):
+            if 0 < len(greeting) <= USUAL_ERRORS_MAX:
                 await neighbour.send(UsualErrors(greeting))
 
     async def handle(self, neighbour: Neighbour, message: UsualErrors) -> None:
@@ -417,11 +415,6 @@ def _look_with(
 ) -> None:
     with suppress(StateError):  # training has diverged, and the node will restore the model
         predictor.look(choose(), rounds, now_s)
-
-
-def _accepts(neighbour: Neighbour, place: int) -> bool:
-    """Released nodes know one machine of each device."""
-    return not place or accepts_new_types(neighbour.hello.instance)
 
 
 def check_sure(*manifests: Manifest | None) -> None:

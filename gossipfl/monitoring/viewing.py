@@ -97,7 +97,7 @@ class Viewing:
         feed = VitalsFeed(trio.current_time(), interval_s, age_s=age_s)
         try:
             with viewer.scope:
-                # This is the first message of the link. Older nodes begin with another one.
+                # The viewer waits for these vitals before it sends anything but revocations.
                 await self._send_vitals(viewer, feed)
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(self._repeat_vitals, viewer, feed)
@@ -156,7 +156,7 @@ class Viewing:
     async def _send_reports(
         self, viewer: Neighbour, wished: trio.MemoryReceiveChannel[bool]
     ) -> None:
-        """wished: whether a report must not wait. Viewers of earlier releases wish for none."""
+        """wished: whether a report must not wait. The first wish begins the reports."""
         is_wanted = await wished.receive()
         viewed = self._open_viewed()
         feed = ReportFeed(trio.current_time(), self._config.membership.probe_interval_s)

@@ -11,7 +11,6 @@ import trio
 from attrs import Factory, define, evolve, frozen
 
 from gossipfl import __version__
-from gossipfl.fleet.states import STAND_INS
 from gossipfl.fleet.vitals import (
     NEIGHBOUR_BYTES,
     Activity,
@@ -81,13 +80,8 @@ class VitalsReport:
         """A viewer also gets the first task's predictions, if the device has only one machine."""
         vitals = await self.read_public(reader)
         context = self._context
-        stand_ins = sum(
-            {other for trouble, other in STAND_INS.items() if trouble in vitals.troubles}
-        )
-        vitals = evolve(vitals, troubles=vitals.troubles | stand_ins)
         is_shown = context.shows_predictions_to(reader) and len(self._machines) == 1
         newest = await self._machines.first.predictions[0].for_others() if is_shown else None
-        # Viewers of earlier releases would count the last prediction for silent rows as present.
         targets = context.job.task.targets
         if newest is None or targets is None or Trouble.NO_ROWS in vitals.troubles:
             return vitals

@@ -78,7 +78,7 @@ class Agent:
         self.alarms = self.machines.first.alarms
         self.parts = Parts(context, self.peers, self.jobs, self.machines)
         self._certificate_watch = CertificateWatch(context, self.peers.membership)
-        self._requests = _open_requests(context, self.peers, self.jobs)
+        self._requests = _open_requests(context, self.jobs)
         self._revocations = RevocationTopic(context, self.peers.mesh, self.records)
         definitions = DefinitionTopic(context)
         certificates = CertificateTopic(context, self._revocations, definitions, self.records)
@@ -269,12 +269,12 @@ def _open_app_services(context: JobContext, peers: Peers) -> "list[AppService]":
     return open_services(context, peers.mesh)
 
 
-def _open_requests(context: JobContext, peers: Peers, jobs: list[RunningJob]) -> "Requests | None":
+def _open_requests(context: JobContext, jobs: list[RunningJob]) -> "Requests | None":
     if context.definitions is None or not context.definitions.grows:
         return None
     from gossipfl.node.additions.requests import Requests  # other clusters do without it
 
-    return Requests(context, peers, jobs, context.definitions.definer or b"")
+    return Requests(context, jobs)
 
 
 def _run_further(context: JobContext, peers: Peers, first: RunningJob) -> list[RunningJob]:

@@ -10,7 +10,6 @@ import trio
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.spreading import Topic
 from gossipfl.protocol.membership.records import Id
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import Message
 from gossipfl.protocol.wire.teaching import KnownWords, WordsUpdate, WordsWanted
 from gossipfl.runtime.context import Context
@@ -43,7 +42,7 @@ class WordTopic(Topic):
 
     def missing(self, neighbour: Neighbour) -> Iterator[Message]:
         teaching = self._teaching.built
-        if teaching is not None and accepts_new_types(neighbour.hello.instance):
+        if teaching is not None:
             announced = self._announced.get(neighbour, {}).items()
             editions = {words.id: words.edition for words in teaching.word_store.lists}
             self._announced[neighbour] = editions

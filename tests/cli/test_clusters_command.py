@@ -52,13 +52,6 @@ def test_a_cluster_is_shown_by_its_name(ok, refused):
     assert "name the cluster once" in refused("cluster", "show", "hut", "--cluster", "home")
 
 
-def test_the_operator_learns_that_older_devices_cannot_use_pieces(ok):
-    Path("a.csv").write_text("x,state\n" + "1,off\n2,ok\n3,ok\n" * 9)
-    like = "--like", "a.csv", "--target", "state"
-    assert "older version of gossipfl need an update" in ok("cluster", "create", "home", *like)
-    assert "older version" not in ok("cluster", "create", "hut", *like, "--pieces", "0")
-
-
 def test_the_classes_of_a_new_cluster_are_named(ok):
     Path("a.csv").write_text("x,state\n" + "1,off\n2,ok\n" * 9)
     created = ok("cluster", "create", "home", "--like", "a.csv", "--target", "state")

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from gossipfl.cli import status
-from tests.fleet.statuses import RELEASED
+from tests.fleet.statuses import PLAIN_NODE
 
 SCREEN_LINES = 24
 NEIGHBOUR = {"address": "pi:7470", "dialled": True, "central": False, "exchanges": 90}
@@ -17,7 +17,7 @@ def wearable():
     reading = {"value": 0.1, "unit": "g", "text": "0.1 g", "is_recorded": True}
     recording = {"folder": "recording", "rows": 90, "row_s": 1.0, "first_s": time.time() - 90}
     recording |= {"model_row_s": None, "last_s": time.time(), "machine": None}
-    return RELEASED["0.1 node"] | {
+    return PLAIN_NODE | {
         "state": "training",
         "learns": "activity (classification: jog, sit, walk)",
         "neighbours": [NEIGHBOUR | {"name": f"watch{number}"} for number in range(8)],

@@ -1,4 +1,4 @@
-"""Real nodes of 0.11.0 and of today form one cluster, with the signing key on either side."""
+"""Real nodes of 0.11.0 and of today form one cluster, and older nodes are refused."""
 
 import json
 import shutil
@@ -8,12 +8,18 @@ import numpy as np
 import pytest
 
 import gossipfl
+from gossipfl.operator.directory import Operator
+from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.moving import take_admission
+from tests.compatibility import fifth_release as fifth
 from tests.compatibility.fifth_release import first_event, status_when
 from tests.compatibility.nodes import LOCAL, running
 from tests.compatibility.seventh_release import STATE
 from tests.compatibility.test_ninth_release import extract_release, losses_of
 
 LAST = "c2b00989e"
+SIXTH = "4992fbe8"
+FAULTS = {"link.down", "exchange.refused", "training.restored", "training.failed", "state.damaged"}
 # The mean speed and current of each class.
 CLASSES = {"idle": (5, 2), "run": (25, 6), "leak": (26, 1.5), "slip": (4, 7)}
 
@@ -88,3 +94,48 @@ def test_each_side_learns_the_class_of_the_other_and_an_upgrade_loses_nothing(
         assert first_event(upgraded, "node.starting")["resumed_rounds"] > 0
         upgraded.until(lambda: recognises(old, "slip"))
     assert [event for node in (*nodes.values(), upgraded) for event in losses_of(node)] == []
+
+
+@pytest.mark.long
+def test_a_node_of_an_app_learns_with_a_stored_one_and_is_then_upgraded(tmp_path, monkeypatch):
+    release = tmp_path / "release"
+    extract_release(release, LAST)
+    with fifth.opened(tmp_path) as folder, fifth.resumed(folder, "stall") as stored:
+        assert fifth.first_event(stored, "node.starting")["resumed_rounds"] > 0
+        home = Home(folder / "old")
+        operator = Operator(folder / "clusters/fruit")
+        take_admission(home, operator.admit("old", home.device_key().public, ("peer",)))
+        node = "node", "--state", str(home.path), "--listen", "127.0.0.1:0", *fifth.NODES["stall"]
+        node += *LOCAL, "--peer", fifth.first_event(stored, "node.ready")["address"]
+        for place in (release, folder):
+            with monkeypatch.context() as patch:
+                if place == release:  # it would compile its kernels
+                    patch.setenv("GOSSIPFL_NO_COMPILER", "1")
+                with running(place, *node) as other:
+                    fifth.status_when(other, home.path, has_learnt)
+                    assert not FAULTS & {event["event"] for event in other.events()}
+                    resumed = fifth.first_event(other, "node.starting")["resumed_rounds"]
+                    assert bool(resumed) == (place != release)
+                    assert other.stop() == 0
+        fifth.status_when(stored, folder / "stall", has_learnt)
+
+
+def has_learnt(status):
+    return status["exchanges"] >= 10 and (status["accuracy"] or 0) > 0.85
+
+
+@pytest.mark.long
+def test_a_node_of_release_0_6_is_told_to_upgrade(tmp_path, monkeypatch):
+    release = tmp_path / "release"
+    extract_release(release, SIXTH)
+    with fifth.opened(tmp_path) as folder, fifth.resumed(folder, "stall") as stored:
+        home = Home(folder / "old")
+        operator = Operator(folder / "clusters/fruit")
+        take_admission(home, operator.admit("old", home.device_key().public, ("peer",)))
+        node = "node", "--state", str(home.path), "--listen", "127.0.0.1:0", *fifth.NODES["stall"]
+        node += *LOCAL, "--peer", first_event(stored, "node.ready")["address"]
+        monkeypatch.setenv("NUMBA_DISABLE_JIT", "1")  # it would compile its kernels
+        with running(release, *node) as old:
+            assert first_event(old, "link.down")["reason"].endswith("upgrade gossipfl on old")
+        assert first_event(stored, "peer.outdated")["peer"] == "old"
+        assert "link.up" not in {event["event"] for event in stored.events()}

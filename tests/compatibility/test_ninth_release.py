@@ -2,16 +2,12 @@
 
 import json
 import subprocess
-import sys
 from contextlib import suppress
 
 import pytest
-from attrs import evolve
 
 import gossipfl
 from gossipfl.errors import DataError, StateError
-from gossipfl.fleet import vitals
-from gossipfl.learning.verdicts import Gain
 from gossipfl.operator.directory import Operator
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import take_admission
@@ -26,14 +22,6 @@ from tests.compatibility.third_release import last_printed
 from tests.equipment.archives import extract
 
 RELEASED = json.loads((HERE / "frozen" / "ninth.json").read_text())
-NINTH = "cc5c606b"
-# Reads a message, and sends what it has understood.
-REPEAT_VITALS = """
-import sys
-from gossipfl.fleet.vitals import *
-read = from_codes(decode(bytes.fromhex(sys.argv[1]), {}))
-print(encode(to_codes(read), NOTHING_KNOWN).hex())
-"""
 
 
 @pytest.fixture
@@ -49,7 +37,7 @@ def when_started(node, method, *arguments, **options):
     return node.until(attempt)
 
 
-def extract_release(folder, commit=NINTH):
+def extract_release(folder, commit):
     command = "git", "archive", commit, "gossipfl"
     archive = subprocess.run(command, cwd=HERE.parents[1], capture_output=True, check=False)
     if archive.returncode:
@@ -113,28 +101,10 @@ def test_the_rows_of_a_private_batch_stay_used(stored):
 
 
 @pytest.mark.long
-def test_a_node_of_the_release_joins_and_its_viewer_shows_a_version_with_two_digits(
-    stored, tmp_path, monkeypatch
-):
-    extract_release(tmp_path)
-    home = stored / "dryer"
-    monkeypatch.setenv("HOME", str(home))
-    with running(home, "node", *LOCAL) as first:
-        peer = "--peer", first_event(first, "node.ready")["address"]
-        for role in ("peer", "viewer"):
-            (tmp_path / role).write_text(call(home, "cluster", "invite", "--role", role))
-        monkeypatch.setenv("NUMBA_DISABLE_JIT", "1")  # it would compile its kernels
-        options = "--data", str(home / "rows.csv"), "--listen", "127.0.0.1:0", *LOCAL, *peer
-        with running(tmp_path, "node", "--join", "peer", *options) as old:
-            status = status_when(old, tmp_path / STATE, lambda status: status.get("exchanges"))
-            assert status["version"] == "0.9.0"
-        first.until(lambda: gossipfl.__version__ in shown_versions(tmp_path, *peer))
-
-
-@pytest.mark.long
-def test_a_viewer_of_the_release_shows_a_local_class_as_unknown(tmp_path_factory, monkeypatch):
+def test_a_viewer_of_the_last_release_shows_a_local_class_as_unknown(tmp_path_factory, monkeypatch):
     release = tmp_path_factory.mktemp("r")
-    extract_release(release)
+    extract_release(release, "c2b00989e")
+    monkeypatch.setenv("GOSSIPFL_NO_COMPILER", "1")
     home = tmp_path_factory.mktemp("h")
     monkeypatch.setenv("HOME", str(home))
     rows = home / "rows.csv"
@@ -155,22 +125,6 @@ def test_a_viewer_of_the_release_shows_a_local_class_as_unknown(tmp_path_factory
     ((prediction,),) = [device["predictions"] for device in shown]
     assert prediction["label"] is None
     assert "flooded" not in str(shown)
-
-
-def test_a_gain_with_learnt_ranges_is_read_by_the_release_and_its_own_by_today(tmp_path):
-    extract_release(tmp_path)
-    former = Gain(verdict="gain", together=18.0, alone=45.0, least=0.1, most=0.8, rows=1000)
-    sent = vitals.Vitals(gain=evolve(former, ranges_from_others_count=2), faulty_rows=3)
-    body = vitals.encode(vitals.to_codes(sent), vitals.NOTHING_KNOWN)
-    command = sys.executable, "-c", REPEAT_VITALS, body.hex()
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
-    received = vitals.from_codes(vitals.decode(bytes.fromhex(done.stdout), {}))
-    assert received == evolve(sent, gain=former)
-
-
-def shown_versions(folder, *options):
-    """A device that answers too late for the viewer has none."""
-    return [device["version"] for device in shown_devices(folder, "--join", "viewer", *options)]
 
 
 def shown_devices(folder, *options):

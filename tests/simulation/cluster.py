@@ -217,11 +217,11 @@ class Cluster:
 
     @asynccontextmanager
     async def watch(
-        self, *peers: Device, clock_off_s: float = 0.0, is_viewer: bool = True, **settings: Any
+        self, *peers: Device, clock_off_s: float = 0.0, **settings: Any
     ) -> AsyncIterator[Viewer]:
-        """Run a viewer that first dials these peers.  is_viewer: as its certificate says."""
+        """Run a viewer that first dials these peers."""
         addresses = tuple(peer.address for peer in peers)
-        device = self.admit(f"viewer-{len(self.trace)}", Job(self.manifest), is_viewer=is_viewer)
+        device = self.admit(f"viewer-{len(self.trace)}", Job(self.manifest), is_viewer=True)
         device.config = evolve(device.config, peer=addresses, mdns=False, **settings)
         device.clock_off_s += clock_off_s
         device.store, saved, _ = open_store(device.directory / "state.db", device.manifest.id)

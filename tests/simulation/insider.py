@@ -7,6 +7,7 @@ from typing import Any
 import trio
 
 from gossipfl.errors import Unreachable
+from gossipfl.protocol.wire.generation import marked_instance
 from gossipfl.protocol.wire.messages import Hello, Message, Wish, decode, encode
 from gossipfl.transports.base import Link
 from gossipfl.transports.secure import SecureLink, secure_accept, secure_dial
@@ -24,7 +25,8 @@ class Insider:
         self.device: Device = cluster.admit(name, clouds(cluster.rng, 4))
         self.served = 0
         self._transport = cluster.network.transport(self.device.address)
-        self._hello = Hello(cluster.manifest.id, "0123456789abcdef", 0, 2**32 - 1, Wish.LINK.value)
+        instance = marked_instance(b"abc", self.device.credentials().certificate.public_key)
+        self._hello = Hello(cluster.manifest.id, instance, 0, 2**32 - 1, Wish.LINK.value)
 
     @asynccontextmanager
     async def dial(self, target: Device) -> AsyncIterator[Secure]:

@@ -15,13 +15,10 @@ from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.gossip.links.mesh import Neighbour
-from gossipfl.jobs.context import JobContext
-from gossipfl.node import device as device_module
 from gossipfl.node.model_loading import answered_model, find_model
 from gossipfl.protocol.wire.archive import ARCHIVE_JOB
-from gossipfl.protocol.wire.definitions import JobFrame, KnownDefinition
-from gossipfl.protocol.wire.messages import TYPES, Ping, encode
-from gossipfl.runtime import context as context_module
+from gossipfl.protocol.wire.definitions import JobFrame
+from gossipfl.protocol.wire.messages import Ping, encode
 from gossipfl.runtime.state.reading import read_model
 from gossipfl.sources.program.inbox import with_inbox
 from tests.simulation.cluster import until
@@ -139,13 +136,11 @@ async def test_a_task_that_lacks_a_column_stops_no_other_and_heals(drafted, auto
         assert not lacking.status()["problems"]
 
 
-async def test_a_released_node_and_a_seed_keep_the_first_task_and_get_no_frame_of_another(
+async def test_a_seed_keeps_the_first_task_and_gets_no_frame_of_another(
     fixed, autojump_clock, monkeypatch
 ):
     a, b = admit(fixed, "a", "b")
     seed = fixed.admit("seed", role="seed")
-    (old,) = admit(fixed, "old", peer=["a:7411"])
-    fixed.machines.remove(old)
     received, put = defaultdict(set), Neighbour.put
 
     def noting(neighbour, message):
@@ -156,19 +151,9 @@ async def test_a_released_node_and_a_seed_keep_the_first_task_and_get_no_frame_o
 
     monkeypatch.setattr(Neighbour, "put", noting)
     async with fixed.open():
-        with monkeypatch.context() as released:
-            released.setattr(
-                context_module, "marked_instance", lambda random, *_, **__: random.hex()
-            )
-            released.setattr(
-                device_module, "JobContext", lambda **own: JobContext(**own | {"definitions": None})
-            )
-            fixed.start(old)
         await a.device.take_definition(fixed.sign(1, SIDE, SUM))
         await until(lambda: run([a, b], SUM), within_s=60)
-        before = old.agent.mixer.applied
-        await until(lambda: old.agent.mixer.applied > before + 5 and seed.runs(SIDE), within_s=60)
-    assert max(map(TYPES.index, received["old"])) < TYPES.index(KnownDefinition)
+        await until(lambda: seed.runs(SIDE), within_s=60)
     assert JobFrame in received["b"] - received["seed"]
     assert seed.device.definitions.number == 1
 

@@ -162,12 +162,3 @@ async def test_a_member_that_repeats_an_announcement_blocks_nothing(
             await seed.send(knocks.frame_of(Step(kind, 0, b"x")))
         assert await site.join(invitation) == "far"
         assert site.steps.count(Kind.OPEN) == 2
-
-
-async def test_an_older_member_gets_no_announcement(tmp_path, monkeypatch, autojump_clock):
-    site = Site(tmp_path, monkeypatch)
-    monkeypatch.setattr(knocks, "is_tagged", lambda *_: False)
-    monkeypatch.setattr(knocks, "frame_of", None)
-    async with site.open():
-        assert "member:7411" not in site.hall.agent.network.addresses()
-        assert "join file" in await site.join(await site.invite())

@@ -6,7 +6,6 @@ import pytest
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
-from gossipfl.data.transforms.statistics import Moments
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
 from gossipfl.lab.simulation.population import Population, Rows
 from gossipfl.protocol.wire.messages import (
@@ -14,11 +13,9 @@ from gossipfl.protocol.wire.messages import (
     MomentsUpdate,
     MomentsWanted,
     decode,
-    encode,
 )
 from tests.simulation.cluster import MANIFEST, Cluster, until
 from tests.simulation.device import Device
-from tests.simulation.insider import Insider
 
 TIMES, SENSORS, NODES, ROWS = 100, 6, 16, 60
 COLUMNS = tuple(f"x{i}" for i in range(TIMES * SENSORS))
@@ -66,29 +63,3 @@ async def test_sixteen_nodes_agree_on_600_inputs_with_few_bytes(
     lengths = [len(each) + FRAME_OVERHEAD_BYTES for each in sent if isinstance(decode(each), kinds)]
     simulated = Population(SHARED, Rows(train=data, validation=data, test=data), "iid", NODES, 0)
     assert sum(lengths) / NODES == pytest.approx(simulated.agreement_bytes(links), rel=0.2)
-
-
-async def test_a_node_of_an_earlier_release_gets_statistics_that_it_can_read(
-    autojump_clock, tmp_path, rng
-):
-    """It announces digests without requests, and expects all entries that it lacks."""
-    cluster = Cluster(tmp_path, [windows(rng, ROWS)], manifest=SHARED, interval_s=1e9)
-    (device,) = cluster.devices
-    async with cluster.open():
-        await cluster.start()
-        own = Moments(
-            owner=b"released",
-            count=10,
-            mean=np.full(len(COLUMNS), 0.1, "f4"),
-            variance=np.full(len(COLUMNS), 0.3, "f4"),
-        )
-        async with Insider(cluster).connect(device) as link:
-            await link.send(encode(KnownMoments((own.digest(),))))
-            while not isinstance(message := decode(await link.receive()), MomentsUpdate):
-                assert not isinstance(message, MomentsWanted)
-            (entry,) = device.running.jobs[0].sharing.moments.entries()
-            assert message.entries == (entry.encode(),)
-            await link.send(encode(MomentsUpdate((own.encode(),))))
-            await until(
-                lambda: len(device.running.jobs[0].sharing.moments.entries()) == 2, within_s=1
-            )

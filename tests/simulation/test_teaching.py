@@ -280,21 +280,10 @@ async def test_a_label_grows_with_its_event_and_a_second_click_changes_nothing(c
         assert found == [(NORMAL, OPEN[1], OPEN[1] + 60), (DOOR, START_S - 60, START_S + 840)]
 
 
-async def test_a_private_cluster_and_an_earlier_release_get_no_word(
-    clock, tmp_path, sent, monkeypatch
-):
-    cluster, (teacher, other) = make_rooms(tmp_path, 2)
+async def test_a_private_cluster_gets_no_word(clock, tmp_path, monkeypatch):
+    cluster, (teacher, _) = make_rooms(tmp_path, 2)
     async with cluster.open():
-        with monkeypatch.context() as patch:
-            patch.setattr("gossipfl.runtime.context.marked_instance", lambda *_, **__: "0" * 16)
-            await cluster.start(other.device)
         await cluster.start(teacher.device)
-        await teacher.label()
-        await until(other.device.neighbours)
-        await trio.sleep(10)
-        assert not about_words(sent)
-
-        await teacher.teaching.withdraw(None, 1)
         monkeypatch.setattr(Manifest, "protection", Protection(Privacy(epsilon=3)))
         assert "teaches only this device" in await teacher.label()
-        assert teacher.teaching.word_store.lists.own.lessons == ()
+        assert teacher.teaching.word_store.lists.own is None

@@ -12,7 +12,6 @@ import trio
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.fleet import roster
 from gossipfl.fleet.view import Condition, DeviceView
-from gossipfl.gossip.links import session
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.membership.records import id_of
 from tests.simulation.cluster import Cluster, SteadyCluster, until
@@ -187,41 +186,12 @@ async def test_devices_that_join_later_are_shown(autojump_clock, tmp_path, rng):
             await until(lambda: len(in_state(viewer, Condition.LEARNING)) == 4, within_s=150)
 
 
-async def test_nodes_of_version_0_1_0_keep_working_and_show_less(
-    autojump_clock, tmp_path, rng, monkeypatch
-):
-    # They know neither viewers nor vitals, and take a viewer for a neighbour.
-    monkeypatch.setattr(session, "is_viewer", lambda _: False)
-    cluster = SteadyCluster(tmp_path, skewed(rng, 5), **USUAL)
-    names = {device.name for device in cluster.devices}
-    async with cluster.open():
-        await cluster.start()
-        async with cluster.watch(cluster.devices[0], is_viewer=False) as viewer:
-            await until(lambda: in_state(viewer, Condition.LEARNING) == names, within_s=60)
-            assert shown(viewer)["node-1"].certificate_until_s is not None
-            assert shown(viewer)["node-1"].rounds is None
-            await trio.sleep(60)
-            for device in cluster.devices:
-                assert not [name for name in device.neighbours() if name not in names]
-                assert device.count("exchange.failed") == 0
-            cluster.devices[2].gate.close()
-            dead = {cluster.devices[2].name}
-            await until(lambda: in_state(viewer, Condition.SILENT) == dead, within_s=1500)
-            cluster.devices[2].gate.open()
-            await until(lambda: not in_state(viewer, Condition.SILENT), within_s=180)
-
-
-@pytest.mark.parametrize("is_old", [False, True])
-async def test_all_devices_get_what_the_operator_signs(
-    autojump_clock, tmp_path, rng, monkeypatch, is_old
-):
-    if is_old:  # as above
-        monkeypatch.setattr(session, "is_viewer", lambda _: False)
+async def test_all_devices_get_what_the_operator_signs(autojump_clock, tmp_path, rng):
     cluster = SteadyCluster(tmp_path, skewed(rng, 5), **USUAL)
     gone, *others = cluster.devices
     async with cluster.open():
         await cluster.start()
-        async with cluster.watch(others[0], is_viewer=not is_old) as viewer:
+        async with cluster.watch(others[0]) as viewer:
             await until(lambda: len(in_state(viewer, Condition.LEARNING)) == 5, within_s=60)
             await trio.sleep(60)
             plan = Plan(stages=(1.0,), judge_s=5)

@@ -24,7 +24,6 @@ from gossipfl.monitoring.alarms.link import address_key
 from gossipfl.monitoring.viewed import Viewed
 from gossipfl.monitoring.viewing import LOOK_S
 from gossipfl.operator.definitions.first_file import make_manifests
-from gossipfl.operator.viewer import labelling
 from gossipfl.operator.viewer.steering import OperatorSteering
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.runtime.clock import DeviceClock
@@ -163,9 +162,6 @@ async def test_labels_need_a_viewer_and_an_owner_who_shows_predictions(
             await peer.links.labelling.label("room1", "iced", 1.0)
         with pytest.raises(ConfigError, match="out of range"):
             await viewer.links.labelling.label("room1", "iced", float("nan"))
-        monkeypatch.setattr(labelling, "accepts_new_types", lambda _: False)
-        with pytest.raises(ConfigError, match="update gossipfl there"):
-            await viewer.links.labelling.labels("room1")
 
 
 async def test_a_viewer_repeats_no_message_that_the_device_sends_to_the_same_address(

@@ -41,23 +41,22 @@ NAMES_MAX: Final = 12
 
 @frozen
 class News:
-    """What a command has signed.  reaches_older: whether releases before 0.7 take it."""
+    """What a command has signed."""
 
     name: str
     is_on: Callable[["Receipt"], bool]
-    reaches_older: bool
 
 
-EVERYTHING: Final = News("What is signed", lambda each: each.is_equal, reaches_older=True)
-REVOCATION: Final = News("The revocation", lambda each: each.has_revocations, reaches_older=True)
+EVERYTHING: Final = News("What is signed", lambda each: each.is_equal)
+REVOCATION: Final = News("The revocation", lambda each: each.has_revocations)
 FORGETTING: Final = News(
-    "The revocation", lambda each: each.has_revocations and each.has_admissions, reaches_older=True
+    "The revocation", lambda each: each.has_revocations and each.has_admissions
 )
-ADMISSION: Final = News("The admission", lambda each: each.has_admissions, reaches_older=False)
+ADMISSION: Final = News("The admission", lambda each: each.has_admissions)
 
 
 def news_of_release(subject: int) -> News:
-    return News("The release", lambda each: subject in each.releases, reaches_older=True)
+    return News("The release", lambda each: subject in each.releases)
 
 
 def catch_up(operator: Operator, flags: dict[str, Any]) -> set[int]:
@@ -82,16 +81,13 @@ def deliver(
     awaited = [serial for serial, name in _names(operator).items() if name != without]
     receipts = _collect(operator, flags, news, awaited)
     print_disputes(operator)
-    if not any(each.is_older or news.is_on(each) for each in receipts):
+    if not any(news.is_on(each) for each in receipts):
         return False
     names = {serial: name for serial, name in _names(operator).items() if name != without}
     confirmed = {each.serial for each in receipts if news.is_on(each)}
-    older = {each.serial for each in receipts if each.is_older}
-    missing = names.keys() - confirmed - older
-    older_words = "went to {}" if news.reaches_older else "is not needed on {}"
+    missing = names.keys() - confirmed
     for sentence, serials in (
         ("is on {}.", confirmed),
-        (f"{older_words}. Versions before 0.7 do not confirm it.", older),
         ("is not yet on {}. Devices get it from their neighbours when they are back.", missing),
     ):
         if listed := [name for serial, name in names.items() if serial in serials]:
@@ -212,10 +208,8 @@ async def await_receipts(
         if linked is None or not serials <= linked:
             linked = serials | (linked or set())
             grown_s = now_s
-        is_answered = all(each.is_older or news.is_on(each) for each in receipts.members)
-        # Older members confirm nothing, so they get a moment to read it.
+        is_answered = all(news.is_on(each) for each in receipts.members)
         is_complete = bool(serials) and serials.issuperset(awaited)
-        is_complete &= not any(each.is_older for each in receipts.members)
         # A dial turns to a seed's relay only after the direct addresses have timed out.
         is_quiet = now_s - grown_s >= quiet_s and not receipts.is_dialling
         if now_s >= until_s or (is_answered and (is_complete or is_quiet)):

@@ -13,7 +13,7 @@ from gossipfl.kernels.toolchain.executable import decline
 from gossipfl.node.settings import given_config
 from gossipfl.operator.invitations.book import Book
 from gossipfl.operator.invitations.finding import describe_absence
-from gossipfl.operator.viewer.inviting_viewer import ViewerInviter
+from gossipfl.operator.viewer.inviting_viewer import NO_MEMBER, ViewerInviter
 from gossipfl.operator.viewer.opening import ViewerDevice, admit_itself, run_viewer
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.invitations.messages import Verdict
@@ -70,8 +70,7 @@ class Inviting:
     async def _answer(self, issue: Callable[[Sequence[str]], Issued]) -> None:
         addresses = await self._inviter.find_addresses()
         if not addresses:
-            reason = self._inviter.describe_failure()
-            elsewhere = f"On other computers, {reason}; --peer HOST:PORT names one."
+            elsewhere = f"On other computers, {NO_MEMBER}; --peer HOST:PORT names one."
             raise StateError(describe_absence(self._book.operator, [*self._refusals, elsewhere]))
         self._issued = issued = await self._device.run_blocking(issue, addresses)
         digests, until_s = await self._device.run_blocking(self._book.announcement)

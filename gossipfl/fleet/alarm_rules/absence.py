@@ -1,7 +1,4 @@
-"""The silences that a viewer reports: of whole devices, and those that devices report.
-
-Nodes of earlier releases report none. For them, the viewer follows the time of the newest reading.
-"""
+"""The silences that a viewer reports: of whole devices, and those that devices report."""
 
 import math
 from contextlib import suppress
@@ -13,11 +10,8 @@ from attrs import Factory, define, evolve
 from gossipfl.fleet.alarm_rules.message import SilenceChange, compare
 from gossipfl.fleet.alarm_rules.rhythm import LEAST_S, Rhythm
 from gossipfl.fleet.feed import INTERVAL_S
-from gossipfl.fleet.states import NO_ROWS
 from gossipfl.fleet.view import Condition, DeviceView, FleetView, Silence, Silent
 
-# Those nodes can read new rows five minutes late, and report them 90 seconds later.
-UNTOLD_LEAST_S: Final = 900.0
 # Seconds between two looks from which this computer was suspended.
 SUSPENDED_S: Final = 60.0
 # For some seconds after the start of the viewer, neighbours can still name a device that has failed
@@ -29,16 +23,12 @@ HEARSAY_S: Final = 20.0
 class _Known:
     """away_s: Unix time at which the viewer has found that the device does not answer.
 
-    reading_s, read_s: its newest reading, and the Unix time at which the viewer learnt of it.
-    absences, readings: the usual pauses of both.
+    absences: its usual ones.
     """
 
     silences: tuple[Silence, ...] = ()
     away_s: float | None = None
-    reading_s: float | None = None
-    read_s: float | None = None
     absences: Rhythm = Factory(lambda: Rhythm(of_failures=True))
-    readings: Rhythm = Factory(Rhythm)
 
 
 class Absences:
@@ -56,11 +46,10 @@ class Absences:
             self._known = {
                 name: _Known(
                     tuple(Silence(Silent(kind), since_s) for kind, since_s in silences),
-                    *(away_s, reading_s, read_s),
+                    away_s,
                     absences=Rhythm(absences, of_failures=True),
-                    readings=Rhythm(readings),
                 )
-                for name, silences, (away_s, reading_s, read_s), absences, readings in stored
+                for name, silences, (away_s, *_), absences, *_ in stored
             }
 
     def encode(self) -> list[tuple[Any, ...]]:
@@ -69,8 +58,8 @@ class Absences:
             (
                 name,
                 [(silence.source.value, silence.since_s) for silence in each.silences],
-                (each.away_s, each.reading_s, each.read_s),
-                *(each.absences.encode(), each.readings.encode()),
+                (each.away_s,),
+                each.absences.encode(),
             )
             for name, each in self._known.items()
         ]
@@ -103,7 +92,7 @@ class Absences:
                 is_lost = device.heard_s < min(self._started_s + HEARSAY_S, wall_s - INTERVAL_S)
                 known.away_s = max(device.heard_s, self._started_s) if is_lost else wall_s
             away_s = known.away_s = min(known.away_s, wall_s)
-            is_long = may_begin and self._is_long(known.absences, away_s, wall_s, LEAST_S)
+            is_long = may_begin and self._is_long(known.absences, away_s, wall_s)
             if Silent.DEVICE in sources or not is_long:
                 return known.silences
             since_s = device.heard_s if device.was_seen else away_s
@@ -113,32 +102,16 @@ class Absences:
         if known.away_s is not None:
             known.absences.add(np.array([known.away_s]), np.array([wall_s]))
             known.away_s = None
-        if device.tells_silence or device.reading_s is None:
-            return device.silences
-        if device.reading_s != known.reading_s:
-            if known.read_s is not None:
-                known.readings.add(np.array([known.read_s]), np.array([wall_s]))
-            known.read_s = None if known.reading_s is None else wall_s
-            known.reading_s = device.reading_s
-        elif known.read_s is not None:  # it has grown, so it is no record of the past
-            is_long = self._is_long(known.readings, known.read_s, wall_s, UNTOLD_LEAST_S)
-            if Silent.ROWS in sources or (may_begin and is_long):
-                return (Silence(Silent.ROWS, device.reading_s),)
-        return ()
+        return device.silences
 
-    def _is_long(self, rhythm: Rhythm, start_s: float, end_s: float, least_s: float) -> bool:
+    def _is_long(self, rhythm: Rhythm, start_s: float, end_s: float) -> bool:
         if self._after_s is None:
-            return rhythm.is_unusual(start_s, end_s, least_s)
-        return end_s - start_s > max(self._after_s, least_s if least_s > LEAST_S else 0.0)
+            return rhythm.is_unusual(start_s, end_s, LEAST_S)
+        return end_s - start_s > self._after_s
 
     def add_to(self, device: DeviceView) -> DeviceView:
         """The device with the silences that only the viewer knows."""
         known = self._known.get(device.name)
-        if known is None or not known.silences:
+        if known is None or not known.silences or device.condition is not Condition.SILENT:
             return device
-        if device.condition is Condition.SILENT:
-            return evolve(device, silences=known.silences)
-        if device.tells_silence or known.silences[0].source is not Silent.ROWS:
-            return device
-        device = evolve(device, problem=NO_ROWS.problem, advice=NO_ROWS.advice)
-        return evolve(device, silences=known.silences, condition=NO_ROWS.condition)
+        return evolve(device, silences=known.silences)

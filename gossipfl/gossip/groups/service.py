@@ -88,6 +88,7 @@ class GroupService:
         assert manifest is not None
         self._context = context
         self._mesh = peers.mesh
+        self._outdated = peers.handshakes.outdated
         self._track = track
         self._replica = replica
         self.terms = terms_of(manifest)
@@ -247,7 +248,7 @@ class GroupService:
         return True
 
     def take(self, neighbour: Neighbour, message: GroupMessage) -> None:
-        """Process one message, unless it does not fit the roles. Raises RemoteProtocolError."""
+        """Process one message, unless it does not fit the roles. Raises PeerError."""
         seat = self.roles.seat_of(neighbour)
         replica = self._replica
         if isinstance(message, GroupState):
@@ -255,6 +256,8 @@ class GroupService:
             self._mesh.announce_change()
         elif seat is None:
             return
+        elif self.terms.shows_old_release(message):
+            raise self._outdated.add(neighbour.link.identity, neighbour.hello)
         elif isinstance(message, GroupBegin | GroupSum):
             self.calls[seat] = message
         elif self.round.host is not None:

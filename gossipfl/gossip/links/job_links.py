@@ -13,7 +13,6 @@ from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.gossip.links.summaries import SummarySharing
 from gossipfl.protocol.wire.definitions import JOB_BYTES, JobFrame
 from gossipfl.protocol.wire.fragments import Assembler
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.groups import GroupMessage
 from gossipfl.protocol.wire.messages import (
     Half,
@@ -125,7 +124,7 @@ class JobLinks:
             sharing.linked(neighbour)
         for service in self._services.values():
             await service.greet(neighbour)
-        if _takes_part(neighbour):
+        if not neighbour.is_central:
             for job in self._lanes:
                 await neighbour.send(JobFrame(job, b""))
 
@@ -135,7 +134,7 @@ class JobLinks:
             await self._services[message.job].handle(neighbour, message)
         elif message.job in self._summaries:
             self._summaries[message.job].take(neighbour, message.frame)
-        elif message.job in self._lanes and _takes_part(neighbour):
+        elif message.job in self._lanes and not neighbour.is_central:
             await self._lanes[message.job].handle(neighbour, message.frame)
 
     def unlinked(self, neighbour: Neighbour) -> None:
@@ -143,7 +142,3 @@ class JobLinks:
             sharing.unlinked(neighbour)
         for lane in self._lanes.values():
             lane.unlinked(neighbour)
-
-
-def _takes_part(neighbour: Neighbour) -> bool:
-    return not neighbour.is_central and accepts_new_types(neighbour.hello.instance)

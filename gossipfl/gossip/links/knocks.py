@@ -28,7 +28,6 @@ from gossipfl.protocol.invitations.passing import (
     write_step,
 )
 from gossipfl.protocol.security.signed import open_signed
-from gossipfl.protocol.wire.generation import is_tagged
 from gossipfl.protocol.wire.relay import RelayFrame
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.parts import Part, PartUnavailable
@@ -37,11 +36,6 @@ from gossipfl.transports.base import Link
 
 if TYPE_CHECKING:
     from gossipfl.gossip.links.passages import Passages
-
-
-def passes_knocks(neighbour: Neighbour) -> bool:
-    """Whether its release passes invited devices on."""
-    return is_tagged(neighbour.hello.instance, neighbour.key)
 
 
 def frame_of(step: Step) -> RelayFrame:
@@ -81,7 +75,7 @@ class Knocks:
                     if digests or awaited is not None:
                         changes.append(self._mesh.changed.wait)
                     for neighbour in self._mesh:
-                        if sent.get(neighbour, b"") != digests and passes_knocks(neighbour):
+                        if sent.get(neighbour, b"") != digests:
                             announcement = frame_of(Step(Kind.ANNOUNCE, body=digests))
                             neighbour.post(announcement, nursery, WAITING_MAX)
                     sent = dict.fromkeys(self._mesh, digests) if digests else {}
@@ -93,7 +87,7 @@ class Knocks:
 
     def _pass_on_awaited(self, notice: Awaited, nursery: trio.Nursery) -> None:
         frame = frame_of(Step(Kind.AWAITED, body=write_awaited(notice)))
-        for neighbour in filter(passes_knocks, self._mesh):
+        for neighbour in self._mesh:
             if self._notified.get(neighbour) != notice:
                 self._notified[neighbour] = notice
                 neighbour.post(frame, nursery, WAITING_MAX)
@@ -105,7 +99,7 @@ class Knocks:
             return
         permit = self._environment.own_knocks.permit
         frame = frame_of(Step(Kind.CALL, body=permit + call.digest + call.address.encode()))
-        for neighbour in filter(passes_knocks, self._mesh):
+        for neighbour in self._mesh:
             neighbour.post(frame, nursery, WAITING_MAX)
 
     def _note_call(self, call: Call) -> None:

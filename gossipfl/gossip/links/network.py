@@ -8,7 +8,6 @@ import trio
 from gossipfl.gossip.links.address_watch import AddressWatch
 from gossipfl.gossip.links.connector import Connector
 from gossipfl.gossip.links.discovery import run_discovery
-from gossipfl.gossip.links.knocks import passes_knocks
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.gossip.links.peers import MEMBERS, Peers
 from gossipfl.gossip.links.search import Search
@@ -75,7 +74,7 @@ class Network:
         # Addresses of IPv6 would double the length of the line.
         own = [address for address in direct if not address.startswith("[")] or direct[:1]
         passing: list[str] = []
-        for member in filter(passes_knocks, self._peers.mesh):
+        for member in self._peers.mesh:
             if member.link.identity.is_seed:
                 entry = self._peers.overlay.members.get(member.id)
                 passing += addresses_of(member, None if entry is None else entry.record)

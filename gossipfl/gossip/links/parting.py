@@ -1,4 +1,4 @@
-"""Ends a handshake in which one side is revoked or has expired, and lets that side know why."""
+"""Ends a handshake in which one side is revoked, expired or outdated, and lets it know why."""
 
 from contextlib import suppress
 from typing import Final, NoReturn
@@ -29,10 +29,8 @@ def find_refusal(context: Context, peer: Certificate) -> Untrusted | None:
     return None
 
 
-async def refuse_former(
-    context: Context, link: SecureLink[Certificate], error: Untrusted
-) -> NoReturn:
-    """Send the reason and its signed proof instead of a hello, and raise a PeerError."""
+async def refuse(context: Context, link: SecureLink[Certificate], error: PeerError) -> NoReturn:
+    """Send the reason and any signed proof of it, and raise a PeerError."""
     with suppress(PeerError):
         for message in (Refusal(str(error)), *_proof(context, link.identity)):
             for frame in split(message):
@@ -49,7 +47,7 @@ def _proof(context: Context, peer: Certificate) -> list[Message]:
 
 
 async def end_refused(
-    context: Context, link: SecureLink[Certificate], error: Untrusted
+    context: Context, link: SecureLink[Certificate], error: PeerError
 ) -> NoReturn:
     """Adopt the proof that follows a refusal, and raise a PeerError."""
     credentials = context.credentials
@@ -60,6 +58,8 @@ async def end_refused(
                 await credentials.take_revocations(message.signed, context.observer)
             elif isinstance(message, Renewal):
                 await credentials.take_renewal(message.certificate, context.observer)
+    if not isinstance(error, Untrusted):
+        raise error
     is_revoked = link.identity.serial in credentials.revocations.serials
     is_renewable = not is_revoked and credentials.renewal_of(link.identity) is not None
     if credentials.certificate != before or is_renewable:

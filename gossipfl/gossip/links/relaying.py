@@ -106,7 +106,7 @@ class Relaying:
         match message:
             case RelayOpen(number, member):
                 await self._on_open(neighbour, number, member)
-            case RelayFrame(number, True, body) if self._is_knock(neighbour, number):
+            case RelayFrame(number, True, body) if number == RELAY_NUMBER:
                 await self.knocks.handle(neighbour, body)
             case RelayFrame(number, mine, body):
                 self._on_frame((neighbour.id, number, not mine), body)
@@ -128,12 +128,6 @@ class Relaying:
         """Addresses at which other members can dial this node through its seeds."""
         seeds = [neighbour for neighbour in self._mesh if neighbour.link.identity.is_seed]
         return tuple(relay_address(self._own, seed.id) for seed in seeds)
-
-    def _is_knock(self, neighbour: Neighbour, number: int) -> bool:
-        """Earlier releases can give the reserved number to a relayed link."""
-        key = neighbour.id, number, False
-        is_open = key in self._ends or key in self._passages
-        return number == RELAY_NUMBER and not is_open
 
     async def _on_open(self, neighbour: Neighbour, number: int, member: Id) -> None:
         end = End(neighbour, number, ours=False)

@@ -4,8 +4,7 @@ They travel in the three messages of the input statistics, inside a `JobFrame`. 
 entries sends nothing, and a neighbour that never answers gets only one announcement.
 
 The frame's job is the 4-byte BLAKE2b hash of `summaries TASK`. `KnownMoments` announces 8 bytes for
-each entry, `MomentsWanted` requests unknown ones, and `MomentsUpdate` carries one. Release 0.7
-ignores the announcement, and earlier releases get none.
+each entry, `MomentsWanted` requests unknown ones, and `MomentsUpdate` carries one.
 """
 
 import math
@@ -30,7 +29,6 @@ from gossipfl.protocol.gossip.summaries import (
     job_of_summaries,
 )
 from gossipfl.protocol.wire.definitions import JobFrame
-from gossipfl.protocol.wire.generation import is_tagged
 from gossipfl.protocol.wire.messages import (
     REQUESTS_MOMENTS,
     KnownMoments,
@@ -172,8 +170,7 @@ class SummarySharing:
 
     def linked(self, neighbour: Neighbour) -> None:
         """The link is ready, whichever definition the neighbour runs."""
-        is_recent = is_tagged(neighbour.hello.instance, neighbour.key)
-        if self.travels and is_recent and not neighbour.link.identity.is_viewer:
+        if self.travels and not neighbour.link.identity.is_viewer:
             self._links[neighbour] = _Link()
             if self._set.held:
                 self._news.set()
@@ -290,7 +287,7 @@ class SummarySharing:
         has_entries = bool(self._set.entries())
         due: dict[Neighbour, list[SpreadMessage]] = {}
         for neighbour, link in self._links.items():
-            if has_entries or link.contact.requests:
+            if has_entries or link.contact.has_announced:
                 due[neighbour] = [*self._announce_all(link), *self._answer(link)]
         neighbours = list(due)
         contacts = [self._links[neighbour].contact for neighbour in neighbours]

@@ -1,7 +1,7 @@
 """Exchanges the running statistics of batch normalisation between the nodes of an app.
 
 A node sends an empty frame. Neighbours with newer statistics answer with frames of `HEAD` and
-float32 values. Releases up to 0.7 ignore both.
+float32 values.
 """
 
 import struct
@@ -18,7 +18,6 @@ from gossipfl.common.arrays import pack_floats, unpack_floats
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.protocol.wire.definitions import JobFrame
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 from gossipfl.runtime.context import Context
 
@@ -67,8 +66,7 @@ class StatisticsSharing:
 
     async def greet(self, neighbour: Neighbour) -> None:
         """Ask for its statistics."""
-        if accepts_new_types(neighbour.hello.instance):
-            await neighbour.try_send(JobFrame(self.job, b""))
+        await neighbour.try_send(JobFrame(self.job, b""))
 
     async def handle(self, neighbour: Neighbour, message: JobFrame) -> None:
         """Process one message. Raises PeerError."""

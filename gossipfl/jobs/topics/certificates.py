@@ -30,7 +30,6 @@ from gossipfl.protocol.wire.archive import (
     wrap,
 )
 from gossipfl.protocol.wire.definitions import JobFrame
-from gossipfl.protocol.wire.generation import is_tagged
 from gossipfl.protocol.wire.messages import Message
 
 # Seconds from the start of a link until both ends have the same member records.
@@ -62,8 +61,8 @@ class CertificateTopic(Topic):
     Member records contain certificates too. A new link leaves these certificates to the records,
     and checks the result with a second summary.
 
-    Only nodes from release 0.7 on take part. A viewer speaks first. It then gets a summary after
-    each change, which confirms what it has delivered.
+    A viewer speaks first. It then gets a summary after each change, which confirms what it has
+    delivered.
     """
 
     messages = (ARCHIVE_JOB,)
@@ -138,7 +137,7 @@ class CertificateTopic(Topic):
         return chain(self._batches(items), self._tell(peer) if tells else ())
 
     async def greet(self, neighbour: Neighbour) -> Iterable[Message]:
-        if self._archive is not None and is_tagged(neighbour.hello.instance, neighbour.key):
+        if self._archive is not None:
             await self._introduce(neighbour)
         return ()
 

@@ -12,14 +12,13 @@ from gossipfl.gossip.links.spreading import Topic
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.protocol.wire.definitions import DefinitionUpdate, KnownDefinition
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import Message
 
 
 class DefinitionTopic(Topic):
     """Both ends of a link announce their number, and the one with the higher number sends.
 
-    Nodes of releases 0.1 to 0.3 get none of this. A viewer gets it once it has spoken.
+    A viewer gets an announcement only after it has sent its own.
     """
 
     messages = (KnownDefinition, DefinitionUpdate)
@@ -28,7 +27,7 @@ class DefinitionTopic(Topic):
         self._context = context
         self._definitions = context.definitions
         self._announced = WeakKeyDictionary[Neighbour, Edition]()
-        # From release 0.7 on, a summary tells two definitions with one number apart.
+        # The summary of an archive tells two definitions with one number apart.
         self.editions = WeakKeyDictionary[Neighbour, Edition]()
 
     @property
@@ -40,8 +39,7 @@ class DefinitionTopic(Topic):
         return [] if self._definitions is None else [self._definitions.changed]
 
     async def greet(self, neighbour: Neighbour) -> Iterable[Message]:
-        understands = accepts_new_types(neighbour.hello.instance) or self._context.is_drafted
-        return self._announce(neighbour) if understands else ()
+        return self._announce(neighbour)
 
     def missing(self, neighbour: Neighbour) -> Iterator[Message]:
         newest = None if self._definitions is None else self._definitions.newest

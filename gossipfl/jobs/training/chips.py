@@ -4,27 +4,16 @@ A chip makes far fewer rounds than a node and publishes no input statistics. Its
 coarse, and earlier firmware has none. So nothing shows what the decay would erase.
 """
 
-from collections.abc import Sequence
-
-from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
-from gossipfl.gossip.links.mesh import Neighbour
+from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.gossip.links.peers import Peers
-from gossipfl.protocol.wire.generation import is_tagged, serves_chip
+from gossipfl.protocol.wire.generation import serves_chip
 
 
-def has_teaching_chip(peers: Peers, statistics: Sequence[Moments]) -> bool:
+def has_teaching_chip(peers: Peers) -> bool:
     """Whether a member is a chip with rows. Only an exchange can show that it has none."""
     for neighbour in peers.mesh.peers:
         lacks_rows = 0 < neighbour.samples < COUNT_MIN
-        if _is_chip(neighbour, statistics) and not lacks_rows:
+        if serves_chip(neighbour.hello.instance, neighbour.key) and not lacks_rows:
             return True
     unlinked = (record for record in peers.records() if peers.mesh.find(record.id) is None)
     return any(serves_chip(record.instance, record.certificate.public_key) for record in unlinked)
-
-
-def _is_chip(neighbour: Neighbour, statistics: Sequence[Moments]) -> bool:
-    instance = neighbour.hello.instance
-    if is_tagged(instance, neighbour.key):
-        return serves_chip(instance, neighbour.key)
-    # Gateways before release 0.7 do not tag their nodes.
-    return all(entry.owner != neighbour.key[:OWNER_BYTES] for entry in statistics)

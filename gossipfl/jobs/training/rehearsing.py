@@ -87,8 +87,7 @@ class Rehearsing:
     def may_decay(self) -> bool:
         if not self._is_all_described:
             return False
-        statistics = self._moments.entries()  # those of groups name no device
-        return self._manifest.has_groups or not has_teaching_chip(self._peers, statistics)
+        return self._manifest.has_groups or not has_teaching_chip(self._peers)
 
     async def _refresh(self) -> None:
         inputs = self._inputs

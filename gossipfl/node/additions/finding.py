@@ -62,7 +62,6 @@ class Finder:
             columns=tuple(self._columns.values()),
             lacking=tuple(name for name in sorted(self._lacking) if is_word(name, NAME_MAX)),
             texts={name: tuple(own.values()) for name, own in self._texts.items()},
-            is_confirmed=True,
             own_texts=tuple(self._own_texts),
         )
 

@@ -11,7 +11,6 @@ from gossipfl.cluster.additions import SEALED_MAX, Additions, seal_additions
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.gossip.links.mesh import Neighbour
-from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.spreading import Topic
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.running import RunningJob
@@ -20,7 +19,6 @@ from gossipfl.protocol.membership.records import open_statement
 from gossipfl.protocol.security.authority import box_key_of
 from gossipfl.protocol.security.fields import sized, unpack, whole
 from gossipfl.protocol.wire.definitions import ADDITIONS_JOB, JobFrame
-from gossipfl.protocol.wire.generation import is_tagged
 from gossipfl.protocol.wire.messages import Message
 
 KIND: Final = "additions"
@@ -52,18 +50,11 @@ class Requests(Topic):
     is_from_key = False
     pause_s = 1.0
 
-    def __init__(
-        self, context: JobContext, peers: Peers, jobs: Sequence[RunningJob], definer: bytes
-    ) -> None:
-        """definer: the public key of the device that made the cluster, or empty."""
+    def __init__(self, context: JobContext, jobs: Sequence[RunningJob]) -> None:
         assert context.definitions is not None
         self._context = context
         self._definitions = context.definitions
         self._jobs = jobs
-        self._mesh = peers.mesh
-        self._members = peers.overlay.members
-        self._definer = definer
-        self._own: tuple[int, Additions, bytes] | None = None  # with its definition and its reader
         self._by_author: dict[bytes, tuple[Request, bytes]] = {}
         self._known: WeakKeyDictionary[Neighbour, dict[bytes, Request]] = WeakKeyDictionary()
 
@@ -72,7 +63,6 @@ class Requests(Topic):
 
     def missing(self, neighbour: Neighbour) -> Iterator[Message]:
         self._drop_outdated()
-        self._follow_reader()
         known = self._known.setdefault(neighbour, {})
         for author, (request, signed) in [*self._by_author.items()]:
             if known.get(author) != request:
@@ -129,7 +119,6 @@ class Requests(Topic):
                     self._publish(number, additions)
                     self._report(additions)
                 await watch.wait(files, is_asking=bool(asked))
-                self._follow_reader()
 
     def _report(self, additions: Additions) -> None:
         """The owner is told which classes, columns and texts the shared model is going to get."""
@@ -140,24 +129,8 @@ class Requests(Topic):
         if names:
             self._context.observer.emit("definition.requested", names=first_names(names, NAMED_MAX))
 
-    def _reader(self) -> bytes:
-        """The key of all holders of the authority key. Release 0.6 reads only with its own."""
-        instances = [each.hello.instance for each in self._mesh if each.key == self._definer]
-        records = (each.record for each in self._members)
-        instances += [x.instance for x in records if x.certificate.public_key == self._definer]
-        if instances and not is_tagged(instances[0], self._definer):
-            return self._definer
-        return box_key_of(self._context.credentials.authority)
-
-    def _follow_reader(self) -> None:
-        if self._own is not None:
-            number, additions, reader = self._own
-            if number == self._definitions.number and reader != self._reader():
-                self._publish(number, additions)
-
     def _publish(self, number: int, additions: Additions) -> None:
-        reader = self._reader()
-        self._own = number, additions, reader
+        reader = box_key_of(self._context.credentials.authority)
         edition = int(1000 * self._context.environment.wall_clock())
         if former := self._by_author.get(self._context.own_key):
             edition = max(edition, former[0].edition + 1)

@@ -183,15 +183,9 @@ class Growth:
         for member in self._operator.learners if requests else ():
             if sealed := requests.get(bytes.fromhex(member.public_key)):
                 try:
-                    yield member, self._open(sealed)
+                    yield member, open_additions(sealed, self._operator.box_key)
                 except RemoteProtocolError as error:
                     self._refuse(member, f"it {error}")
-
-    def _open(self, sealed: bytes) -> Additions:
-        """Release 0.6 seals its requests for the device that made the cluster."""
-        with suppress(RemoteProtocolError):
-            return open_additions(sealed, self._operator.box_key)
-        return open_additions(sealed, self._device.key)
 
     async def _usual_readings(self) -> dict[str, float]:
         """The mean of each input in the cluster, or else its middle on this device."""

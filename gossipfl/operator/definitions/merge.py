@@ -13,10 +13,9 @@ from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.quality.sizes import OUTGROWN, widened
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema, infer_classes
-from gossipfl.data.schema_inference.outline import ColumnOutline, Range
+from gossipfl.data.schema_inference.outline import Range
 from gossipfl.errors import DataError
 from gossipfl.operator.definitions.changes import schema_changes
-from gossipfl.operator.definitions.common_columns import nearest
 from gossipfl.tasks.draft_options import Declared, Options, read_specs, unnamed, without_files
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import ReadingSpec
@@ -168,13 +167,6 @@ def _with_columns(schema: Schema, needs: Needs, options: Options) -> Schema:
         return schema
     if len(lacking) == len(schema.required_columns):
         raise DataError("no column would be left that all machines have")
-    for name in lacking:  # devices up to release 0.6 do not ask their owners
-        near = nearest(ColumnOutline(name=name, unit=schema.named_rules[name].unit), new)
-        if near and not additions.is_confirmed:
-            raise DataError(
-                f"it has {near} instead of {name}. Start it with --columns '{name}={near}' if "
-                f"these are the same, and otherwise with --columns '{name}='"
-            )
     schema = _with_fills(schema, needs.usual)
     for column in new:
         schema = inputs.with_column(schema, column)

@@ -81,8 +81,7 @@ async def _appoint(
             terms = read_answer(Terms, reply["terms"]) if "terms" in reply else None
             return Appointment(state, list(reply["addresses"]), terms=terms)
         if "error" in reply:
-            is_unknown = reply["error"].startswith("ask one of")
-            raise StateError("it is of an older version" if is_unknown else reply["error"])
+            raise StateError(reply["error"])
         if not has_waited:
             has_waited = True
             on_wait(state)

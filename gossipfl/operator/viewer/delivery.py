@@ -17,7 +17,6 @@ from gossipfl.errors import Untrusted
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.jobs.context import JobContext
 from gossipfl.protocol.membership.records import Id
-from gossipfl.protocol.wire.generation import is_tagged
 from gossipfl.protocol.wire.messages import Renewal
 from gossipfl.protocol.wire.releases import (
     GROUPS,
@@ -121,9 +120,8 @@ class Delivery:
         return next((each for each in agreements if each.id == neighbour.hello.manifest_id), None)
 
     async def _ask(self, neighbour: Neighbour) -> None:
-        """Only about subjects that it has, because release 0.7 ends the link for others."""
-        is_due = self.has_key and neighbour not in self._held
-        if not is_due or not is_tagged(neighbour.hello.instance, neighbour.key):
+        """Ask a member once for its releases, of each subject that its agreement has."""
+        if not self.has_key or neighbour in self._held:
             return
         if (agreement := self._agreement_of(neighbour)) is not None:
             subjects = [GROUPS] if agreement.has_groups else []
@@ -143,14 +141,14 @@ class Delivery:
         if certificate is not None:
             await neighbour.send(Renewal(certificate))
 
-    async def publish(self, file: bytes, to: list[Neighbour]) -> bool:
-        """Send a release to some of these members. Returns whether it is new. Raises Untrusted."""
+    async def publish(self, file: bytes, to: list[Neighbour]) -> None:
+        """Send a release to some of these members, if it is new. Raises Untrusted."""
         signed, content = decode_file(file)
         release = self._credentials.read_release(signed)
         known = self._published.get(release.subject)
         is_completed = known is not None and known.signed == signed and not known.content.is_whole
         if release.number <= self._number(release.subject) and not (content and is_completed):
-            return False
+            return
         whole = Content(release, content)
         if content and not whole.is_whole:
             raise Untrusted(f"release {release.number} has no complete model; publish it again")
@@ -159,7 +157,6 @@ class Delivery:
         for neighbour in to:
             with neighbour.ended_by_errors():
                 await self._offer(neighbour, published)
-        return True
 
     async def renew(self, member: Id, certificate: bytes, neighbour: Neighbour | None) -> None:
         """Send a new certificate to its owner, now or when it is linked again."""

@@ -8,7 +8,6 @@ from typing import Final
 
 import trio
 
-from gossipfl.gossip.links.knocks import passes_knocks
 from gossipfl.gossip.links.network import addresses_of
 from gossipfl.node.device import Device
 from gossipfl.operator.directory import Operator
@@ -21,6 +20,7 @@ from gossipfl.transports.base import Link
 # Seconds after its start in which a viewer finds the members, and between two looks.
 SEARCH_S: Final = 15.0
 LOOK_S: Final = 0.25
+NO_MEMBER: Final = "no member answers"
 
 
 class ViewerInviter:
@@ -59,16 +59,10 @@ class ViewerInviter:
         links = self.viewer.links
         seeds: list[str] = []
         nodes: list[str] = []
-        for member in filter(passes_knocks, links.mesh):
+        for member in links.mesh:
             kind = seeds if member.link.identity.is_seed else nodes
             kind += addresses_of(member, links.records.get(member.id))
         return [*dict.fromkeys((*seeds[:2], *nodes, *seeds))]
-
-    def describe_failure(self) -> str:
-        """Why there are no addresses."""
-        if self.viewer is not None and len(self.viewer.links.mesh):
-            return "its members run an older version, which passes no invitation on"
-        return "no member answers"
 
     async def answer(self, link: Link, knock: bytes) -> None:
         """Serve a link that began with this knock. Never raises for the peer's faults."""
@@ -86,4 +80,4 @@ class ViewerInviter:
         if not self._has_searched.is_set():
             return {}
         addresses = self.addresses()
-        return {"addresses": addresses} if addresses else {"error": self.describe_failure()}
+        return {"addresses": addresses} if addresses else {"error": NO_MEMBER}

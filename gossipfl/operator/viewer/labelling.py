@@ -10,7 +10,6 @@ from gossipfl.errors import ConfigError
 from gossipfl.fleet.report import decode_label, readable
 from gossipfl.fleet.roster import Roster
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.viewing import SENTENCE_MAX, LabelAnswer, LabelRequest
 from gossipfl.tasks.teaching.labels import Label
 from gossipfl.tasks.teaching.words import clean_word
@@ -70,8 +69,6 @@ class RemoteLabelling:
         neighbour = None if self._roster.is_silent(member) else self._mesh.find(member)
         if neighbour is None:
             raise ConfigError(f"{device} is away, and has the labels: try again when it is back")
-        if not accepts_new_types(neighbour.hello.instance):
-            raise ConfigError(f"{device} has a version without labels: update gossipfl there")
         try:
             request = LabelRequest(next(self._tickets), action, own_name, *arguments)
         except ValueError:

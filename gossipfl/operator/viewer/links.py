@@ -9,7 +9,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.errors import Untrusted
-from gossipfl.fleet.report import DeviceReport, decode_report
+from gossipfl.fleet.report import decode_report
 from gossipfl.fleet.roster import Roster
 from gossipfl.fleet.vitals import NEIGHBOUR_BYTES
 from gossipfl.gossip.links.dialler import Dialler
@@ -32,7 +32,6 @@ from gossipfl.protocol.membership.book import AddressBook
 from gossipfl.protocol.membership.records import Id, Record
 from gossipfl.protocol.security.certificates import Certificate
 from gossipfl.protocol.wire.definitions import DefinitionUpdate, KnownDefinition, Offer
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import (
     MEMBERS_MAX,
     Hello,
@@ -42,7 +41,6 @@ from gossipfl.protocol.wire.messages import (
     PingRequest,
     Pong,
     Refusal,
-    Renewal,
     Revocations,
     Vitals,
     Wish,
@@ -58,10 +56,6 @@ DIALS_MAX: Final = 16
 DOUBTS_MAX: Final = 1024
 # Probe intervals after the end of a link. Until then, a node that restarts is back.
 RESTART_INTERVALS: Final = 2
-# Nodes of version 0.1.0 would exchange models with a viewer. So it stays only for as long as they
-# take to send the records of other members, and returns after OLD_VISIT_S.
-OLD_STAY_S: Final = 3.0
-OLD_VISIT_S: Final = 1200.0
 # Seconds between two requests for the members that a neighbour knows.
 ASK_S: Final = 600.0
 ASK_AGAIN_S: Final = 10.0
@@ -91,7 +85,7 @@ class Links:
             context.rng,
             2 * config.members_max,
             self.mesh.is_live,
-            self._wants,
+            lambda _: True,
             self.mesh.announce_change,
         )
         self.handshakes = ViewerHandshakes(context)
@@ -106,9 +100,8 @@ class Links:
         self._spreading = Spreading(self.mesh, self.revocations, definitions, self._certificates)
         self._doubt, self.doubts = trio.open_memory_channel[tuple[Id, float]](DOUBTS_MAX)
         self._starts: set[bytes] = set()  # as vitals name neighbours
-        # Nodes of version 0.1.0 by instance id, and when they were visited.
-        self._visited: dict[str, tuple[Id, float]] = {}
-        self._dialler = Dialler(context, self, self.relaying.transport, self._wish, self._serve)
+        transport = self.relaying.transport
+        self._dialler = Dialler(context, self, transport, lambda _: Wish.LINK, self._serve)
         self._asked: dict[Id, float] = {}
 
     async def run(self) -> None:
@@ -171,11 +164,6 @@ class Links:
                 return True
         return False
 
-    def visit_again(self) -> None:
-        """Link to nodes of version 0.1.0 soon, because there is something to deliver."""
-        self._visited.clear()
-        self.mesh.announce_change()
-
     def is_unreached(self, member: Id) -> bool:
         """Whether the last dial to the member failed, or it has no address to dial."""
         record = self.records.get(member)
@@ -183,30 +171,14 @@ class Links:
             return True
         return self.book.is_lost(record.instance)
 
-    def _wants(self, instance: str) -> bool:
-        if instance not in self._visited:
-            return True
-        member, visited_s = self._visited[instance]
-        is_due = trio.current_time() >= visited_s + OLD_VISIT_S
-        return is_due or self._roster.is_silent(member)
-
     async def _wait_for_change(self) -> None:
         due_s = self.book.due_s() if self._dialler.pending < DIALS_MAX else float("inf")
-        # Visits of old nodes become due without a change.
         with trio.move_on_at(min(due_s, trio.current_time() + self._config.probe_interval_s)):
             await self.mesh.changed.wait()
 
-    def _wish(self, name: str) -> Wish:
-        return Wish.PROBE if name in self._visited else Wish.LINK
-
-    async def _serve(
-        self, link: SecureLink[Certificate], hello: Hello, name: str, wish: Wish
-    ) -> None:
+    async def _serve(self, link: SecureLink[Certificate], hello: Hello, *_: object) -> None:
         neighbour = Neighbour(link, hello, True, link.peer, trio.current_time(), is_central=True)
         self._note_heard(neighbour)
-        if wish is Wish.PROBE:
-            self._visited[name] = neighbour.id, trio.current_time()
-            return
         if not self.handshakes.is_chosen(link) or self.mesh.admit(neighbour) is not None:
             return
         since_s = trio.current_time()
@@ -222,26 +194,18 @@ class Links:
             self.book.note_lost(neighbour.hello.instance, lived_s, now_s)
             self._delivery.unlinked(neighbour)
             self.offers.unlinked(neighbour)
-            if neighbour.hello.instance not in self._visited:
-                self.doubt(neighbour.id, RESTART_INTERVALS * self._config.probe_interval_s)
+            self.doubt(neighbour.id, RESTART_INTERVALS * self._config.probe_interval_s)
 
     async def _converse(self, neighbour: Neighbour) -> None:
-        self._spreading.post(neighbour)  # all releases take revocations
+        self._spreading.post(neighbour)  # the revocations
         message = await neighbour.receive()
         while isinstance(message, Revocations | PingRequest):  # news can overtake the first vitals
             await self._handle(neighbour, message)
             message = await neighbour.receive()
-        if not isinstance(message, Vitals):
-            await self._visit(neighbour, message)
+        if not isinstance(message, Vitals):  # a refusal
             return
         await self._spreading.greet(neighbour, from_key=True)
-        # Nodes before release 0.7 take a certificate only from a viewer.
-        if renewal := self._context.credentials.renewal_of(neighbour.link.identity):
-            await neighbour.send(Renewal(renewal))
-        if accepts_new_types(neighbour.hello.instance):
-            await neighbour.send(ReportWanted())
-        else:
-            self._roster.note_report(neighbour.id, DeviceReport())
+        await neighbour.send(ReportWanted())
         while True:
             self._context.credentials.check_current(neighbour.link.identity)
             self._note_heard(neighbour)
@@ -254,20 +218,6 @@ class Links:
             if isinstance(message, Refusal):
                 return
             message = await neighbour.receive()
-
-    async def _visit(self, neighbour: Neighbour, message: Message) -> None:
-        """Learn from a node of version 0.1.0 which members exist."""
-        self._visited[neighbour.hello.instance] = neighbour.id, trio.current_time()
-        with trio.move_on_after(OLD_STAY_S) as stay:
-            await neighbour.send(Members(asks=True))
-            await self._delivery.offer_releases(neighbour)
-            while not isinstance(message, Refusal):
-                if isinstance(message, Members):
-                    await self._take_members(neighbour, message)
-                if isinstance(message, PartsWanted):
-                    await self._delivery.send_parts(neighbour, message)
-                    stay.deadline = trio.current_time() + OLD_STAY_S
-                message = await neighbour.receive()
 
     def doubt(self, member: Id, after_s: float) -> None:
         """Have a member probed after some seconds."""

@@ -13,7 +13,6 @@ from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.operator.definitions.summed_ranges import states_of
 from gossipfl.protocol.groups.ranges import next_call
 from gossipfl.protocol.wire.definitions import ClassesWanted, Offer, OfferWanted
-from gossipfl.protocol.wire.generation import accepts_new_types
 from gossipfl.protocol.wire.messages import Message
 
 # Seconds that a member can take to read its rows.
@@ -64,7 +63,7 @@ class Offers:
         with trio.move_on_after(ANSWER_S):
             async with trio.open_nursery() as nursery:
                 for neighbour in self._mesh:
-                    if neighbour.name in requests and accepts_new_types(neighbour.hello.instance):
+                    if neighbour.name in requests:
                         nursery.start_soon(self._ask, neighbour, requests[neighbour.name])
 
     def take(self, neighbour: Neighbour, message: Offer) -> None:

@@ -5,21 +5,18 @@ from attrs import Factory, frozen
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.jobs.topics.certificates import CertificateTopic
 from gossipfl.operator.viewer.delivery import Delivery
-from gossipfl.protocol.wire.generation import is_tagged
 
 
 @frozen
 class Receipt:
     """The answer of one linked member.
 
-    is_older: it runs a release before 0.7, which takes revocations and confirms nothing.
     is_equal: it has the viewer's revocations, admissions and definition, and nothing newer.
     releases: the subjects whose newest release it has.
     has_told_releases: it has no release that the viewer lacks.
     """
 
     serial: int
-    is_older: bool
     has_revocations: bool
     has_admissions: bool
     is_equal: bool
@@ -42,7 +39,6 @@ def read_receipt(
     theirs = certificates.summary_of(neighbour)
     return Receipt(
         serial=neighbour.link.identity.serial,
-        is_older=not is_tagged(neighbour.hello.instance, neighbour.key),
         has_revocations=theirs is not None and theirs.revocations == ours.revocations,
         has_admissions=theirs is not None and theirs.archive == ours.archive,
         is_equal=theirs == ours and not delivery.awaits(neighbour),

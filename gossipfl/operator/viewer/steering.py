@@ -109,12 +109,8 @@ class OperatorSteering:
         So `gossipfl cluster` and `gossipfl release` reach the devices without a copied file.
         """
         viewer = self._viewer
-        revocations = viewer.context.credentials.revocations
         while True:
             await self._look()
-            if revocations != viewer.context.credentials.revocations:
-                revocations = viewer.context.credentials.revocations
-                viewer.links.visit_again()
             if not len(viewer.links.mesh):
                 await self.dial_local_node()
             await trio.sleep(LOOK_S)

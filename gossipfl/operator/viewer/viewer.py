@@ -145,16 +145,12 @@ class Viewer:
 
     async def take_revocations(self, signed: bytes) -> None:
         """Spread the lists in a file. Raises Untrusted."""
-        before = self.context.credentials.revocations
         for each in split_lists(signed):
             await self.links.revocations.take(each)
-        if self.context.credentials.revocations != before:
-            self.links.visit_again()
 
     async def take_release(self, file: bytes) -> None:
         """Spread a release. Raises Untrusted."""
-        if await self.delivery.publish(file, list(self.links.mesh)):
-            self.links.visit_again()
+        await self.delivery.publish(file, list(self.links.mesh))
 
     async def take_definition(self, signed: bytes) -> None:
         """Store a definition, and send it to all members that lack it. Raises Untrusted."""

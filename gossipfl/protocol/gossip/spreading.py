@@ -1,11 +1,7 @@
 """Spreads input statistics or summaries, so that each node receives each entry once.
 
 Neighbours announce digests. A node requests each unknown entry from one neighbour that has it.
-Nodes of earlier releases know no requests: they get all entries that they lack, and send all that
-their neighbours lack.
-
-A node recognises them by their first announcement, which lacks the mark `REQUESTS_MOMENTS`. Between
-newer nodes, an answer can be the difference to an entry that both have, if this is shorter.
+An answer can be the difference to an entry that both have, if this is shorter.
 """
 
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -66,7 +62,7 @@ class EntrySet(Protocol[E]):
 class Contact:
     """What a neighbour knows. The dictionaries have digests of entries as keys, in order.
 
-    requests: whether it requests entries; None until its first announcement.
+    has_announced: whether an announcement of it has arrived.
     known: entries that it has or that have been announced to it.
     offered: how often it may still request each entry that has been announced to it.
     wanted: how often this node still requests each entry that it has had from no neighbour.
@@ -74,7 +70,7 @@ class Contact:
     reference: an entry that both have. The neighbour can send others as differences to it.
     """
 
-    requests: bool | None = None
+    has_announced: bool = False
     known: dict[bytes, None] = Factory(dict)
     offered: dict[bytes, int] = Factory(dict)
     wanted: dict[bytes, int] = Factory(dict)
@@ -102,27 +98,25 @@ class Spreading(Generic[E]):
         """The first message to a neighbour."""
         digests = self._set.digests()[: MOMENTS_MAX - 1]
         contact.offered.update(dict.fromkeys(digests, TRIES_MAX))
-        if contact.requests:
+        if contact.has_announced:
             self._note_known(contact, digests)
         return KnownMoments((REQUESTS_MOMENTS, *digests))
 
     def note_announced(self, contact: Contact, digests: tuple[bytes, ...]) -> bool:
         """Note an announcement. Returns whether it has entries to request."""
-        if not contact.requests:  # a greeting that was lost can be repeated
-            contact.requests = REQUESTS_MOMENTS in digests
-            if contact.requests:
-                contact.known.update(dict.fromkeys(contact.offered))
+        if not contact.has_announced:
+            contact.has_announced = True
+            contact.known.update(dict.fromkeys(contact.offered))
         self._note_known(contact, digests)
         self._note_seen(self._set.digests())
         unknown = [
             digest for digest in digests if digest not in self._seen and digest != REQUESTS_MOMENTS
         ]
-        if contact.requests:
-            # It can drop an entry and ask for it later, also one that it had from another node.
-            contact.offered = dict.fromkeys(digests, 1) | contact.offered
-            _forget_oldest(contact.offered, KNOWN_MAX)
-            contact.wanted.update(dict.fromkeys(unknown, TRIES_MAX))
-            _forget_oldest(contact.wanted, KNOWN_MAX)
+        # It can drop an entry and ask for it later, also one that it had from another node.
+        contact.offered = dict.fromkeys(digests, 1) | contact.offered
+        _forget_oldest(contact.offered, KNOWN_MAX)
+        contact.wanted.update(dict.fromkeys(unknown, TRIES_MAX))
+        _forget_oldest(contact.wanted, KNOWN_MAX)
         return bool(unknown)
 
     def add(self, contact: Contact, contents: Iterable[bytes]) -> bool:
@@ -174,7 +168,7 @@ class Spreading(Generic[E]):
             del self._seen[digest]
             for contact in contacts:
                 contact.known.pop(digest, None)
-                if contact.requests:
+                if contact.has_announced:
                     contact.wanted[digest] = 1
 
     def _forget_dropped(self, contacts: Sequence[Contact]) -> None:
@@ -185,20 +179,17 @@ class Spreading(Generic[E]):
                 contact.known.pop(digest, None)
         self._offered = offered
 
-    def _pass_on(self, contact: Contact) -> Iterator[SpreadMessage]:
-        """Announce the entries that a neighbour lacks, or send them if it makes no requests."""
+    def _pass_on(self, contact: Contact) -> Iterator[KnownMoments]:
+        """Announce the entries that a neighbour lacks."""
         lacking = self._set.missing_from(contact.known)
-        if contact.requests is None or not lacking:
+        if not contact.has_announced or not lacking:
             return
         digests = tuple(entry.digest() for entry in lacking)
         self._note_known(contact, digests)
-        if contact.requests:
-            contact.offered.update(dict.fromkeys(digests, TRIES_MAX))
-            _forget_oldest(contact.offered, KNOWN_MAX)
-            for start in range(0, len(digests), MOMENTS_MAX):
-                yield KnownMoments(digests[start : start + MOMENTS_MAX])
-        else:
-            yield from _updates(entry.encode() for entry in lacking)
+        contact.offered.update(dict.fromkeys(digests, TRIES_MAX))
+        _forget_oldest(contact.offered, KNOWN_MAX)
+        for start in range(0, len(digests), MOMENTS_MAX):
+            yield KnownMoments(digests[start : start + MOMENTS_MAX])
 
     def _held(self) -> dict[bytes, E]:
         """The present entries by their digests."""

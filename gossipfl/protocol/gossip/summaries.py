@@ -38,7 +38,7 @@ _DIGEST_BYTES: Final = 8
 
 
 def job_of_summaries(task: str) -> bytes:
-    """The job of the `JobFrame`s with a task's summaries. Releases 0.4 to 0.7 ignore them."""
+    """The job of the `JobFrame`s with a task's summaries."""
     return hashlib.blake2b(f"{KIND} {task}".encode(), digest_size=JOB_BYTES).digest()
 
 

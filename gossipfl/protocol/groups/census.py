@@ -93,7 +93,7 @@ class Totals:
     rehearsed: tuple[bytes, ...] = field(default=(), validator=_check_rehearsed)
 
     def encode(self) -> bytes:
-        """Releases up to 0.8 read only three fields."""
+        """The last three fields are left out if all of them are empty."""
         later = self.idle, self.summaries, self.rehearsed
         return pack(self.edition, self.samples, self.moments, *(later if any(later) else ()))
 
@@ -194,8 +194,8 @@ class Census:
         kept = attrs.evolve(totals, rehearsed=())
         return attrs.evolve(known, numbers=b"", sums=b"", totals=kept.encode())
 
-    def with_noise(self, random_bytes: Callable[[int], bytes] | None) -> "Census":
-        """What it sends: with noise in each blank input, or with its true numbers for None.
+    def with_noise(self, random_bytes: Callable[[int], bytes]) -> "Census":
+        """What it sends: with noise in each blank input.
 
         The noise in a sum is uniform. That in the squares is so large and negative that the host
         recognises it, and small enough that the noise of all seats does not overflow.
@@ -205,9 +205,7 @@ class Census:
         half = _limit(SQUARES) // 2
         found = _split(self.numbers, formats)
         for place in range(len(found) - inputs, len(found)):
-            if found[place] < 0 and random_bytes is None:
-                found[place] = ~found[place]
-            elif found[place] < 0 and random_bytes is not None:
+            if found[place] < 0:
                 found[place - inputs] = int.from_bytes(random_bytes(SUM[0]))
                 found[place] = -half - int.from_bytes(random_bytes(SQUARES[0])) % half
         return attrs.evolve(self, numbers=_joined(found, formats))

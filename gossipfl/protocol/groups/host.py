@@ -111,7 +111,7 @@ class Host:
         if not self._nonces:
             nonces = tuple(self._joins[seat].nonce for seat in seats)
             if all(each.offer == edition for each in self._joins.values()):
-                return GroupBegin(nonces, edition, model=self._common_mark())
+                return GroupBegin(nonces, edition, model=self._terms.mark)
         else:
             bodies = [self._shares[seat].body for seat in seats]
             nonces = tuple(each[:NONCE_BYTES] for each in bodies)
@@ -123,20 +123,15 @@ class Host:
                 totals = add_statistics(masked, inputs, edition, self._group, substitute)
             except RemoteProtocolError:  # the seat that has caused it is unknown
                 return None
-            if layout := self._terms.layout_in(self._call):
+            if layout := self._terms.layout:
                 summaries = add_sums(layout, [each[end:] for each in bodies])
                 totals = evolve(totals, summaries=summaries)
-            self.totals = evolve(totals, idle=count_idle(nonces) if self._common_mark() else 0)
+            self.totals = evolve(totals, idle=count_idle(nonces) if self._terms.mark else 0)
         if self.totals is None:
             return None
         self._in_session = self.rehearsed
-        totals = evolve(self.totals, rehearsed=self.rehearsed if self._common_mark() else ())
+        totals = evolve(self.totals, rehearsed=self.rehearsed if self._terms.mark else ())
         return GroupBegin(nonces, 0, totals.encode(), encode_model(model, self._terms.initial))
-
-    def _common_mark(self) -> bytes:
-        """Empty if a seat runs an earlier release."""
-        mark = self._terms.mark
-        return mark if all(join.model == mark for join in self._joins.values()) else b""
 
     def _former(self, _: Mask) -> Float64Array:
         moments = moments_in(self.totals, self._terms.inputs) if self.totals else None
@@ -165,10 +160,11 @@ class Host:
             self._shares[seat] = answer
 
     def _statistics_bytes(self) -> int:
-        layout = self._terms.layout_in(self._call)
-        return NONCE_BYTES + census_bytes(self._terms.inputs) + sums_bytes(layout)
+        return NONCE_BYTES + census_bytes(self._terms.inputs) + sums_bytes(self._terms.layout)
 
     def _take_join(self, seat: int, join: GroupJoin) -> None:
+        if self._terms.shows_old_release(join):
+            raise RemoteProtocolError("a seat knows neither idle seats nor summaries")
         totals = read_totals(join.totals)
         if totals is not None and (self.totals is None or totals.edition > self.totals.edition):
             moments_in(totals, self._terms.inputs)
@@ -188,7 +184,7 @@ class Host:
         """
         idle = [seat for seat, join in self._joins.items() if pledge_in(join.nonce).is_idle]
         has_lost_seat = self.totals is not None and len(idle) > self.totals.idle
-        if has_lost_seat or not (may_sum(self._size, len(idle)) and self._common_mark()):
+        if has_lost_seat or not may_sum(self._size, len(idle)):
             for seat in idle:
                 del self._joins[seat]
 

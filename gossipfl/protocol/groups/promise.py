@@ -38,7 +38,7 @@ from gossipfl.protocol.wire.groups import NONCE_BYTES, SIZE_MIN
 # New rows that a seat needs for the next edition: this share, and at least COUNT_MIN.
 GROWTH: Final = 0.1
 # The beginning of a nonce that is always random. The rest is a number below 2 * _IDLE, or random
-# too: without a pledge, and up to release 0.4. One such nonce in a million looks like a pledge.
+# too, without a pledge. One such nonce in a million looks like a pledge.
 RANDOM_BYTES: Final = 10
 _PRIVATE = 2**24
 _KNOWS_BLANKS = 2**25
@@ -96,7 +96,7 @@ class Pledge:
 
     rounds: those that its schedule and its order of batches have counted.
     steps: None without differential privacy.
-    knows_blanks: whether it recognises noise in statistics. Release 0.4 would scale inputs by it.
+    knows_blanks: seats of release 0.11 add noise to their statistics only if all pledge this.
     repeats: whether its next statistics are those that it has added in a former group.
     is_idle: whether it adds only its masks.
     """

@@ -122,8 +122,9 @@ class Seat:
         self._divisor, may_share = rows.divisor, self.may_share(rows)
         if not may_share or self._has_other_steps(rows.pledge) or self._is_ambiguous(call):
             self.leave_session()
-        is_of_earlier_release = isinstance(call, GroupBegin) and not (call.totals or call.model)
-        if not may_share or (rows.pledge.is_idle and is_of_earlier_release):
+        # A host of release 0.11 omits the mark if one of its seats runs release 0.8 or earlier.
+        is_unmarked = isinstance(call, GroupBegin) and not (call.totals or call.model)
+        if not may_share or (is_unmarked and self.terms.mark):
             return None
         if call in self._calls:
             return self._share if call == self._calls[-1] else None
@@ -255,10 +256,9 @@ class Seat:
         else:
             others_repeat = any(each.repeats for each in pledges)
             self.census = self.census.contributing(call.edition, rows, others_repeat)
-            may_add_noise = all(each.knows_blanks for each in pledges[1:])
-            sent = self.census.with_noise(self._random_bytes if may_add_noise else None)
+            sent = self.census.with_noise(self._random_bytes)
         masked = sent.masked(self._masks, digest, self.terms.inputs)
-        if layout := self.terms.layout_in(call):
+        if layout := self.terms.layout:
             masked += mask_sums(self._stored_sums(layout, sums), self._masks, digest)
         nonce = self._as_pledged(rows).pledge.written_into(self._nonce)
         self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)

@@ -13,7 +13,14 @@ from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.groups.cell_sums import Layout
 from gossipfl.protocol.groups.directions import Directions
 from gossipfl.protocol.groups.masks import LEVELS, bits_for, hashed, unpack_numbers
-from gossipfl.protocol.wire.groups import CONTINUAL, Call, GroupBegin, GroupSum
+from gossipfl.protocol.wire.groups import (
+    CONTINUAL,
+    Call,
+    GroupBegin,
+    GroupJoin,
+    GroupMessage,
+    GroupSum,
+)
 from gossipfl.protocol.wire.messages import encode
 
 # What one unit of a share is worth: at first, at least and at most.
@@ -59,9 +66,15 @@ class Terms:
         """CONTINUAL, or nothing if the group has no use for it."""
         return CONTINUAL if self.allows_idle or self.layout else b""
 
-    def layout_in(self, call: Call) -> Layout | None:
-        """That of the shares for this call for statistics."""
-        return self.layout if isinstance(call, GroupBegin) and call.model == CONTINUAL else None
+    def shows_old_release(self, message: GroupMessage) -> bool:
+        """Whether the sender omits the mark, as nodes up to release 0.8 do."""
+        if isinstance(message, GroupJoin):
+            has_place_for_mark = not message.rounds
+        elif isinstance(message, GroupBegin):
+            has_place_for_mark = not message.nonces
+        else:
+            return False
+        return has_place_for_mark and bool(self.mark) and message.model != self.mark
 
 
 def digest_of(call: Call, before: bytes = b"") -> bytes:

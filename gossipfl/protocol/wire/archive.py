@@ -1,6 +1,6 @@
 """Messages with which members reconcile what the authority has signed.
 
-They travel in a `JobFrame` of a job that no manifest has, because releases 0.4 to 0.6 ignore that.
+They travel in a `JobFrame` of a job that no manifest has.
 """
 
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,4 @@
-"""Messages about definitions and the jobs that they add, see `gossipfl.cluster.draft`.
-
-Earlier releases never get these messages, see `generation.py`.
-"""
+"""Messages about definitions and the jobs that they add, see `gossipfl.cluster.draft`."""
 
 from attrs import field, frozen
 from attrs.validators import instance_of
@@ -14,7 +11,7 @@ OFFER_MAX = 64 * 1024
 RANGES_MAX = 256
 TARGETS_MAX = 8192
 JOB_BYTES = 4
-# Frames of this job are requests for classes and columns. Releases 0.4 and 0.5 ignore them.
+# Frames of this job are requests for classes and columns.
 ADDITIONS_JOB = bytes(JOB_BYTES)
 # Bytes that a `JobFrame` adds to a frame: type, array, and both fields with their lengths.
 JOB_OVERHEAD = 2 + 1 + 2 + JOB_BYTES + 3
@@ -59,7 +56,7 @@ class RangesWanted:
 class ClassesWanted:
     """The operator requests an `Offer` in which the texts of new targets are plain.
 
-    Only a node that has offered opaque names gets it, so no earlier release does.
+    Only a node that has offered opaque names gets it, so release 0.11 never does.
     signed: from `gossipfl.cluster.offer.sign_targets`.
     """
 

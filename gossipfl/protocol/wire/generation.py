@@ -1,8 +1,8 @@
-"""Shows which messages a peer accepts.
+"""Makes and reads the instance id of a node: three random bytes, a tag and a fixed mark.
 
-Releases 0.1 to 0.3 end a link at a type that they do not know, and refuse a longer hello. So later
-nodes end their instance id, which is otherwise random, with a mark. From release 0.7 on, a tag
-stands before the mark. It depends on the node's key, so that ids stay as distinct as before.
+Release 0.11 sends most kinds of messages only to nodes with such an id. Nodes before release 0.7
+lack the tag, and are refused. The tag depends on the node's key, so that ids stay distinct. Its
+last bit shows whether the node serves a microcontroller.
 """
 
 import hashlib
@@ -19,11 +19,6 @@ def marked_instance(random: bytes, public_key: bytes, *, is_chip: bool = False) 
     digest = hashlib.blake2b(start + public_key, digest_size=_TAG_BYTES).digest()
     tag = digest[:-1] + bytes([digest[-1] & 0xFE | is_chip])
     return (start + tag + _MARK).hex()
-
-
-def accepts_new_types(instance: str) -> bool:
-    """Whether the node of this instance id accepts the types from `KnownDefinition` on."""
-    return instance.endswith(_MARK.hex())
 
 
 def is_tagged(instance: str, public_key: bytes) -> bool:

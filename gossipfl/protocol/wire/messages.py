@@ -37,6 +37,8 @@ from gossipfl.protocol.wire.teaching import KnownWords, WordsUpdate, WordsWanted
 from gossipfl.protocol.wire.viewing import LabelAnswer, LabelRequest, Report, ReportWanted
 
 PROTOCOL_VERSION: Final = 1
+# The `protocol` of a hello that has none.
+FIRST_PROTOCOL: Final = 1
 SEQUENCE_MAX: Final = 2**32 - 1
 SAMPLES_MAX: Final = 2**31 - 1
 # A whole model without compression. Links accept only what their cluster's model needs, see
@@ -60,8 +62,8 @@ RECORD_MAX: Final = 1024
 OBITUARY_MAX: Final = 128
 AGE_MAX_S: Final = 2**24 - 1
 MOMENTS_MAX: Final = 64
-# Among the digests of a `KnownMoments`: the sender requests statistics by `MomentsWanted`, and
-# reads packed ones. Nodes of earlier releases take it for the digest of an entry that they lack.
+# Among the digests of the first `KnownMoments` on a link. Without it, a node of release 0.11 would
+# send all its entries, and would not wait for `MomentsWanted`.
 REQUESTS_MOMENTS: Final = b"requests"
 VITALS_MAX: Final = 512
 CERTIFICATE_MAX: Final = 512
@@ -89,6 +91,9 @@ class Hello:
     port: where the node accepts links, or 0.
     revocations: version of the newest revocation list.
     wish: see `Wish`. Only that of the node that opened the connection counts.
+    protocol: rises with each release that needs its peers to know which messages it takes.
+        FIRST_PROTOCOL is not sent, because release 0.11 refuses a hello with a sixth field.
+        Fields that later releases append are ignored.
     """
 
     manifest_id: bytes = field(validator=octets(16, 16))
@@ -96,6 +101,7 @@ class Hello:
     port: int = field(validator=integer(0, 65535))
     revocations: int = field(validator=integer(0, 2**32 - 1))
     wish: int = field(validator=integer(0, 2))
+    protocol: int = field(default=FIRST_PROTOCOL, validator=integer(FIRST_PROTOCOL, NUMBER_MAX))
 
 
 @frozen
@@ -178,7 +184,7 @@ class PingRequest:
     """Requests a probe of the member `target`. The answer is a `PingResult`.
 
     A sender that names itself asks for `number` seconds between requests, because it has a limit
-    on bytes. There is no answer, and releases up to 0.5 ignore it.
+    on bytes. There is no answer.
     """
 
     number: int = field(validator=integer(1, NUMBER_MAX))
@@ -380,6 +386,8 @@ def encode(message: Message) -> bytes:
     """
     kind: type = type(message)
     values = _reader_of(kind)(message)
+    if isinstance(message, Hello) and message.protocol == FIRST_PROTOCOL:
+        values = values[:-1]
     frame: bytes = _HEADS[kind] + _pack(values)
     if len(frame) > USUAL_FRAME_MAX and (len(frame) > FRAME_MAX or kind not in _WITH_PAYLOAD):
         raise LocalProtocolError(f"a {kind.__name__} of {len(frame)} bytes is too long")
@@ -389,7 +397,7 @@ def encode(message: Message) -> bytes:
 def decode(frame: bytes) -> Message:
     """The message in a frame.
 
-    Raises RemoteProtocolError for every frame that `encode` cannot create.
+    Raises RemoteProtocolError for every frame that `encode` cannot create, except a longer hello.
     """
     if not 2 <= len(frame) <= FRAME_MAX:
         raise RemoteProtocolError(f"a frame has an invalid length of {len(frame)} bytes")
@@ -412,7 +420,10 @@ def decode(frame: bytes) -> Message:
 def _build(kind: type, body: bytes) -> Message:
     try:
         values = msgpack.unpackb(body, use_list=False, strict_map_key=True)
-        if not isinstance(values, tuple) or len(values) != len(_names_of(kind)):
+        count = len(_names_of(kind))
+        if kind is Hello and isinstance(values, tuple) and len(values) >= count - 1:
+            values = (*values, FIRST_PROTOCOL)[:count]
+        if not isinstance(values, tuple) or len(values) != count:
             raise ValueError("wrong number of fields")
         message: Message = kind(*values)
         if isinstance(message, Half):

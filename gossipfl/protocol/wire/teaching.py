@@ -1,7 +1,4 @@
-"""Messages that spread the signed lists of words, see `gossipfl.monitoring.teaching.lists`.
-
-Only peers for which `accepts_new_types` holds get them.
-"""
+"""Messages that spread the signed lists of words, see `gossipfl.monitoring.teaching.lists`."""
 
 from typing import Final
 

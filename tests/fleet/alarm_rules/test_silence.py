@@ -226,14 +226,6 @@ def test_a_viewer_reports_a_device_that_is_off_until_that_is_usual():
     assert watch(Absences(math.inf), 19 * HOUR_S, DAY_S, 60, describe) == []
 
 
-def test_a_viewer_notices_silent_rows_of_nodes_of_earlier_releases():
-    def describe(now_s):
-        return {"reading_s": MONDAY_S + min(now_s, HOUR_S) // 300 * 300}
-
-    assert watch(Absences(None), 0, 2 * HOUR_S, 60, describe) == [(HOUR_S + 960, "began", "rows")]
-    assert watch(Absences(None), 0, 2 * HOUR_S, 60, lambda _: {"reading_s": MONDAY_S}) == []
-
-
 def test_a_device_that_has_failed_together_with_the_viewer_is_absent_since_its_start():
     def describe(now_s):
         return {"heard_s": MONDAY_S + 2} | ({"condition": Condition.SILENT} if now_s > 110 else {})

@@ -24,10 +24,10 @@ def moments(owner: int, version: int = 0) -> Moments:
 
 
 class Node:
-    """A node without a network. `old` ones behave like earlier releases."""
+    """A node without a network."""
 
-    def __init__(self, number: int, *, old: bool = False) -> None:
-        self.moments, self.old = MomentSet(2), old
+    def __init__(self, number: int) -> None:
+        self.moments = MomentSet(2)
         self.moments.add(moments(number))
         self.spreading = Spreading(self.moments)
         self.contacts: dict[int, Contact] = {}
@@ -35,42 +35,26 @@ class Node:
 
     def greet(self, other: int) -> KnownMoments:
         contact = self.contacts[other] = Contact()
-        if self.old:
-            return KnownMoments(self.moments.digests())
         return self.spreading.greet(contact)
 
     def take(self, other: int, message: object) -> list[object]:
         """Handle a message. Returns the answers."""
         contact = self.contacts[other]
         if isinstance(message, KnownMoments):
-            if self.old:
-                contact.known.update(dict.fromkeys(message.digests))
-            else:
-                self.spreading.note_announced(contact, message.digests)
+            self.spreading.note_announced(contact, message.digests)
         elif isinstance(message, MomentsUpdate):
             entries = [self.moments.decode(each, contact.reference) for each in message.entries]
             self.received.update(entry.owner for entry in entries)
-            if self.old:
-                assert message.entries == tuple(entry.encode() for entry in entries)
             self.spreading.add(contact, message.entries)
         else:
             assert isinstance(message, MomentsWanted)
-            assert not self.old
             return list(self.spreading.serve(contact, message))
         return []
 
     def plan(self, now_s: float) -> list[tuple[int, object]]:
         others = list(self.contacts)
-        if not self.old:
-            planned = self.spreading.plan(list(self.contacts.values()), now_s)
-            return [(others[place], message) for place, message in planned]
-        found: list[tuple[int, object]] = []
-        for other, contact in self.contacts.items():
-            lacking = self.moments.missing_from(contact.known)
-            contact.known.update((entry.digest(), None) for entry in lacking)
-            if lacking:
-                found.append((other, MomentsUpdate(tuple(entry.encode() for entry in lacking))))
-        return found
+        planned = self.spreading.plan(list(self.contacts.values()), now_s)
+        return [(others[place], message) for place, message in planned]
 
 
 def connect(nodes: list[Node], topology: str) -> None:
@@ -107,13 +91,6 @@ def test_large_clusters_agree_on_a_sample():
     connect(nodes, "random:6")
     assert len({node.moments.digest() for node in nodes}) == 1
     assert max(node.received.total() for node in nodes) < 100
-
-
-def test_nodes_of_earlier_releases_get_the_same_entries():
-    nodes = [Node(i, old=i % 3 == 0) for i in range(16)]
-    connect(nodes, "random:4")
-    assert len({node.moments.digest() for node in nodes}) == 1
-    assert {len(node.moments.entries()) for node in nodes} == {16}
 
 
 def test_another_neighbour_is_asked_if_one_is_silent():

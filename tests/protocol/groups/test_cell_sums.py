@@ -1,10 +1,10 @@
 """A group adds the sums behind its summaries with each edition."""
 
-import msgpack
 import numpy as np
 import pytest
 from attrs import evolve
 
+from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.groups.cell_sums import add_sums, sums_bytes
 from gossipfl.protocol.groups.census import read_totals
 from gossipfl.protocol.groups.host import Host
@@ -55,7 +55,7 @@ def test_all_seats_get_new_entries_in_the_same_call_and_store_none(group):
         assert b"storm" not in seat.census.totals
 
 
-def test_a_seat_of_an_earlier_release_gets_totals_that_it_can_read(group):
+def test_a_host_refuses_a_seat_that_knows_no_summaries(group):
     group.seats[1].terms = make_terms()
-    group.host.rehearsed = (b"storm",)
-    assert len(msgpack.unpackb(group.train().seats[1].totals.encode())) == 3
+    with pytest.raises(RemoteProtocolError, match="neither idle seats nor summaries"):
+        group.train()

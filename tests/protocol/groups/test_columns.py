@@ -71,10 +71,10 @@ def test_what_a_seat_sends_for_a_blank_input_is_new_noise_each_time():
     assert 28 < np.count_nonzero(one != other) <= 12 + 21
 
 
-def test_no_seat_adds_noise_that_a_member_of_an_earlier_release_would_take_for_a_scale():
+def test_no_pledge_keeps_the_other_seats_from_hiding_a_column():
     group = Sensors().add_rows(9, dead=(1, 2))
     group.rows[0] = attrs.evolve(group.rows[0], readings=None)
-    assert group.means() == near(9, 3, 9)
+    assert group.means() == Sensors().add_rows(9, dead=(1, 2)).means()
 
 
 def test_another_group_repeats_the_statistics_if_all_seats_know_them():

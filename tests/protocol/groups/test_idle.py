@@ -90,7 +90,9 @@ def test_an_idle_seat_does_not_repeat_its_zeros_in_another_group():
     assert restore_census(astuple(census), b"other") == Census(b"other")
 
 
-def test_beside_a_seat_of_an_earlier_release_the_group_waits():
+@pytest.mark.parametrize("place", [0, 3])
+def test_no_seat_adds_statistics_for_a_call_without_the_mark(place):
     group = group_with(20, 30, 40, 0)
-    group.seats[1].terms = make_terms()
-    assert is_stopped(group)
+    nonces = [group.answer(each, group.call()).nonce for each in range(4)]
+    assert group.answer(place, GroupBegin(tuple(nonces), 1)) is None
+    assert not group.seats[place].census.edition

@@ -173,6 +173,9 @@ ILLEGAL: tuple[tuple[type[Message], object], ...] = (
     (Refusal, ["line\nbreak"]),
     (Refusal, ["x" * 201]),
     (Hello, [bytes(16), "0123456789abcdef", 1, 0, 3]),
+    (Hello, [bytes(16), "0123456789abcdef", 1, 0]),
+    (Hello, [bytes(16), "0123456789abcdef", 1, 0, 1, 0]),
+    (Hello, [bytes(16), "0123456789abcdef", 1, 0, 1, "2"]),
     (PingRequest, [0, bytes(8)]),
     (PingRequest, [1, bytes(7)]),
     (PingResult, [1, 1]),
@@ -283,3 +286,15 @@ def test_nested_and_too_many_fragments_are_refused() -> None:
 def test_messages_are_immutable() -> None:
     with pytest.raises(attrs.exceptions.FrozenInstanceError):
         EXAMPLES[0].port = 1  # type: ignore[union-attr,misc]
+
+
+def test_the_hello_of_a_later_release_is_read_up_to_its_protocol_number() -> None:
+    fields = bytes(16), "0123456789abcdef", 7411, 3, 1
+    later = Hello(*fields, protocol=2)
+    assert decode(encode(later)) == later
+    assert decode(encode(later)[:1] + msgpack.packb([*fields, 2, "unknown"])) == later
+
+
+def test_a_hello_has_the_five_fields_that_release_0_11_accepts() -> None:
+    fields = bytes(16), "0123456789abcdef", 7411, 3, 1
+    assert encode(Hello(*fields))[1:] == msgpack.packb(fields)

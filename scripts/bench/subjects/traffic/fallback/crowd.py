@@ -27,6 +27,7 @@ from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.revocations import RevocationList
+from gossipfl.protocol.wire.generation import marked_instance
 from gossipfl.protocol.wire.messages import Hello, Members, Ping, Pong, Reply, Wish, decode, encode
 from gossipfl.runtime.credentials import DeviceCredentials
 from gossipfl.runtime.environment import run_inline
@@ -124,7 +125,8 @@ class Client:
             manifest.initial(), samples=SAMPLES, step_size=1.0, activity=2 * manifest.keep_ratio
         )
         rng = np.random.default_rng(number)
-        self._instance = rng.bytes(8)
+        instance = marked_instance(rng.bytes(8), membership.certificate.public_key)
+        self._instance = bytes.fromhex(instance)
         own_record = membership.own_record(self._instance)
         self._overlay = Overlay(
             own_record, Settings(), membership.read_record, None, rng, trio.current_time()
