@@ -164,7 +164,7 @@ def _end_with_cause(errors: list[BaseException]) -> NoReturn:
 
 
 def _load_command(arguments: list[str]) -> None:
-    """Import the command that click will ask for, without searches for cycles."""
+    """Import the command that click will ask for, with few searches for cycles."""
     if arguments:
         with lasting_imports():
             gossipfl.get_command(click.Context(gossipfl), arguments[0])

@@ -38,16 +38,20 @@ def undisturbed_start() -> Iterator[None]:
 
 @contextmanager
 def lasting_imports() -> Iterator[None]:
-    """Never searches the objects of this block for cycles. Nearly all objects of imports stay."""
-    was_enabled = gc.isenabled()
-    gc.collect(0)
-    gc.disable()
+    """Searches only new objects for cycles in this block, and excludes its objects afterwards.
+
+    Nearly all objects of imports stay. But attrs builds each class with slots twice, and the
+    first copies are several MB of cycles.
+    """
+    thresholds = gc.get_threshold()
+    gc.set_threshold(GC_THRESHOLD, _NEVER, _NEVER)
     try:
         yield
     finally:
+        forget_sources()
+        gc.collect(0)
         gc.freeze()
-        if was_enabled:
-            gc.enable()
+        gc.set_threshold(*thresholds)
 
 
 def spare_collections() -> None:

@@ -12,7 +12,7 @@ from gossipfl.node.device import Device
 # They would change the process for later tests.
 PREPARATIONS = (
     *("postpone_openssl", "postpone_zeroconf", "keep_kernels_in", "look_for_numba"),
-    *("prepare_to_stay", "forget_sources"),
+    "prepare_to_stay",
 )
 
 

@@ -34,12 +34,16 @@ def test_only_cycles_created_after_the_start_are_collected() -> None:
         gc.set_threshold(*thresholds)
 
 
-def test_the_objects_of_imports_are_never_searched() -> None:
+def test_imports_leave_no_cycles_behind_and_their_objects_are_never_searched() -> None:
+    thresholds = gc.get_threshold()
     try:
         with lasting_imports():
-            assert not gc.isenabled()
-            kept = weakref.ref(Cycle())
-        assert gc.isenabled()
+            garbage = weakref.ref(Cycle())
+            lasting = Cycle()
+        assert garbage() is None
+        assert gc.get_threshold() == thresholds
+        kept = weakref.ref(lasting)
+        del lasting
         gc.collect()
         assert kept() is not None
     finally:

@@ -21,7 +21,6 @@ from gossipfl.node.unused_security import find_unused
 from gossipfl.runtime.late_openssl import postpone_openssl, postpone_unused
 from gossipfl.runtime.late_zeroconf import postpone_zeroconf
 from gossipfl.runtime.starting import (
-    forget_sources,
     keep_kernels_in,
     lasting_imports,
     look_for_numba,
@@ -128,7 +127,6 @@ def run_device(
 
         if has_only_data:
             postpone_masks()
-        forget_sources()
         sinks = _open_sinks(settings, events)
 
         def reopen(config: NodeConfig, joining: "JoinWait | None" = None) -> Device:
