@@ -24,6 +24,7 @@ from gossipfl.data.schema_inference.extractors import form_for, with_extractor
 from gossipfl.data.schema_inference.proposal import UNNAMED, Proposal
 from gossipfl.data.signals.choice import Wanted, spread_over
 from gossipfl.data.table import NoTarget
+from gossipfl.data.transforms.constants import public_scale
 from gossipfl.data.transforms.pieces import measure_knots, usual_pieces
 from gossipfl.data.transforms.statistics import NO_STATISTICS, is_local
 from gossipfl.data.transforms.targets import measure_scale
@@ -454,7 +455,8 @@ def _with_scales(
     is_default = spec.standardise is None and is_short and bool(cluster.privacy)
     is_summed = sums_statistics(spec, cluster)
     if spec.standardise == "example" or is_default or is_summed:
-        scale = measure_scale(examples.features.reshape(-1, schema.scaled_width))
+        measured = measure_scale(examples.features.reshape(-1, schema.scaled_width))
+        scale = tuple(public_scale(*each, is_coordinate=False) for each in measured)
         # Groups use it for inputs that one of their members has no readings of.
         if not is_summed or is_short or unsummable(USUAL_ROWS, scale):
             schema = attrs.evolve(schema, input_scale=scale)

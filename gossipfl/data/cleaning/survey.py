@@ -8,6 +8,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.counts import ONE_WAY
 from gossipfl.data.cells.wallclock import are_daily, are_dates, has_no_dates
 from gossipfl.data.cells.words import FLAG_PAIRS, name_key
@@ -18,6 +19,7 @@ from gossipfl.data.cleaning.personal import is_personal
 from gossipfl.data.cleaning.timeline import are_durations, join_clock
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.table import Column, Table
+from gossipfl.data.transforms.constants import only_jitters
 
 Kind = Literal[
     "number", "flag", "category", "time", "counter", "identifier", "constant", "text", "empty"
@@ -134,7 +136,7 @@ def _durations(columns: Collection[Column]) -> set[str]:
             # Time zones differ by multiples of a quarter of an hour.
             apart = (dated[0].values - column.values) % QUARTER_S
             apart = np.minimum(apart, QUARTER_S - apart)[~np.isnan(apart)]
-            if (apart > CLOCKS_APART_S).mean() > 0.5:
+            if 2 * np.count_nonzero(apart > CLOCKS_APART_S) > apart.size:
                 found.add(column.name)
     return found
 
@@ -166,6 +168,8 @@ def _kind(column: Column, *, is_time: bool) -> tuple[Kind, str]:
     kind: Kind = "category" if column.kind == "words" else "number"
     if present < (1 - EMPTY_SHARE) * count:
         return kind, f"missing in {1 - present / count:.0%} of the rows"
+    if is_coordinate(column.name) and only_jitters(column.numbers()):
+        return kind, "a fixed position"
     if kind == "number":
         return kind, ""
     words = used_words(column)

@@ -5,6 +5,7 @@ from typing import Final
 import attrs
 import numpy as np
 
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.units import DEGREES, conversion, measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.cleaning.survey import Finding
@@ -12,7 +13,7 @@ from gossipfl.data.preprocessing.labels import labels_of, one_spelling
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.table import Column
-from gossipfl.data.transforms.constants import is_constant, round_constant
+from gossipfl.data.transforms.constants import only_jitters, round_constant
 
 # An input that marks missing readings is added only if they are more frequent. A mark that is
 # hardly ever 1 has too much weight in the few cases.
@@ -64,8 +65,11 @@ def without_constant(rule: ColumnRule, finding: Finding) -> ColumnRule:
     """The rule as all members may get it. The median of a constant column is its reading."""
     if rule.kind != "number" or not (rule.fill or rule.offset):
         return rule
-    values = finding.column.values[~finding.column.missing].astype(np.float64)
-    if not (values.size and is_constant(values.mean(), values.std())):
+    values = finding.column.values.astype(np.float64)
+    if is_coordinate(finding.name):  # float32 keeps a position to half a metre without an offset
+        rule = attrs.evolve(rule, fill=rule.fill + rule.offset, offset=0.0)
+        values = finding.column.numbers()
+    if not only_jitters(values):
         return rule
     offset = float(round_constant(np.array(rule.offset)))
     fill = rule.fill + rule.offset

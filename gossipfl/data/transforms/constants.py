@@ -28,6 +28,23 @@ def rounding_step(readings: Float64Array) -> Float64Array:
     return np.where(readings == 0, 0.0, np.ldexp(1.0, exponents - KEPT_BITS))
 
 
+def only_jitters(readings: Float64Array) -> bool:
+    """Whether there are readings, and they count as constant. NaN is a missing one."""
+    known = readings[~np.isnan(readings)]
+    return bool(known.size and is_constant(known.mean(), known.std()))
+
+
+def public_scale(mean: float, deviation: float, *, is_coordinate: bool) -> tuple[float, float]:
+    """The mean and the deviation of an input, as a definition may hold them.
+
+    Noise can make a deviation look larger, so a coordinate is always rounded.
+    """
+    reading = np.array(mean)
+    if is_coordinate or is_constant(reading, np.array(deviation)):
+        return float(round_constant(reading)), max(deviation, float(rounding_step(reading)))
+    return mean, deviation
+
+
 def round_constant(readings: Float64Array) -> Float64Array:
     fractions, exponents = np.frexp(readings)
     rounded = np.ldexp(np.rint(np.ldexp(fractions, KEPT_BITS)), exponents - KEPT_BITS)

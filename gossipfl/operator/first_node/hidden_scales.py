@@ -22,6 +22,7 @@ from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
 from gossipfl.data.preprocessing.examples import read_values
@@ -29,6 +30,7 @@ from gossipfl.data.preprocessing.features import make_features
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
+from gossipfl.data.transforms.constants import public_scale
 from gossipfl.data.transforms.pieces import UNIT, usual_pieces
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.operator.definitions.merge import is_row_model
@@ -157,11 +159,12 @@ def with_noised_scales(schema: Schema, scales: dict[str, Pair]) -> Schema:
     knots: list[tuple[int, ...]] = []
     usual_knots = _normal_knots(usual_pieces(schema.width))
     for name, rule in schema.named_rules.items():
-        own = {"number": [scales.get(name, OF_STATE)], "clock": [OF_CLOCK] * 2}.get(rule.kind, [])
+        scale = public_scale(*scales.get(name, OF_STATE), is_coordinate=is_coordinate(name))
+        own = {"number": [scale], "clock": [OF_CLOCK] * 2}.get(rule.kind, [])
         states = rule.width - len(own)
         of_inputs += own + [OF_STATE] * states
         knots += [usual_knots] * len(own) + [()] * states
-        recipe.append(_with_fill(rule, scales.get(name, OF_STATE)[0]))
+        recipe.append(_with_fill(rule, scale[0]))
     return evolve(
         schema,
         recipe=recipe,

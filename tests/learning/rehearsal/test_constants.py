@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
@@ -10,6 +11,7 @@ from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.publishing import choose_published
 from gossipfl.operator.definitions.first_file import make_manifests
+from gossipfl.operator.first_node.hidden_scales import with_noised_scales
 from tests.learning.rehearsal.rows import log_of, rehearsal_of, summaries_of
 
 LATITUDE = 48.137154
@@ -105,3 +107,35 @@ def test_a_definition_holds_no_constant_of_its_example(tmp_path, rng, reading):
     rule = manifest.schema.named_rules["north"]
     assert rule.fill + rule.offset in (48.25, 5_341_184)
     assert rule.offset in (0, 5_341_184)
+
+
+def fixed_home(folder, rng):
+    """A file whose position jitters by 3 m."""
+    lines = ["humidity,gps_lat,northing,dust"]
+    for humidity in rng.uniform(30, 90, 400):
+        position = f"{rng.normal(LATITUDE, 3e-5):.6f},{rng.normal(5_334_123, 3):.1f}"
+        lines.append(f"{humidity:.1f},{position},{0.3 * humidity:.1f}")
+    path = folder / "home.csv"
+    path.write_text("\n".join(lines))
+    return path
+
+
+@pytest.mark.parametrize("options", [{"target": ("dust",)}, {"anomalies": True}])
+def test_a_position_that_jitters_is_left_out_like_a_constant(tmp_path, rng, options):
+    (manifest,) = make_manifests("air", [options], fixed_home(tmp_path, rng), lambda _: None)
+    assert {*manifest.schema.columns, *manifest.schema.target} == {"humidity", "dust"}
+
+
+def test_a_named_position_is_rounded_in_fills_and_scales(tmp_path, rng):
+    options = {"target": ("dust",), "column": ("gps_lat", "northing"), "standardise": "example"}
+    (manifest,) = make_manifests("air", [options], fixed_home(tmp_path, rng), lambda _: None)
+    schema = manifest.schema
+    assert [(rule.fill, rule.offset) for rule in schema.rules[1:]] == [(48.25, 0), (5_341_184, 0)]
+    assert [mean for mean, _ in schema.input_scale[1:]] == [48.25, 5_341_184]
+
+
+def test_noise_alone_does_not_hide_a_position():
+    """With many rows, the noised mean is within metres, although its deviation is not."""
+    schema = evolve(AIR, input_scale=((0, 1), (0, 1)))
+    scales = {"humidity": (60.3, 17.0), "latitude": (LATITUDE, 0.02), "dust": (20.0, 8.0)}
+    assert with_noised_scales(schema, scales).input_scale == ((60.3, 17.0), (48.25, 0.25))
