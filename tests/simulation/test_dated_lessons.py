@@ -47,6 +47,24 @@ async def test_it_is_withdrawn_and_corrected_by_its_time(autojump_clock, cluster
         assert targets.count(19.5) == targets.count(19.25) == 1
 
 
+@pytest.mark.parametrize(
+    "written",
+    [
+        {"measured_at": "2024-06-01T08:00:00"},
+        {"Zeitstempel": "01.06.2024 08:00"},
+        {"date": "2024-06-01", "time": "08:00"},
+        {"created_at": JUNE_S + 8 * 3600},
+    ],
+)
+async def test_its_time_can_have_any_name(autojump_clock, cluster, hall, rng, written):
+    lessons = rooms(rng, 4)
+    lessons[0]["readings"] |= written
+    async with cluster.open():
+        await teach(hall, lessons)
+        assert await withdraw(hall, since=now_of(hall) - 600, until=now_of(hall) + 1) == 3
+        assert await withdraw(hall, since=JUNE_S - 86_400, until=JUNE_S + 86_400) == 1
+
+
 async def test_an_id_with_a_new_meaning_keeps_that(autojump_clock, cluster, hall, rng):
     async with cluster.open():
         await teach(hall, rooms(rng, 20) + dated(rooms(rng, 1), id="lot"))

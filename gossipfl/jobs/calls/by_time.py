@@ -1,5 +1,6 @@
 """Finds the lessons that requests mean by a time or a stretch."""
 
+import math
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from datetime import tzinfo
@@ -12,6 +13,7 @@ from gossipfl.data.results.matching import Result
 from gossipfl.jobs.calls.limits import Refusal
 from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Truth, read_truth
+from gossipfl.jobs.calls.written_time import find_written_time
 from gossipfl.sources.lessons.results.store import NAMELESS, ResultStore
 
 # Begins the ids that the page makes for its Undo. The owner never sees them.
@@ -29,17 +31,20 @@ class TimedLessons:
     unless their caller has an id for them.
     """
 
-    def __init__(self, store: ResultStore, stretches: Collection[Stretch]) -> None:
+    def __init__(
+        self, store: ResultStore, stretches: Collection[Stretch], zone: tzinfo | None
+    ) -> None:
         """It blocks unless there are no stretches, and raises StateError."""
-        lessons: list[Result] = []
+        self._lessons: list[Result] = []
+        found: list[float] = []
         for part in store.read_parts() if stretches else ():
-            times = np.array([lesson.lesson_s for lesson in part])
+            times = np.array([_time_of(lesson, zone) for lesson in part])
             is_meant = np.zeros(len(part), np.bool_)
             for stretch in stretches:
                 is_meant |= _are_within(times, stretch)
-            lessons += filter(_is_found_by_time, (part[at] for at in np.flatnonzero(is_meant)))
-        self._lessons = lessons
-        self._times = np.array([lesson.lesson_s for lesson in lessons])
+            self._lessons += (part[at] for at in np.flatnonzero(is_meant))
+            found += times[is_meant].tolist()
+        self._times = np.array(found)
 
     def find(self, truth: Truth) -> list[Result]:
         places = np.flatnonzero(_are_within(self._times, (truth.since_s, truth.until_s)))
@@ -70,5 +75,11 @@ def _are_within(times: Float64Array, stretch: Stretch) -> Mask:
     return np.asarray((times >= since_s - ROUNDING_S) & (times <= until_s + ROUNDING_S))
 
 
-def _is_found_by_time(lesson: Result) -> bool:
-    return lesson.time_s is not None or lesson.id.startswith((NAMELESS, OF_PAGE))
+def _time_of(lesson: Result, zone: tzinfo | None) -> float:
+    """The Unix time by which it is found, or NaN."""
+    if lesson.time_s is not None:
+        return lesson.time_s
+    written_s = find_written_time(lesson.readings[-1], zone) if lesson.readings else None
+    if written_s is not None:
+        return written_s
+    return lesson.since_s if lesson.id.startswith((NAMELESS, OF_PAGE)) else math.nan

@@ -83,8 +83,8 @@ class StoredIds:
         """The lessons that the times of these requests have."""
         stretches = read_stretches(requests, zone)
         if not stretches:
-            return TimedLessons(self._store, ())
-        lessons: TimedLessons = await self._run_blocking(TimedLessons, self._store, stretches)
+            return TimedLessons(self._store, (), zone)
+        lessons: TimedLessons = await self._run_blocking(TimedLessons, self._store, stretches, zone)
         return lessons
 
     async def save(self) -> None:
