@@ -15,6 +15,8 @@ from gossipfl.node.device import Device
 from gossipfl.operator.definitions.proposing import propose
 from gossipfl.operator.directory import Operator
 from gossipfl.runtime.environment import run_inline
+from gossipfl.sources.lessons.calls.places import results_path
+from gossipfl.sources.lessons.results.store import open_timed_only
 from gossipfl.sources.live.day import day_name
 from gossipfl.sources.live.rows import time_text
 from gossipfl.sources.program.inbox import with_inbox
@@ -99,6 +101,24 @@ async def test_a_young_model_says_so_and_a_closed_door_is_no_fault(cluster, auto
         (prediction,) = to_json(await a.agent.status())["predictions"]
     assert prediction["is_young"]
     assert "constant here" not in str(a.events)
+
+
+async def test_a_late_result_just_before_a_stop_is_stored(cluster, autojump_clock):
+    a, inbox = admit(cluster, "a", row_s=2.0)
+    async with cluster.open():
+        for row in range(62):
+            inbox.put({"air": row % 7 / 3, "power": 400.5 + row % 7}, {})
+            await trio.sleep(2)
+        offers = {"a": await a.device.offering.outline(run_inline)}
+        name, options = cluster.operator.manifest.cluster, corrected({}, {"target": ["power"]})
+        await a.device.take_definition(cluster.sign(1, propose(name, offers, options).manifest))
+        await until(lambda: a.status()["rounds"] >= 1, within_s=200)
+        recorder = a.device.job.recorder
+        path = results_path(a.config.state, "", a.device.job.manifest.schema)
+        (waiting,) = recorder.late._waiting.values()
+        waiting.append(("power", recorder.first_s + 10, 405.25))
+    (result,) = open_timed_only(path).find_within(0, math.inf)
+    assert result.values == (405.25,)
 
 
 async def test_a_limit_that_watches_readings_is_not_said_to_wait(cluster, autojump_clock):

@@ -95,10 +95,17 @@ class FolderWatcher:
         """Run until cancelled."""
         context = self._context
         with FileWatch(context.watched_paths, context.config.folder_interval_s) as watch:
-            while True:
-                # The correction of a step waits for rounds, which news can bring.
-                await watch.wait(self._job_progress.stirred.wait, is_busy=self._folder.is_waiting)
-                await self._look()
+            try:
+                await self._follow(watch)
+            finally:
+                if self._late is not None:
+                    await self._late.store_messages(is_stopping=True)
+
+    async def _follow(self, watch: FileWatch) -> None:
+        while True:
+            # The correction of a step waits for rounds, which news can bring.
+            await watch.wait(self._job_progress.stirred.wait, is_busy=self._folder.is_waiting)
+            await self._look()
 
     async def _look(self) -> None:
         for name in (names := await self._fresh()):

@@ -106,17 +106,23 @@ class LateResults:
 
     async def look(self, *, is_edited: bool = False) -> None:
         """Follow stamped messages, files of results and new rows."""
-        if self._recorder is not None and (values := self._recorder.late.take(self._context.task)):
+        await self.store_messages()
+        if self._rows.has_results:
+            await self._change(lambda known: known.update(is_edited=is_edited))
+        await self._note_needs()
+
+    async def store_messages(self, *, is_stopping: bool = False) -> None:
+        """Store the results and cancellations that have arrived since the last call."""
+        if self._recorder is None or not (values := self._recorder.late.take(self._context.task)):
+            return
+        with trio.CancelScope(shield=True):  # their sender does not repeat them
             for name, time_s, value in values:
                 if value is None:  # before the first model, results went into their rows
                     await self._recorder.erase(name, time_s)
             try:
-                await self._change(partial(self._offer_messages, values))
+                await self._change(partial(self._offer_messages, values), applies=not is_stopping)
             except StateError as error:
                 self._context.observer.emit("state.write_failed", error=str(error))
-        if self._rows.has_results:
-            await self._change(lambda known: known.update(is_edited=is_edited))
-        await self._note_needs()
 
     async def _note_needs(self) -> None:
         """Tell the recording which rows to keep when it is full."""
@@ -164,12 +170,17 @@ class LateResults:
         joined.extend(known.offer(valid, may_wait=True))
         return joined
 
-    async def _change(self, change: Callable[["Results"], "Joined"]) -> "Joined":
+    async def _change(
+        self, change: Callable[["Results"], "Joined"], *, applies: bool = True
+    ) -> "Joined":
+        """applies: False if the job ends, so that the change only has to reach the disk."""
         async with self._lock:
             # What is stored has to reach the rows, even if its caller has gone.
             with trio.CancelScope(shield=True):
                 known = self._rows.open_results()
                 joined: Joined = await self._context.run_blocking(change, known)
+                if not applies:
+                    return joined
                 if joined.parts or joined.additions:
                     await self._apply(joined)
         if joined.waiting:

@@ -73,7 +73,10 @@ class WorkingStore(Store):
             self._begin_again()
             super().write(items)
         if self._in_memory and any(map(has_to_last, items)):
-            self._save(_WITHOUT_LINKS)
+            try:
+                self._save(_WITHOUT_LINKS)
+            except StateError:  # a `Save` alone has not touched the memory so far
+                self._begin_again()
 
     def write_at_once(self, items: Sequence[Item]) -> bool:
         """The rows of a few exchanges."""

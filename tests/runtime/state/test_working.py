@@ -176,6 +176,15 @@ def test_a_node_continues_when_a_logout_deletes_its_files_in_memory(path):
     assert loaded(path) == comparable(expected([*SAVED, row_at(2)]))
 
 
+def test_a_save_right_after_a_logout_reaches_the_disk(path):
+    store = opened(path)
+    store.write(SAVED)
+    shutil.rmtree((path.parent / LINK).resolve())
+    store.write([Save()])
+    assert comparable(after_power_cut(path).model) == comparable(model_at(1))
+    store.close()
+
+
 def test_a_node_continues_on_the_disk_when_the_memory_is_full(path, monkeypatch):
     store = opened(path)
     monkeypatch.setattr(working, "ROOM_MIN", 1e18)
