@@ -293,6 +293,14 @@ def test_a_left_out_column_stays_out_until_a_flag_names_it(start):
     assert settings.format.left_out == ("blend",)
 
 
+def test_a_flag_lifts_no_saved_restriction_that_it_does_not_name(start):
+    start("--labels", "worn=", "--require", "privacy", "--save")
+    settings, _ = start("--labels", "good=ok", "--require", "secure-aggregation")
+    assert dict(settings.labels) == {"good": "ok", "worn": ""}
+    assert {*settings.require} == {"privacy", "secure-aggregation"}
+    assert dict(start("--labels", "worn=worn")[0].labels) == {"worn": "worn"}
+
+
 @pytest.mark.parametrize(
     "line", ["view = 0", "veiw = 2", "view =", 'events = "all"', "secrets = 1", "config = 1"]
 )

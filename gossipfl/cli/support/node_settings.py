@@ -32,7 +32,8 @@ def _beside_saved(config: Path, settings: NodeConfig) -> NodeConfig:
 
     saved = read_saved(path)
     keys = (*saved.values, *saved.secrets)
-    unused = [flag_of(key) for key in keys if key not in KEYS or key in ("columns", "labels")]
+    unused = [flag_of(key) for key in keys if key not in KEYS]
+    unused += [f"the renaming by {flag_of(key)}" for key in ("columns", "labels") if key in keys]
     if saved.config is not None and saved.config.resolve() != config.resolve():
         unused.append(str(saved.config))
     if unused:

@@ -52,23 +52,28 @@ class SavedSettings:
         )
 
     def with_left_out(self, given: Mapping[str, Any]) -> dict[str, Any]:
-        """Those of the given lists that lack a column which is saved as left out, with it added.
+        """Those of the given lists that lack a saved restriction, with it added.
 
-        A list replaces the saved one, but must not disclose a column that it does not name.
+        A list replaces the saved one, but lifts no restriction that it does not name.
         Raises ConfigError.
         """
         joined: dict[str, Any] = {}
-        keys = {"columns", "without"}
+        keys = {"columns", "without", "labels", "require"}
         if not keys & given.keys():
             return joined
         saved = build_config({key: self.values[key] for key in keys & self.values.keys()}, NAME)
         flags = build_config({key: given[key] for key in keys & given.keys()}, COMMAND_LINE)
         named = [name for pair in flags.columns for name in pair]
-        if "without" in given and {*saved.without} - {*flags.without}:
-            joined["without"] = tuple(dict.fromkeys((*saved.without, *flags.without)))
+        for key in {"without", "require"} & given.keys():
+            stored, new = getattr(saved, key), getattr(flags, key)
+            if {*stored} - {*new}:
+                joined[key] = tuple(dict.fromkeys((*stored, *new)))
         kept = [(name, own) for name, own in saved.columns if not (own or find_name(name, named))]
         if "columns" in given and kept:
             joined["columns"] = tuple(write_pair(*pair) for pair in (*flags.columns, *kept))
+        labels = [pair for pair in saved.labels if not (pair[1] or pair[0] in dict(flags.labels))]
+        if "labels" in given and labels:
+            joined["labels"] = tuple(write_pair(*pair) for pair in (*flags.labels, *labels))
         return joined
 
 
