@@ -56,7 +56,7 @@ def name_rows(rows: int, basis: Basis) -> str:
 
 
 def count_validation_rows(rows: int | None, basis: Basis = "validation") -> str:
-    """`name_rows`, with a warning if they are too few.  rows: None for earlier releases."""
+    """`name_rows`, with a warning if they are too few.  rows: None if their number is unknown."""
     return "validation rows" if rows is None else name_rows(rows, basis) + doubt(rows)
 
 

@@ -266,7 +266,6 @@ def answered_model(
 def _answered_fixed(
     answer: dict[str, Any], shared: TrainedModel
 ) -> tuple[FixedModel | None, Experience | None]:
-    """Nodes up to release 0.7 send no base."""
     if answer.get("is_local"):
         return _answered_local(answer, shared.manifest)
     packed = answer.get("base")

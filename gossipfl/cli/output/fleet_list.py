@@ -194,7 +194,7 @@ def _score(device: DeviceView) -> str:
 
 
 def _accuracy(own: float, rows: int | None, others: float | None) -> str:
-    """In the words of the page.  rows: None for nodes of earlier releases."""
+    """In the words of the page.  rows: None if the node names no number."""
     if rows is None:
         return f"{100 * own:.1f} %"
     if rows >= ROWS_MIN:
