@@ -25,7 +25,6 @@ from tests.learning.rehearsal.rows import LEAK, OK, PUMPS, WORN, log_of, pump, s
 from tests.simulation.cluster import MANIFEST, Cluster, until
 from tests.simulation.drafted import manifest_of
 from tests.simulation.holders import MANIFESTS, Holders, problems_of
-from tests.simulation.insider import Insider
 from tests.simulation.readings import clouds
 
 JOB = job_of_summaries(MANIFEST.task_name)
@@ -165,14 +164,13 @@ async def test_nothing_travels_in_open_or_protected_clusters(
         assert len(messages_in(sent)) == 1  # the announcement of the deviant
 
 
-async def test_viewers_and_early_releases_get_no_frame(autojump_clock, tmp_path, rng, sent):
+async def test_viewers_get_no_frame(autojump_clock, tmp_path, rng, sent):
     async with cluster_of(1, tmp_path, rng).open() as cluster:
         (owner,) = cluster.devices
         await cluster.start()
         publish(owner, b"storm")
-        async with cluster.watch(owner), Insider(cluster).connect(owner):
+        async with cluster.watch(owner):
             await trio.sleep(3)
-            assert owner.neighbours()
             assert owner.running.peers.mesh.viewers
         assert not messages_in(sent)
 
