@@ -172,7 +172,7 @@ async def test_silent_rows_and_devices_come_first_and_are_reported(autojump_cloc
         )
         assert [each["source"] for each in dead.status()["silences"]] == ["rows"]
         sent = await dead.running.vitals_report.read_for(viewer.context.credentials.certificate)
-        assert Trouble.DATA_LOST in sent.troubles, "which viewers of earlier releases know"
+        assert sent.troubles == Trouble.NO_ROWS
         await cluster.kill(off)
         await follow(4, healthy, dead)
         assert describe_fleet(viewer.view()).startswith(f"{off.name} is silent: not seen from here")
