@@ -153,6 +153,7 @@ def _watch(
     """Run a viewer with its page. Without a page, returns what the viewer shows."""
     import trio
 
+    from gossipfl.fleet.shown_predictions import NOT_A_VIEWER
     from gossipfl.monitoring.own_page import guess_reporter
     from gossipfl.monitoring.page.fleet_routes import FleetRoutes
     from gossipfl.operator.viewer.inviting_viewer import ViewerInviter
@@ -192,6 +193,8 @@ def _watch(
             if operator is not None:
                 nursery.start_soon(watch_offers, operator, viewer)
             click.echo(f"{viewer.view().cluster}: {address}")
+            if not viewer.context.credentials.certificate.is_viewer:
+                click.echo(f"gossipfl: warning: {NOT_A_VIEWER}", err=True)
 
     trio.run(run_viewer, device, operator, use)
     return found

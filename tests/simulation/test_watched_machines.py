@@ -305,9 +305,11 @@ async def test_a_member_that_is_no_viewer_gets_no_prediction_alarm_or_time_of_a_
         assert "air > 10" not in str(view)
 
 
-async def test_a_member_that_is_no_viewer_is_refused_a_rule_that_could_never_fire(
+async def test_a_member_that_is_no_viewer_is_told_that_its_rule_watches_nothing(
     autojump_clock, tmp_path, monkeypatch, sent
 ):
     async with rooms(tmp_path, monkeypatch) as cluster:
-        with pytest.raises(ConfigError, match="admit it again as a viewer"):
-            cluster.watch(role="peer", alarm=["power > 400"])
+        member = cluster.watch(role="peer", alarm=["power > 400"])
+        await until(lambda: shown(member), within_s=60)
+        assert "watches nothing" in member._alarms.problem
+        assert "admit it again as a viewer" in member._alarms.problem

@@ -49,8 +49,7 @@ class FleetAlarms:
 
     def __init__(self, context: JobContext, roster: Roster) -> None:
         """Raises ConfigError."""
-        if context.config.alarm and not context.credentials.certificate.is_viewer:
-            raise ConfigError(f"alarm: {NOT_A_VIEWER}")
+        self._is_viewer = context.credentials.certificate.is_viewer
         self._config = context.config
         self._observer = context.observer
         tasks = () if context.is_drafted else context.manifests
@@ -68,6 +67,8 @@ class FleetAlarms:
         self._acknowledged_on_devices: set[tuple[str, str]] = set()
         self.revision = 0
         self.problem = ""
+        if self._config.alarm and not self._is_viewer:
+            self.note_tasks(tasks)
 
     def note_tasks(self, manifests: Sequence[Manifest]) -> None:
         """The cluster has a new definition. Rules that do not suit it rest until the next one."""
@@ -77,6 +78,8 @@ class FleetAlarms:
         for text in self._config.alarm:
             alone = attrs.evolve(self._config, alarm=(text,))
             try:
+                if not self._is_viewer:
+                    raise ConfigError(NOT_A_VIEWER.removesuffix("."))
                 rules |= {e.text: e for e in open_rules(alone, *manifests, has_readings=False)}
             except ConfigError as error:
                 reason = str(error).removeprefix("alarm: ").removeprefix(f"alarm {text!r}: ")
