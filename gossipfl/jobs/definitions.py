@@ -73,6 +73,7 @@ class Definitions:
         self.is_alone = False
         self.is_left_out_here = False
         self.requests: dict[bytes, bytes] = {}
+        self.own_texts: tuple[str, ...] = ()  # the plain forms of those in its own request
         self.requested = trio.Event()
         # On the device that defines a model from its lessons: the number at which it does.
         self.lessons_due: int | None = None

@@ -90,6 +90,7 @@ async def test_members_learn_from_texts_that_only_their_owner_can_read(
     assert readable_in(stored_by(b)) == {"steel", "larch", "quartz"}
     assert {text for text in shown if not is_opaque(text)} == {"STEEL", "larch", "quartz"}
     assert cluster.operator.definition.ordinal == 2
+    assert a.found("definition.made")[-1]["changes"].startswith("adds 2 hidden texts")
     (request,) = b.found("definition.requested")
     assert readable_in(request["names"].encode()) == {"larch", "quartz"}
 
@@ -162,6 +163,7 @@ async def test_an_export_has_the_texts_of_all_machines_of_its_device(
         await until(lambda: len(stocks_of(cluster)) == 3, within_s=120)
         await trio.sleep(60)
     assert all(map(is_opaque, stocks_of(cluster)))
+    assert "adds larch to stock" in a.found("definition.made")[-1]["changes"]
     inputs = gossipfl.load(state=a.home.path, machine="one").inputs
     assert inputs[:3] == ("stock=brass", "stock=steel", "stock=larch")
 

@@ -116,6 +116,7 @@ class Requests(Topic):
                 additions = await watch.look()
                 if additions is not None and additions.names != asked:
                     asked = additions.names
+                    self._definitions.own_texts = additions.own_texts
                     self._publish(number, additions)
                     self._report(additions)
                 await watch.wait(files, is_asking=bool(asked))

@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Final
 
 import trio
+from attrs import evolve
 
 from gossipfl.cluster.additions import Additions, open_additions
 from gossipfl.cluster.draft import Definition, Step, prevailing
@@ -167,7 +168,7 @@ class Growth:
         news: list[str] = []
         for old, new in zip(former, tasks, strict=True):
             if isinstance(old.manifest, Manifest) and isinstance(new.manifest, Manifest):
-                news += changes(old.manifest, new.manifest)
+                news += changes(self._readable(old.manifest), self._readable(new.manifest))
         self._device.observer.emit(
             "definition.made",
             number=newest.ordinal,
@@ -176,6 +177,10 @@ class Growth:
             devices=first_names([each.name for each in members], NAMED_MAX),
         )
         await self._device.definitions.adopt(newest.signed)
+
+    def _readable(self, manifest: Manifest) -> Manifest:
+        """With the texts that this device has asked for, instead of their opaque names."""
+        return evolve(manifest, schema=manifest.schema.readable(self._device.definitions.own_texts))
 
     def _requests(self) -> Iterator[tuple[Member, Additions]]:
         """Those of the devices that learn, and are not revoked."""
