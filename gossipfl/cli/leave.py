@@ -66,7 +66,9 @@ def command(state: Path, erase: bool, yes: bool) -> None:
 def _leave(home: Home) -> None:
     from gossipfl.runtime.state.erasing import is_gateway
     from gossipfl.runtime.state.leaving import leave
+    from gossipfl.runtime.state.reading import refuse_unknown_format
 
+    refuse_unknown_format(home.database)
     if is_gateway(home) or (home.path / "enrolment").exists():
         raise ConfigError(
             "a gateway keeps the counters of its microcontrollers in their cluster's files: move "

@@ -27,7 +27,7 @@ from gossipfl.fleet.columns import ColumnProblem, warnings_of
 from gossipfl.jobs.answering import stored_local
 from gossipfl.jobs.answering.encoding import decode_base, read_experience
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
-from gossipfl.jobs.answering.stored import carry_answers, read_snapshot, stored_scale
+from gossipfl.jobs.answering.stored import carry_answers, read_snapshot
 from gossipfl.jobs.concerns import CONCERNS, read_concern
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.trainer.offsets import with_offsets
@@ -46,8 +46,16 @@ from gossipfl.runtime.state.definition import (
 from gossipfl.runtime.state.format_file import FormatFile
 from gossipfl.runtime.state.home import UNADMITTED, Home
 from gossipfl.runtime.state.moving import ADMISSION, FORMER
-from gossipfl.runtime.state.reading import Damaged, OtherCluster, read_kept, read_learnt, read_model
+from gossipfl.runtime.state.reading import (
+    Damaged,
+    OtherCluster,
+    read_kept,
+    read_learnt,
+    read_model,
+    refuse_unknown_format,
+)
 from gossipfl.runtime.state.saved import ANSWERING_BASE, LOCAL_MODEL, Saved
+from gossipfl.runtime.state.shared_model import stored_scale
 from gossipfl.runtime.state.unadmitted import stored_draft
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.tasks.live.registry import live_task
@@ -119,6 +127,7 @@ def _model_of_node(
         with suppress(StateError):  # no node is running
             answer = ask_blocking(home.status_socket, "model", **which)
     if answer is None:
+        refuse_unknown_format(database)
         alone = None if best or shared else _stored_alone(database, manifest)
         if alone is not None:
             is_first = gives_positions(manifest, device.device_key().public)

@@ -65,7 +65,7 @@ from gossipfl.runtime.state.protections import (
     note_protections,
     read_promise,
 )
-from gossipfl.runtime.state.reading import OtherCluster
+from gossipfl.runtime.state.reading import OtherCluster, refuse_unknown_format
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
 from gossipfl.runtime.state.unadmitted import (
@@ -138,6 +138,7 @@ class OpenedDevice:
         self.home.lock()
         try:
             refuse_folder_of_parent(self.home.path)
+            refuse_unknown_format(self.home.database)
             self._open()
         except BaseException:
             self._give_up()

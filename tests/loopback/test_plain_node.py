@@ -22,6 +22,7 @@ UNUSED: Final = (
     *("sources.live", "sources.mqtt", "runtime.mqtt", "gossip.groups"),
     *("tasks.anomaly_detection.online", "tasks.forecasting", "tasks.reinforcement"),
     *("data.schema_inference", "data.datasets", "data.pictures"),
+    *("runtime.state.migrations.steps", "runtime.state.migrations.manifests"),
 )
 # A table can get new rows, so its node also watches for their silence.
 ONLY_FOR_TABLES: Final = (

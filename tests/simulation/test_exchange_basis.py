@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 import trio
 
-from gossipfl.jobs.answering.stored import completed
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.runtime.state.reading import read_model
+from gossipfl.runtime.state.shared_model import completed
 from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.readings import clouds, skewed
 

@@ -11,11 +11,11 @@ import numpy as np
 import trio
 
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.jobs.answering.stored import completed
 from gossipfl.learning.models.layers import Dense, Tanh
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.protocol.wire.messages import KnownMoments, MomentsUpdate, encode
 from gossipfl.runtime.state.reading import read_model
+from gossipfl.runtime.state.shared_model import completed
 from tests.simulation.cluster import MANIFEST, SteadyCluster
 from tests.simulation.insider import Insider, read_to_end
 from tests.simulation.readings import clouds

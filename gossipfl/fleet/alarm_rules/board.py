@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.levels import Levels
-from gossipfl.fleet.alarm_rules.rows import LATE_MAX_S, Judged, advance_rows
+from gossipfl.fleet.alarm_rules.rows import Judged, advance_rows
 from gossipfl.fleet.alarm_rules.state import Reported, Span, State, advance
 from gossipfl.fleet.view import Alarm
 from gossipfl.tasks.live.predictions import AHEAD_S, LastingChange, NewestRow
@@ -276,11 +276,7 @@ class Board:
         # With a model, a limit on its target has two parts. That of the readings continues.
         places = {(rule.text, rule.is_predicted): place for rule, place in self._places.items()}
         for device, text, values in stored:
-            # Other versions can store other fields. Earlier ones have judged all rows until then.
-            row_s = values["row_s"]
-            spans = ((row_s - LATE_MAX_S, row_s),) if row_s else ()
-            known = {"is_primed": True, "own_s": row_s, "spans": spans}
-            known |= {name: values[name] for name in _FIELDS if name in values}
+            known = {name: values[name] for name in _FIELDS if name in values}
             place = places.get((text, values.get("is_predicted")), values.get("place", 0))
             self._states[device, text, place] = State(**known | {"arrived_s": now_s})
         return self._drop_unruled()

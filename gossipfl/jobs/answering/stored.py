@@ -10,17 +10,16 @@ from attrs import astuple, evolve
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Vector, pack_floats
-from gossipfl.data.transforms.statistics import MomentSet, Scale
+from gossipfl.common.arrays import pack_floats
 from gossipfl.errors import StateError, Untrusted
 from gossipfl.jobs.answering import stored_local
 from gossipfl.jobs.answering.encoding import decode_base, encode_base, read_experience
 from gossipfl.jobs.answering.handover import Handover
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
-from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.learning.own import stored as stored_own
 from gossipfl.learning.own.training import FIRST_ROUND
-from gossipfl.runtime.state.saved import ANSWERING_BASE, ModelCheckpoint, Saved
+from gossipfl.runtime.state.saved import ANSWERING_BASE, Saved
+from gossipfl.runtime.state.shared_model import stored_parameters, stored_scale
 from gossipfl.tasks.live.registry import live_task
 
 # Names in the store.
@@ -52,28 +51,24 @@ def read_snapshot(manifest: Manifest, saved: Saved) -> Snapshot:
 def read_of_cluster(manifest: Manifest, saved: Saved) -> Snapshot:
     """The same without a local model."""
     learnt = saved.model or saved.carried
-    if saved.model is not None:
-        parameters = completed(saved.model, manifest)
-    else:
-        parameters = saved.carried.parameters if saved.carried else manifest.initial_model()
     snapshot = Snapshot(
-        parameters=parameters,
+        parameters=stored_parameters(saved, manifest),
         scale=stored_scale(learnt.moments if learnt else (), manifest),
         offsets=np.array(saved.kept.get(OFFSETS) or (), np.float32),
         temperature=saved.kept.get(TEMPERATURE) or 1.0,
         experience=read_experience(manifest, saved.kept.get(EXPERIENCE)),
     )
     with suppress(StateError):  # the next fit replaces it
-        return evolve(snapshot, fixed=_read_fixed(manifest, saved.kept, snapshot))
+        return evolve(snapshot, fixed=_read_fixed(manifest, saved.kept))
     return snapshot
 
 
-def _read_fixed(manifest: Manifest, kept: Mapping[str, Any], others: Snapshot) -> FixedModel | None:
-    """Releases up to 0.7 stored no base. Their own models used the present scale."""
+def _read_fixed(manifest: Manifest, kept: Mapping[str, Any]) -> FixedModel | None:
     packed = kept.get(ANSWERING_BASE)
-    base = decode_base(packed, manifest) if packed else others.shared(manifest)
-    own = stored_own.read_own(kept.get, base.manifest.model(), others.adapted)
-    return FixedModel(base, own) if packed or own else None
+    if not packed:
+        return None
+    base = decode_base(packed, manifest)
+    return FixedModel(base, stored_own.read_own(kept, base.manifest.model()))
 
 
 def read_handover(kept: Mapping[str, Any]) -> Handover | None:
@@ -144,23 +139,3 @@ def _meaning(manifest: Manifest) -> object:
     schema = manifest.schema
     units = [rule.unit for rule in schema.rules]
     return schema.names, schema.offsets, units, schema.increases, schema.target, schema.units
-
-
-def completed(saved: ModelCheckpoint, manifest: Manifest) -> Vector:
-    """The whole averaged model f32[d], with private layers and fine-tuning."""
-    average: Vector = saved.vectors[2].copy()
-    if manifest.personal == Personalisation() and manifest.split().is_plain:
-        return average
-    from gossipfl.learning.trainer.personal import decode_own  # few clusters need it
-
-    return decode_own(saved.trainer, manifest.split()).complete(manifest.split(), average)
-
-
-def stored_scale(entries: tuple[bytes, ...], manifest: Manifest) -> Scale | None:
-    """The scale of the inputs that follows from these encoded statistics."""
-    if not manifest.standardises:
-        return None
-    moments = MomentSet(manifest.groups, given=manifest.given_scale)
-    for entry in entries:
-        moments.add(moments.decode(entry))
-    return moments.scale()

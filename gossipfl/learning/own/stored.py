@@ -1,108 +1,28 @@
-"""How the store keeps an own model, and how it reads those of release 0.6."""
+"""How the store keeps an own model."""
 
-from collections.abc import Callable
+from collections.abc import Mapping
 from typing import Any, Final
 
 import numpy as np
-from attrs import frozen
 
-from gossipfl.common.arrays import Float32Array, Mask, Vector, unpack_floats
+from gossipfl.common.arrays import unpack_floats
 from gossipfl.learning.models.sequential import Sequential
-from gossipfl.learning.own.own_model import OwnModel, can_join, layers_for
+from gossipfl.learning.own.own_model import OwnModel, layers_for
 
 # Names in the store. The vector is large and seldom changes, unlike the temperature.
 OWN_VECTOR: Final = "own vector"
 OWN_TEMPERATURE: Final = "own temperature"
-# Those of release 0.6.
-OWN_NETWORKS: Final = "own networks"
-OWN_MIXTURE: Final = "own mixture"
-NAMES: Final = OWN_VECTOR, OWN_TEMPERATURE, OWN_NETWORKS, OWN_MIXTURE
+NAMES: Final = OWN_VECTOR, OWN_TEMPERATURE
 
 
-def read_own(read: Callable[[str], Any], spec: Sequential, shared: Vector) -> OwnModel | None:
-    """The stored own model, or None if there is none that suits the shared one f32[d].
-
-    read: returns the value with a name, or None.
-    """
+def read_own(kept: Mapping[str, Any], spec: Sequential) -> OwnModel | None:
+    """The stored own model, or None if there is none that suits these layers."""
+    packed = kept.get(OWN_VECTOR)
+    if not packed:
+        return None
     try:
-        if packed := read(OWN_VECTOR):
-            own = OwnModel(spec, unpack_floats(packed), float(read(OWN_TEMPERATURE) or 1.0))
-        elif (networks := read(OWN_NETWORKS)) and (mixture := read(OWN_MIXTURE)):
-            own = _read_mixture(spec, (shared, *map(unpack_floats, networks)), mixture)
-        else:
-            return None
+        own = OwnModel(spec, unpack_floats(packed), float(kept.get(OWN_TEMPERATURE) or 1.0))
         layers_for(spec, len(own.vector))
     except (ValueError, TypeError, IndexError):  # the next fit replaces it
         return None
     return own if np.isfinite(own.vector).all() and 0 < own.temperature < np.inf else None
-
-
-def _read_mixture(spec: Sequential, networks: tuple[Vector, ...], stored: Any) -> OwnModel:
-    weights, is_rare, rivals, lead, handicap, temperature = stored
-    flags = np.frombuffer(is_rare, np.bool_)
-    mixture = _Mixture(
-        weights=tuple(weights),
-        is_rare=flags,
-        rivals=None if rivals is None else unpack_floats(rivals).reshape(flags.sum(), -1),
-        lead=lead,
-        handicap=handicap,
-    )
-    return OwnModel(spec, mixture.parameters(spec, networks), float(temperature))
-
-
-@frozen(eq=False, kw_only=True)
-class _Mixture:
-    """The own model of release 0.6: a weighted mean of the shared model and of its copies.
-
-    weights: of the shared model, and then of each network of the copies.
-    is_rare: bool[outputs], the classes or labels that the shared model decides.
-    rivals: f32[rare, usual], see rare.py. None for labels, whose logits count by themselves.
-    lead: factor of their lead, because the mixture is less or more sure than the shared model.
-    handicap: subtracted from their outputs.
-    """
-
-    weights: tuple[float, ...]
-    is_rare: Mask
-    rivals: Float32Array | None = None
-    lead: float = 1.0
-    handicap: float = 0.0
-
-    def parameters(self, spec: Sequential, networks: tuple[Vector, ...]) -> Vector:
-        """One model for the shared one and all networks, f32[d] each. See `layers_for`."""
-        used = [place for place, weight in enumerate(self.weights) if weight]
-        if self.is_rare.any() and 0 not in used:
-            used.insert(0, 0)
-        if not can_join(spec):
-            return networks[used[0]]
-        layers = [spec.layer_tensors(networks[place]) for place in used]
-        last = [
-            [self._part(place, tensor) for tensor in tensors[-1]]
-            for place, tensors in zip(used, layers, strict=True)
-        ]
-        weights, biases = zip(*last, strict=True)
-        bias = np.sum(biases, axis=0) - self._handicaps
-        if len(spec.layers) == 1:
-            return np.concatenate([np.sum(weights, axis=0).ravel(), bias])
-        heads = np.hstack(weights)
-        is_used = np.abs(heads).max(0) > 0
-        is_used[0] = True  # a layer needs a unit
-        hidden_weights = np.concatenate([tensors[0][0] for tensors in layers])[is_used]
-        hidden_biases = np.concatenate([tensors[0][1] for tensors in layers])[is_used]
-        parts = hidden_weights, hidden_biases, heads[:, is_used], bias
-        return np.concatenate([part.ravel() for part in parts])
-
-    @property
-    def _handicaps(self) -> Float32Array:
-        return np.float32(self.handicap) * self.is_rare.astype(np.float32)
-
-    def _part(self, place: int, values: Float32Array) -> Float32Array:
-        """What one network adds.  values: f32[outputs, ...], its outputs, or their weights."""
-        weight = np.float32(self.weights[place])
-        part: Float32Array = weight * values
-        if not self.is_rare.any():
-            return part
-        usual = np.float32(0) if self.rivals is None else self.rivals @ values[~self.is_rare]
-        part[self.is_rare] = weight * usual
-        if place == 0:
-            part[self.is_rare] += np.float32(self.lead) * (values[self.is_rare] - usual)
-        return part

@@ -18,7 +18,6 @@ from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.fleet.delivery.routes import DEFAULT
 from gossipfl.fleet.delivery.state import Held
 from gossipfl.fleet.delivery.step import Post
-from gossipfl.jobs.context import ALARMS
 from gossipfl.monitoring.alarms.dispatcher import Dispatcher
 from gossipfl.monitoring.alarms.link import is_local, public_page
 from gossipfl.monitoring.alarms.policy import receivers_of
@@ -65,17 +64,13 @@ class Outlets:
         self.dispatcher = Dispatcher(context, self._send)
 
     def _restore_messages(self) -> None:
-        kept = self._context.saved.kept
-        stored = dict(kept.get(MESSAGES) or ())
-        alarms, earlier = kept.get(ALARMS) or ((), ())
-        if earlier:  # releases until 0.3 stored them there
-            self._context.journal.put(Kept(ALARMS, (alarms, ())))
+        stored = dict(self._context.saved.kept.get(MESSAGES) or ())
         # A new address gets what a removed one did not accept: the owner has corrected it.
         keys = {hook.key for hook in self._hooks}
-        left = max([earlier, *(each for key, each in stored.items() if key not in keys)], key=len)
+        left = max((each for key, each in stored.items() if key not in keys), key=len, default=())
         for hook in self._hooks:
             hook.put(stored.get(hook.key, left))
-        if stored or earlier:
+        if stored:
             self._store_messages()
 
     def announce(self, changes: Sequence[Notice]) -> None:

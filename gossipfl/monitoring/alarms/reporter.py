@@ -33,7 +33,7 @@ class Reporter:
         self._board = board
         self._outlets = outlets
         self._title = title
-        alarms, _ = context.saved.kept.get(ALARMS) or ((), ())
+        alarms = context.saved.kept.get(ALARMS) or ()
         if title:  # an admission can give the device another name
             alarms = [(context.name, *state) for _, *state in alarms]
         ended = board.restore(alarms, trio.current_time())
@@ -88,6 +88,4 @@ class Reporter:
 
     def store(self, *, can_wait: bool = False) -> None:
         """Store the board.  can_wait: see `Kept`."""
-        alarms = self._board.encode()
-        # Releases until 0.3 expect their waiting messages in second place.
-        self._journal.put(Kept(ALARMS, (alarms, ()) if alarms else None, can_wait=can_wait))
+        self._journal.put(Kept(ALARMS, self._board.encode() or None, can_wait=can_wait))

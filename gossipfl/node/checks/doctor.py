@@ -36,7 +36,7 @@ from gossipfl.runtime.credentials import READMIT, DeviceCredentials
 from gossipfl.runtime.state.commands import describe_waiting, state_flag
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import ARRIVING, JOINING
-from gossipfl.runtime.state.reading import check_store
+from gossipfl.runtime.state.reading import UnknownFormat, check_store
 
 # Disk space that a node needs: model, links, backup and log.
 FREE_BYTES_MIN: Final = 64 * 1024 * 1024
@@ -243,6 +243,8 @@ def check_database(path: Path) -> Finding:
         return Finding("database", "ok", "none yet; the first start creates it")
     try:
         check_store(path)
+    except UnknownFormat as error:
+        return Finding("database", "failed", str(error), "install the version that has written it")
     except StateError as error:
         remedy = "start the node: it sets a damaged file aside and restores the model's backup"
         return Finding("database", "failed", str(error), remedy)

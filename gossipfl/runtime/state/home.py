@@ -103,8 +103,8 @@ class Home:
     def lock(self) -> None:
         """Reserves the directory until this process ends.
 
-        Locks the directory and a file in it, because older releases lock only the file. Raises
-        StateError if another process has it.
+        Locks the directory and a file in it, because NFS can lock only files, and a full disk
+        accepts no new one. Raises StateError if another process has it.
         """
         self._claim(self.path, is_folder=True)
         error = self._claim(self.path / "lock", is_folder=False)

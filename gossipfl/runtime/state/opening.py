@@ -1,4 +1,4 @@
-"""Opens the database of a node, also a damaged one."""
+"""Opens the database of a node, also a damaged one or that of an earlier release."""
 
 import time
 from pathlib import Path
@@ -82,8 +82,9 @@ def _open_and_load(kind: type[Store], path: Path, manifest_id: bytes) -> tuple[S
     store = kind(path, manifest_id)
     try:
         store.recover()
+        store.migrate()
         return store, store.load()
-    except Damaged:
+    except StateError:
         store.close()
         raise
 

@@ -8,10 +8,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
+import msgpack
+
 from gossipfl.errors import StateError
 from gossipfl.protocol.gossip.link import LinkState
 from gossipfl.runtime.state.disk import refusal
 from gossipfl.runtime.state.memory_folder import MEMORY, find_folder
+from gossipfl.runtime.state.migrations import FORMAT, OLDEST_FORMAT
 from gossipfl.runtime.state.saved import (
     UNREADABLE,
     ModelCheckpoint,
@@ -21,6 +24,7 @@ from gossipfl.runtime.state.saved import (
     decode_model,
     decode_row,
     unpack_checked,
+    with_checksum,
 )
 
 KEPT_PREFIX: Final = "kept-"
@@ -39,10 +43,68 @@ class OtherCluster(StateError):
     """The database belongs to another cluster."""
 
 
+class UnknownFormat(StateError):
+    """A later release has written the database."""
+
+
 def check_store(path: Path) -> None:
     """Raises Damaged unless all content can be read. Changes nothing, also while a node runs."""
     with open_for_reading(path) as db:
+        read_format(db, path)
         load(db, path)
+
+
+def refuse_unknown_format(path: Path) -> None:
+    """Raises UnknownFormat. Call it before any file beside this database changes."""
+    try:
+        with connecting(path, _existing(path), uri=True) as db:
+            read_format(db, path)
+    except UnknownFormat:
+        raise
+    except StateError:  # opening the store reports or repairs that
+        return
+    db.close()
+
+
+def read_format(db: sqlite3.Connection, path: Path) -> int:
+    """The number of the format, see `migrations/`. Raises UnknownFormat and sqlite3.Error."""
+    number: int = db.execute("PRAGMA main.user_version").fetchone()[0] or FORMAT  # a new file has 0
+    if not OLDEST_FORMAT <= number <= FORMAT:
+        raise UnknownFormat(
+            f"{path} was written by another version of gossipfl, in format {number}. This version "
+            f"reads formats up to {FORMAT}: install the newer version, or choose another --state"
+        )
+    return number
+
+
+def migrate(db: sqlite3.Connection, path: Path) -> None:
+    """Brings a database to the present format, in one transaction. Raises StateError."""
+    try:
+        number = read_format(db, path)
+        if number == FORMAT:
+            return
+        changes = _find_changes(db, path, number)
+        with db:
+            db.execute("BEGIN")
+            for name, value in changes.items():
+                db.execute("DELETE FROM meta WHERE key=?", (KEPT_PREFIX + name,))
+                if value is not None:
+                    row = KEPT_PREFIX + name, with_checksum(msgpack.packb(value))
+                    db.execute("INSERT INTO meta VALUES(?, ?)", row)
+            db.execute(f"PRAGMA main.user_version={FORMAT}")
+    except sqlite3.Error as error:
+        raise translated(path, error) from None
+
+
+def _find_changes(db: sqlite3.Connection, path: Path, number: int) -> dict[str, Any]:
+    # A node whose state is current never loads these.
+    from gossipfl.runtime.state.migrations.manifests import find_manifest
+    from gossipfl.runtime.state.migrations.steps import find_changes
+
+    with _reading(path):
+        saved = Saved(load_model(db), {}, [], _load_kept(db))
+        owner = _load_owner(db)
+    return find_changes(number, saved, find_manifest(path, owner, saved))
 
 
 def read_model(path: Path, manifest_id: bytes) -> ModelCheckpoint | None:
@@ -104,7 +166,26 @@ def closed_on_error(db: sqlite3.Connection, path: Path) -> Iterator[None]:
 
 @contextlib.contextmanager
 def open_newest(path: Path) -> Iterator[sqlite3.Connection]:
-    """The database, or the newer one in memory that a node uses instead. Raises StateError."""
+    """The newest content of a database, in the present format. Changes no file.
+
+    Raises StateError.
+    """
+    with _open_used(path) as db:
+        with _reading(path):
+            is_current = read_format(db, path) == FORMAT
+        if is_current:
+            yield db
+            return
+        with connecting(path, ":memory:") as copy:
+            db.backup(copy)
+            migrate(copy, path)
+    with contextlib.closing(copy):
+        yield copy
+
+
+@contextlib.contextmanager
+def _open_used(path: Path) -> Iterator[sqlite3.Connection]:
+    """The database, or the newer one in memory that a node uses instead."""
     folder = find_folder(path.parent)
     if folder is not None and (folder / path.name).exists():
         with open_for_reading(folder / path.name) as db:
@@ -131,10 +212,15 @@ def open_for_reading(path: Path) -> Iterator[sqlite3.Connection]:
 
 
 def _connect_for_reading(path: Path) -> sqlite3.Connection:
-    # Not mode=ro, which could not delete the two files of the write-ahead log again.
-    with connecting(path, f"{path.absolute().as_uri()}?mode=rw", uri=True) as db:
+    with connecting(path, _existing(path), uri=True) as db:
         check(db, path)
     return db
+
+
+def _existing(path: Path) -> str:
+    """The URI with which SQLite opens a file, but never creates it."""
+    # Not mode=ro, which could not delete the two files of the write-ahead log again.
+    return f"{path.absolute().as_uri()}?mode=rw"
 
 
 def copy_in_memory(path: Path) -> sqlite3.Connection:
@@ -173,14 +259,19 @@ def _back_up(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
 
 def check_owner(db: sqlite3.Connection, path: Path, manifest_id: bytes) -> None:
     """Raises OtherCluster if the database does not belong to this manifest."""
-    found = db.execute("SELECT value FROM meta WHERE key='manifest'").fetchone()
     with _reading(path):
-        mine = found is not None and unpack_checked(found[0]) == manifest_id
-    if not mine:
+        owner = _load_owner(db)
+    if owner != manifest_id:
         raise OtherCluster(
             f"{path} contains a model of another cluster or definition; "
             f"give this cluster a state directory of its own (--state)"
         )
+
+
+def _load_owner(db: sqlite3.Connection) -> bytes | None:
+    """The id of the manifest to which the database belongs."""
+    found = db.execute("SELECT value FROM meta WHERE key='manifest'").fetchone()
+    return None if found is None else bytes(unpack_checked(found[0]))
 
 
 def load(db: sqlite3.Connection, path: Path) -> Saved:

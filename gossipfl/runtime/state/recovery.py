@@ -35,9 +35,11 @@ def recover(db: sqlite3.Connection, path: Path) -> None:
         try:
             # Another mark: the database was replaced or used by an earlier release meanwhile.
             if (mark(db, "main"),) in db.execute("SELECT model FROM copy.base").fetchall():
+                (number,) = db.execute("PRAGMA copy.user_version").fetchone()
                 with db:
                     copy_tables(db, "copy", "main", TABLES)
                     forget_running(db, "main")
+                    db.execute(f"PRAGMA main.user_version={number}")  # the format of these tables
         finally:
             db.execute("DETACH copy")
 

@@ -33,13 +33,17 @@ from gossipfl.runtime.state.reading import (
     LOCK_ADVICE,
     Damaged,
     NoRoom,
+    UnknownFormat,
     check,
     check_owner,
+    closed_on_error,
     connecting,
     copy_in_memory,
     is_locked,
     links_position,
     load,
+    migrate,
+    read_format,
     translated,
 )
 from gossipfl.runtime.state.recovery import overwriting, recover
@@ -63,7 +67,6 @@ from gossipfl.runtime.state.saved import (
 # The system caches the files, too. With the default, each of them would take 2 MB.
 CACHE_KB: Final = 128
 PAGE_BYTES: Final = 4096
-SCHEMA_VERSION: Final = 2
 # Larger models are written in parts.
 WHOLE_BYTES_MAX: Final = 100_000
 _TABLES: Final = """
@@ -96,16 +99,8 @@ class Store:
         self._outlasts_power_cuts = self._is_synced = False
         try:
             self._db = self._open()
-        except Damaged:
-            raise
         except StateError as error:
-            self.refused = refusal(path.parent)
-            # The failed attempt can have deleted the log, which frees enough for the probe.
-            if not self.refused and isinstance(error, NoRoom):
-                self.refused = FULL
-            if not self.refused:
-                raise
-            self._db = self._prepared(copy_in_memory(path))
+            self._db = self._open_copy(error)
 
     def load(self) -> Saved:
         """All stored content. Raises Damaged."""
@@ -116,6 +111,15 @@ class Store:
         recover(self._db, self._path)
         if not self.refused:
             remove_folder(self._path.parent)
+
+    def migrate(self) -> None:
+        """Brings the content to the present format. Call it after `recover`. Raises StateError."""
+        try:
+            migrate(self._db, self._path)
+        except StateError as error:
+            self._db.close()
+            self._db = self._open_copy(error)
+            migrate(self._db, self._path)
 
     def write(self, items: Sequence[Item]) -> None:
         """Stores all items in one transaction.
@@ -160,22 +164,36 @@ class Store:
         self._is_synced = False
         return self._prepared(_connect(self._path, self._page_bytes))
 
+    def _open_copy(self, error: StateError) -> sqlite3.Connection:
+        """A copy in memory, if the disk's refusal has caused this error. Otherwise raises it."""
+        if isinstance(error, Damaged | UnknownFormat):
+            raise error
+        self.refused = refusal(self._path.parent)
+        # The failed attempt can have deleted the log, which frees enough for the probe.
+        if not self.refused and isinstance(error, NoRoom):
+            self.refused = FULL
+        if not self.refused:
+            raise error
+        return self._prepared(copy_in_memory(self._path))
+
     def _open_again(self) -> None:
         reason = refusal(self._path.parent)
         if reason:
             raise StateError(f"cannot write {self._path}: {reason}")
-        copy = self._db
-        self._db = self._open()
-        copy.close()
+        db = self._open()
+        with closed_on_error(db, self._path):
+            migrate(db, self._path)
+        self._db.close()
+        self._db = db
         self.refused = ""
 
     def _prepared(self, db: sqlite3.Connection) -> sqlite3.Connection:
-        """Creates missing tables, and checks version and owner."""
+        """Creates missing tables, and checks format and owner."""
         try:
             with db:
-                self._check_version(db)
+                number = read_format(db, self._path)
                 db.executescript(_TABLES + TABLE)
-                db.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
+                db.execute(f"PRAGMA user_version={number}")
                 owner = with_checksum(msgpack.packb(self._manifest_id))
                 db.execute("INSERT OR IGNORE INTO meta VALUES('manifest', ?)", (owner,))
             check_owner(db, self._path, self._manifest_id)
@@ -186,14 +204,6 @@ class Store:
             db.close()
             raise
         return db
-
-    def _check_version(self, db: sqlite3.Connection) -> None:
-        (version,) = db.execute("PRAGMA user_version").fetchone()
-        if version not in (0, SCHEMA_VERSION):
-            raise StateError(
-                f"{self._path} was written by another version of gossipfl; "
-                f"install that version, or choose another --state"
-            )
 
     def _write_one(self, item: Item) -> None:
         # REPLACE, because a batch is written again if it failed late, such as in the backup.

@@ -8,6 +8,8 @@ from attrs import evolve
 from gossipfl.fleet.alarm_rules.board import TOGETHER_MAX, Board, without_flood
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.rows import Judged
+from gossipfl.runtime.state.migrations.steps import find_changes
+from gossipfl.runtime.state.saved import Saved
 from gossipfl.tasks.live.predictions import NewestRow, Prediction
 from tests.fleet.alarm_rules.test_board import hot, row
 
@@ -150,7 +152,8 @@ def test_an_alarm_that_an_earlier_release_has_stored_is_not_repeated():
     pump = Pump(is_primed=False)
     times = {"arrived_s": 1.0, "row_s": START_S + 99 * MINUTE_S, "since_s": START_S + 5400}
     stored = [("pump", "t > 80", times | {"applies": True, "held_s": 300.0, "is_on": True})]
-    assert pump.board.restore(stored, 0.0) == []
+    migrated = find_changes(2, Saved(None, {}, [], {"alarms": (tuple(stored), ())}), None)
+    assert pump.board.restore(migrated["alarms"], 0.0) == []
     minutes = np.arange(120)
     pump.see(minutes, np.where((minutes % 30 < 10), HOT, COOL))
     assert pump.steps == [("ended", 90)]

@@ -12,6 +12,8 @@ from gossipfl.jobs.context import ALARMS
 from gossipfl.monitoring.alarms import link
 from gossipfl.monitoring.alarms.outlets import MESSAGES, Outlets, open_outlets
 from gossipfl.runtime.observer import Observer
+from gossipfl.runtime.state.migrations.steps import find_changes
+from gossipfl.runtime.state.saved import Saved
 from tests.equipment.web_hook import WebHook
 from tests.monitoring.alarms.test_hook import WRONG, impatient
 
@@ -58,12 +60,12 @@ async def test_messages_that_an_earlier_release_has_stored_are_sent_once(nursery
     server = WebHook()
     url = f"http://127.0.0.1:{await nursery.start(server.serve)}"
     stored = b'{"text": "hot", "event": "alarm.began", "cluster": "cold"}'
-    kept = {ALARMS: (("board",), ((NOW_S, stored),))}
+    kept = find_changes(2, Saved(None, {}, [], {ALARMS: ((), ((NOW_S, stored),))}), None)
     outlets = open_with(kept, alarm_url=url)
     nursery.start_soon(outlets.run)
     await outlets.wait_until_done()
     assert [each["text"] for each in server.documents] == ["hot"]
-    assert kept == {ALARMS: (("board",), ()), MESSAGES: None}
+    assert kept == {ALARMS: (), MESSAGES: None}
 
 
 @pytest.mark.parametrize(
