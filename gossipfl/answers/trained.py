@@ -1,11 +1,16 @@
 """A trained model for predictions, with its manifest and input statistics.
 
-The file format is a mark, a checksum, and one msgpack list with manifest, parameters or integers,
-scale, and, if its data files had an unusual format, what is known about that. The fifth part
-is the state of its task, such as the normal profile of a device. The sixth is the shared model, if
-this is a device's own model. The experience is an entry of the fourth part, where earlier releases
-skip what they do not know. So is the whole file of the shared model, if this one is local,
-or else the manifest that it extends.
+A model file has a mark, a checksum, and one msgpack list with these parts:
+
+1. the manifest
+2. the parameters, or their integers
+3. the scale of the inputs
+4. a map of facts: the format of its data files, and its experience. A local model adds the whole
+   file of the shared model, or else the manifest that it extends. Readers skip unknown keys.
+5. the state of its task, such as the normal profile of a device
+6. the shared model, if this is a device's own model
+
+Files of releases up to 0.11 end after their last part with content.
 """
 
 import hashlib
@@ -176,7 +181,7 @@ class UsableModel(ABC):
 
     def _encode(self) -> bytes:
         scale = self._packed_scale() or None
-        # These parts do not matter for predictions, and release 0.1.0 does not know them.
+        # These parts do not matter for predictions.
         manifest = attrs.evolve(
             self.manifest,
             start=needed_start(self.manifest),
@@ -184,18 +189,12 @@ class UsableModel(ABC):
             exchange_basis=PLAIN,
             show_predictions=False,
         )
-        # Release 0.2.0 and earlier ones know only the first three parts. Headers and steps belong
-        # to the logs of one device.
+        # Headers and steps belong to the logs of one device.
         shown = attrs.evolve(self.known, headers=(), steps=())
         state = None if self.state is None else self.state.encode()
-        learnt_facts = self._more_facts()
-        facts = msgpack.unpackb(shown.encode()) | learnt_facts
-        more = [msgpack.packb(facts), state, self._packed_shared()]
-        while more[-1] is None:
-            more.pop()
-        if len(more) == 1 and shown == NOTHING_KNOWN and not learnt_facts:
-            more.pop()
-        body = bytes(msgpack.packb([manifest.body, self._learnt(), scale, *more]))
+        facts = msgpack.packb(msgpack.unpackb(shown.encode()) | self._more_facts())
+        parts = [manifest.body, self._learnt(), scale, facts, state, self._packed_shared()]
+        body = bytes(msgpack.packb(parts))
         return self.MARK + _checksum(body) + body
 
     def folded(self) -> Self:

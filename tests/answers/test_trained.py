@@ -70,13 +70,13 @@ def test_the_trip_to_a_file_and_back():
     assert decode_trained(plain.encode()).scale is None
 
 
-def test_a_model_file_holds_the_format_of_its_data_unless_it_is_usual():
+def test_a_model_file_holds_the_format_of_its_data():
     known = KnownFormat(decimal=",", whole=("a",), day_first=True, time_zone="Europe/Berlin")
     for model in (MODEL, INTEGERS):
         content = attrs.evolve(model, known=known).encode()
         assert decode_trained(content).known == known
         parts = msgpack.unpackb(model.encode()[len(model.MARK) + CHECKSUM_BYTES :])
-        assert len(parts) == 3, "which earlier releases read"
+        assert len(parts) == 6
 
 
 def test_the_file_of_the_largest_model_is_within_the_limit():

@@ -11,7 +11,8 @@ from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import FIELDS, FORMER_FIELDS, Mark
 
-# These precede the name of a store. Release 0.10 knows only the first array, and can add to it.
+# These precede the name of a store. Release 0.10 stored only the first array. The second one stays
+# separate, because its absence shows that the marks have to be completed from the lessons.
 LESSONS: Final = "lessons "
 FURTHER: Final = "further marks "
 # The lessons of one call arrive closer together than this. Clients divide longer lists than

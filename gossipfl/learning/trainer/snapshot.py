@@ -38,9 +38,7 @@ class TrainerState:
 
 def encode_state(state: TrainerState) -> bytes:
     """A msgpack list with vectors in little-endian float32."""
-    numbers: list[float] = [state.step, state.seed, state.epoch, state.position, state.rows]
-    if state.rate_limit < math.inf:  # version 0.1.0 knows no sixth number
-        numbers.append(state.rate_limit)
+    numbers = [state.step, state.seed, state.epoch, state.position, state.rows, state.rate_limit]
     return bytes(msgpack.packb([VERSION, state.optimizer, numbers, pack_floats(state.moments)]))
 
 
@@ -51,7 +49,7 @@ def decode_state(snapshot: bytes, optimizer: str, shape: tuple[int, int]) -> Tra
     try:
         version, name, numbers, raw = msgpack.unpackb(snapshot, raw=False)
         step, seed, epoch, position, rows, *limits = numbers
-        (limit,) = limits or (math.inf,)
+        (limit,) = limits or (math.inf,)  # releases up to 0.11 stored only a finite one
     except (ValueError, TypeError, msgpack.UnpackException) as error:
         raise StateError(f"trainer snapshot: damaged ({error}); remove it") from None
     if version != VERSION or name != optimizer or not isinstance(raw, bytes):

@@ -247,7 +247,7 @@ def _record_fields(record: Record) -> tuple[Any, ...]:
     sides: Iterable[Side] = (record.ours,)
     if isinstance(record, Applied):
         sides = (record.ours, record.theirs)
-    # Older versions stored only the sides, because they merged every exchange.
+    # Nearly all exchanges are merged, so only the others store that flag.
     rest = () if isinstance(record, Offered) or record.merged else (record.merged,)
     return (record.sequence, *map(_side_fields, sides), *rest)
 

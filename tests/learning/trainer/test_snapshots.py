@@ -28,6 +28,15 @@ def test_a_snapshot_survives_new_rows():
     assert np.isfinite(run(grown, start, 3)).all()
 
 
+def test_a_snapshot_of_an_earlier_release_has_no_limit_of_the_rate():
+    learner = trainer(TrainingSettings(momentum=0.9))
+    present = learner.snapshot()
+    version, name, numbers, raw = msgpack.unpackb(present)
+    assert numbers[5:] == [np.inf]
+    learner.restore(msgpack.packb([version, name, numbers[:5], raw]))
+    assert learner.snapshot() == present
+
+
 def damaged_snapshots():
     good = trainer(TrainingSettings(momentum=0.9)).snapshot()
     version, name, numbers, raw = msgpack.unpackb(good)
@@ -35,7 +44,7 @@ def damaged_snapshots():
     lists = [
         [version + 1, name, numbers, raw],
         [version, "adam", numbers, raw],
-        [version, name, numbers[:-1], raw],
+        [version, name, numbers[:4], raw],
         [version, name, None, raw],
         [version, name, numbers, raw[:-4]],
         [version, name, numbers, raw.hex()],
