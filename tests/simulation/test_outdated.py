@@ -6,7 +6,7 @@ import trio
 
 from gossipfl.gossip.groups.service import GroupService
 from gossipfl.protocol.wire.groups import GroupBegin, GroupJoin
-from tests.simulation.cluster import SteadyCluster, until
+from tests.simulation.cluster import Cluster, until
 from tests.simulation.grouped import SECURE, group_of, more_sums
 from tests.simulation.readings import clouds
 
@@ -25,7 +25,7 @@ async def start_untagged(cluster, device, monkeypatch):
 async def test_a_node_without_a_tag_is_refused_until_it_is_upgraded(
     autojump_clock, tmp_path, rng, monkeypatch
 ):
-    cluster = SteadyCluster(tmp_path, [clouds(rng, 40) for _ in range(2)])
+    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(2)])
     new, old = cluster.devices
     async with cluster.open():
         await cluster.start(new)
@@ -47,7 +47,7 @@ async def test_a_member_of_a_group_that_omits_the_mark_gets_no_sum(
     old_place, autojump_clock, tmp_path, rng, monkeypatch
 ):
     manifest = attrs.evolve(SECURE, continual=True)
-    cluster = SteadyCluster(tmp_path, [clouds(rng, 40) for _ in range(3)], manifest=manifest)
+    cluster = Cluster(tmp_path, [clouds(rng, 40) for _ in range(3)], manifest=manifest)
     old = cluster.devices[old_place]
     take = GroupService.take
 
