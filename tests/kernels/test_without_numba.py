@@ -45,7 +45,9 @@ def test_models_also_learn_with_the_reference_twins() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("module", ["kernels.layout", "models.layers", "manifest", "node.agent"])
+@pytest.mark.parametrize(
+    "module", ["kernels.layout", "learning.models.layers", "cluster.manifest", "node.agent"]
+)
 def test_modules_are_imported_without_numba(module: str) -> None:
     assert output_of(f"import gossipfl.{module}; print('numba' in sys.modules)") == "False"
 
