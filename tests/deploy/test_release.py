@@ -120,7 +120,7 @@ def test_a_release_is_dated_frozen_built_and_tagged(clone):
     assert [name for name in VERSIONED if "99.0.0" not in (clone / name).read_text()] == []
     statuses = json.loads((clone / "tests/compatibility/frozen/statuses.json").read_text())
     assert statuses["99.0 node"]["version"] == "99.0.0"
-    assert statuses["0.11 node"]["version"] == "0.11.0"
+    assert {name.split()[0] for name in statuses} == {"99.0"}  # only the last release counts
 
     tracked = set(git(clone, "ls-files", "gossipfl").splitlines())
     (wheel,) = clone.glob("dist/gossipfl-99.0.0.*.whl")
