@@ -45,6 +45,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.repetitions import find_repeated_runs
 from gossipfl.data.results.marks import Mark
 from gossipfl.data.sampling.days import days_of_times
 
@@ -214,16 +215,10 @@ class LessonHistory:
         marks = self.marks
         readings = find_first([marks[field]], _pool(marks, field)).astype(np.uint64)
         is_quick = marks.begin_runs()
-        count = len(is_quick)
-        runs = np.ones(count, np.uint64)
-        for step in range(RUN):
-            runs = mixed(runs) ^ readings[step : step + count]
-        starts = np.flatnonzero(is_quick & (_first_equal(runs) < np.arange(count)))
-        found = np.zeros(len(readings), np.bool_)
-        found[starts[:, None] + np.arange(RUN)] = True
+        found = find_repeated_runs(readings, RUN, is_quick)
         # The newest lessons can be the beginning of a run. If not, the next batch takes them.
         after_new = np.flatnonzero(~is_known).max(initial=-1) + 1
-        found[max(count, after_new) :] = True
+        found[max(len(is_quick), after_new) :] = True
         return found
 
 

@@ -42,7 +42,8 @@ def is_sorted_last(history: History, recipe: Recipe, newest: int) -> bool:
     if recipe.table is None or readings > WIDTH_MAX:
         return False
     # Classes come in runs in most logs. That misleads no model that has new rows of each.
-    if spec.loss not in VALUE_LOSSES and has_all_classes(history, newest):
+    has_classes = spec.loss not in VALUE_LOSSES
+    if has_classes and has_all_classes(history, newest):
         return False
 
     def take(places: IndexArray) -> tuple[Float32Array, Float64Array]:
@@ -52,7 +53,7 @@ def is_sorted_last(history: History, recipe: Recipe, newest: int) -> bool:
             labels = (labels[:, :1] == np.arange(spec.outputs)).astype(np.float64)
         return rows.features[:, :readings], labels
 
-    return follows_target(take, len(history), newest)
+    return follows_target(take, len(history), newest, has_classes=has_classes)
 
 
 def has_all_classes(history: History, newest: int) -> bool:

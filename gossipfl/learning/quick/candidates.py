@@ -6,11 +6,11 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.data.quality.order import coarseness
 from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.filters import FILTERS, Filters
 from gossipfl.learning.quick.grid import Grid
-from gossipfl.learning.quick.lessons import coarseness
 from gossipfl.learning.quick.sizes import Sizes
 
 NOTHING, CHANGES, FIRST_FILTER = range(3)

@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.repetitions import begin_known_runs, find_repeated_runs
 
 # A row is taught again if it is among this many that follow each other as they did before, each
 # within these seconds.
@@ -15,8 +16,6 @@ REPEATED_MIN: Final = 8
 REPEATED_S: Final = 1.0
 # If a larger share of all rows recurs, as with a fixed schedule, a repetition is no sign of that.
 RECURRING_MAX: Final = 0.75
-# For discrete targets, the assumed noise is at least half a step, or this share of their range.
-COARSENESS_MAX: Final = 0.04
 
 
 @frozen(eq=False)
@@ -63,18 +62,6 @@ def keys_of(readings: Float32Array, targets: Float64Array) -> Keys:
     return keys
 
 
-def coarseness(targets: Float64Array) -> Float64Array:
-    """f64[outputs]: nearly 0 unless most of these f64[n, outputs] repeat, as setpoints do."""
-    count = len(targets)
-    sizes = np.zeros(targets.shape[1])
-    for lane, values in enumerate(targets.T):
-        ordered = np.sort(values)[count // 10 : count - count // 10]
-        steps = int(np.count_nonzero(ordered[1:] > ordered[:-1]))
-        if 2 * steps < len(ordered):
-            sizes[lane] = min(0.5 / max(steps, 1), COARSENESS_MAX) * (ordered[-1] - ordered[0])
-    return sizes
-
-
 def find_repeated(keys: Keys, moments: Float64Array) -> Mask:
     """bool[n]: the rows that a program has taught again, for example at each of its starts.
 
@@ -91,15 +78,9 @@ def find_repeated(keys: Keys, moments: Float64Array) -> Mask:
 
 def _find_known_runs(keys: Keys, is_quick: Mask) -> Mask:
     """bool[n]: the runs of rows that follow each other quickly, and as they did before."""
-    pairs = mixed(keys[:-1]) ^ keys[1:]
-    order = np.argsort(pairs, kind="stable")
-    is_known = np.zeros(len(pairs), np.bool_)
-    is_known[order[1:]] = pairs[order[1:]] == pairs[order[:-1]]
-    is_telling = np.cumsum(is_known) <= RECURRING_MAX * np.arange(1, len(keys))
-    counts = np.concatenate([[0], np.cumsum(is_known & is_quick[1:])])
+    recurring = np.cumsum(begin_known_runs(keys, 2))
+    is_telling = recurring <= RECURRING_MAX * np.arange(1, len(keys))
+    quick_steps = np.concatenate([[0], np.cumsum(is_quick[1:])])
     steps = REPEATED_MIN - 1
-    begins_run = counts[steps:] - counts[:-steps] == steps
-    begins_run &= is_telling[: len(begins_run)]
-    if not begins_run.any():
-        return np.zeros(len(keys), np.bool_)
-    return np.convolve(begins_run, np.ones(REPEATED_MIN)) > 0
+    may_begin = quick_steps[steps:] - quick_steps[:-steps] == steps
+    return find_repeated_runs(keys, REPEATED_MIN, may_begin & is_telling[: len(may_begin)])

@@ -9,11 +9,11 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.data.quality.order import coarseness
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference import scores
 from gossipfl.kernels.reference.quick import SLIPS, softmax
 from gossipfl.learning.quick.candidates import CHANGES, NOTHING
-from gossipfl.learning.quick.lessons import coarseness
 
 # The lead of the changes alone over each other candidate, before any lesson. Without a
 # model to correct, they begin as far behind.
