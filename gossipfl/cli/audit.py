@@ -11,7 +11,7 @@ import click
 
 from gossipfl.cli.options.local_state import find_state
 from gossipfl.cli.options.shared import AS_JSON, state_option
-from gossipfl.cli.output.durations import describe_moment
+from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.watching import ask_node
 from gossipfl.cluster.draft import Draft

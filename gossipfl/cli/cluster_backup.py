@@ -10,7 +10,7 @@ import click
 
 from gossipfl.cli.options.fields import NETWORK_KEYS, config_options
 from gossipfl.cli.options.shared import CLUSTER, path_option, state_option
-from gossipfl.cli.output.durations import describe_moment
+from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.support.delivering import catch_up
 from gossipfl.cli.support.key_directory import find_key_directory
 from gossipfl.cli.support.watching import ask_node

@@ -12,7 +12,7 @@ import click
 from gossipfl.cli.options.any_size import ANY_SIZE
 from gossipfl.cli.options.fields import NETWORK_KEYS, config_options
 from gossipfl.cli.options.shared import CLUSTER, given_options, state_option
-from gossipfl.cli.output.durations import describe_moment
+from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.support.key_directory import find_key_directory
 from gossipfl.cli.support.watching import ask_node, watch_state
 from gossipfl.common.listing import join

@@ -10,7 +10,6 @@ import click
 
 from gossipfl.cli.options.local_state import NODE, find_state, program_in, status_command
 from gossipfl.cli.options.shared import AS_JSON, state_option
-from gossipfl.cli.output.durations import describe_duration, describe_moment, name_zone
 from gossipfl.cli.output.live_status import brief_live_lines, live_lines
 from gossipfl.cli.output.machine_status import (
     Lines,
@@ -21,8 +20,10 @@ from gossipfl.cli.output.machine_status import (
     silence_lines,
     split_machines,
 )
+from gossipfl.cli.output.moments import describe_moment, name_zone
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.watching import ask_node
+from gossipfl.common.durations import describe_duration
 from gossipfl.common.listing import count_of, join_names
 from gossipfl.common.paths import expand
 from gossipfl.data.cells.words import clean_text

@@ -14,6 +14,7 @@ from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin
 
 import attrs
 
+from gossipfl.common.suggestion import find_closest
 from gossipfl.common.toml import pairs_of, setting
 from gossipfl.errors import OptionError
 
@@ -154,9 +155,8 @@ def read_options(kind: type[T], given: Mapping[str, Any]) -> T:
     """
     known = options_of(kind)
     for name in sorted(given.keys() - known.keys()):
-        from difflib import get_close_matches  # only mistakes need it
-
-        hint = "".join(f": did you mean {each}?" for each in get_close_matches(name, known, 1))
+        near = find_closest(name, known)
+        hint = f": did you mean {near}?" if near else ""
         raise OptionError(f"there is no option {name}{hint}")
     values = _values(known, given)
     for name, value in list(values.items()):

@@ -4,19 +4,22 @@ import re
 from collections.abc import Iterable
 
 
-def suggest(given: str, known: Iterable[str]) -> str:
-    """The most similar known name, or all of them, as the end of an error message."""
+def find_closest(given: str, known: Iterable[str], likeness: float = 0.6) -> str | None:
+    """The most similar known name.  likeness: the least share of equal letters, from 0 to 1."""
     from difflib import get_close_matches  # only mistakes need it
 
+    return next(iter(get_close_matches(given, list(known), 1, likeness)), None)
+
+
+def suggest(given: str, known: Iterable[str]) -> str:
+    """The most similar known name, or all of them, as the end of an error message."""
     names = {name.lower().replace("-", "_"): name for name in known}
-    near = get_close_matches(given.lower().replace("-", "_"), list(names), 1)
-    return f"did you mean '{names[near[0]]}'?" if near else f"known: {', '.join(names.values())}"
+    near = find_closest(given.lower().replace("-", "_"), names)
+    return f"did you mean '{names[near]}'?" if near else f"known: {', '.join(names.values())}"
 
 
 def is_misspelt(given: str, known: Iterable[str]) -> bool:
     """Whether it is a known name but for a few letters. A further word makes it another name."""
-    from difflib import get_close_matches
-
     own, *others = (re.findall(r"[^\W_]+", name.casefold()) for name in (given, *known))
     names = [" ".join(words) for words in others if len(words) == len(own)]
-    return bool(get_close_matches(" ".join(own), names, 1, 0.75))
+    return find_closest(" ".join(own), names, 0.75) is not None

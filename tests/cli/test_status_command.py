@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from gossipfl.cli.output.durations import describe_moment, name_zone
 from gossipfl.cli.output.machine_status import prediction_lines
+from gossipfl.cli.output.moments import describe_moment, name_zone
 from gossipfl.cli.status import _facts, _learning, _state, describe_privacy, describe_quality
 from gossipfl.common.json_records import from_json
 from gossipfl.tasks.live.predictions import Prediction

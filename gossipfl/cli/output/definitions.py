@@ -8,10 +8,10 @@ from typing import Final
 
 import click
 
-from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.fleet_list import WIDTH
 from gossipfl.cli.output.terminal import make_console, make_table
 from gossipfl.cluster.draft import Definition
+from gossipfl.common.durations import describe_duration
 from gossipfl.common.listing import first_names
 from gossipfl.config import NodeConfig
 from gossipfl.operator.definitions.common_columns import Compared, Offers

@@ -4,9 +4,9 @@ from typing import Final
 
 from rich.table import Column
 
-from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.fleet_list import describe_errors
 from gossipfl.cli.output.terminal import UncutTable, make_console
+from gossipfl.common.durations import describe_duration
 from gossipfl.data.cells.words import clean_text
 from gossipfl.microcontrollers.gateway.status import UNKNOWN_ADVICE, DeviceScore, GatewayStatus
 from gossipfl.runtime.state.volatile import describe_volatile

@@ -9,9 +9,9 @@ from attrs import evolve
 from rich.table import Table
 from rich.text import Text
 
-from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.machine_list import draw_headline, draw_machines
 from gossipfl.cli.output.terminal import UncutTable, make_console
+from gossipfl.common.durations import describe_duration
 from gossipfl.common.listing import NAMES_MAX, count_of, first_names
 from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.folding import fold_devices

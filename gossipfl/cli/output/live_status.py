@@ -3,7 +3,8 @@
 import time
 from typing import Final
 
-from gossipfl.cli.output.durations import describe_duration, describe_moment
+from gossipfl.cli.output.moments import describe_moment
+from gossipfl.common.durations import describe_duration
 from gossipfl.common.listing import count_of, first_names
 from gossipfl.fleet.status import LiveStatus, MachinesStatus, RecordingStatus
 from gossipfl.fleet.view import AddressView, SensorView

@@ -8,7 +8,7 @@ from rich.console import Group
 from rich.table import Column
 from rich.text import Text
 
-from gossipfl.cli.output.durations import describe_moment
+from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.output.terminal import UncutTable
 from gossipfl.data.cells.words import clean_text, split_unit
 from gossipfl.fleet.colours import choose_colours, meaning_of

@@ -5,8 +5,8 @@ from typing import Final
 
 from attrs import evolve
 
-from gossipfl.cli.output.durations import describe_moment
 from gossipfl.cli.output.live_status import brief_live_lines, live_lines, missing_sensors
+from gossipfl.cli.output.moments import describe_moment
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.status import MachinesStatus, MachineStatus
 from gossipfl.learning.quality import USEFUL_ROUNDS

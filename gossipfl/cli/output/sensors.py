@@ -8,8 +8,8 @@ from rich.console import Group, RenderableType
 from rich.table import Column, Table
 from rich.text import Text
 
-from gossipfl.cli.output.durations import describe_duration
 from gossipfl.cli.output.terminal import UncutTable
+from gossipfl.common.durations import describe_duration
 from gossipfl.common.listing import first_names
 from gossipfl.sources.live.tracks import printable
 

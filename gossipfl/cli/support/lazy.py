@@ -7,6 +7,8 @@ from typing import Any, Final, NoReturn
 
 import click
 
+from gossipfl.common.suggestion import find_closest
+
 SENTENCE_MAX: Final = 200
 # Unlike --help, it prints one screen at most.
 SUMMARY: Final = "-h"
@@ -101,10 +103,8 @@ class LazyGroup(Group):
         """
         name = args[0]
         if name not in self._modules and name[:1] != "-" and not ctx.resilient_parsing:
-            from difflib import get_close_matches
-
-            close = " or ".join(f"`{each}`" for each in get_close_matches(name, self._modules))
-            ctx.fail(f"No such command {name!r}." + (f" Did you mean {close}?" if close else ""))
+            close = find_closest(name, self._modules)
+            ctx.fail(f"No such command {name!r}." + (f" Did you mean `{close}`?" if close else ""))
         return super().resolve_command(ctx, args)
 
     def list_commands(self, ctx: click.Context) -> list[str]:

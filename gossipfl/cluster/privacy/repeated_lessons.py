@@ -45,7 +45,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.repetitions import find_repeated_runs
+from gossipfl.data.quality.repetitions import find_repeated_runs
 from gossipfl.data.results.marks import Mark
 from gossipfl.data.sampling.days import days_of_times
 

@@ -196,11 +196,3 @@ def _clock_digits(values: Seconds) -> Seconds | None:
     if (present != np.floor(present)).any() or (present % 100 >= 60).any():
         return None
     return 3600 * (values // 100) + 60 * (values % 100)
-
-
-def span(seconds: float) -> str:
-    """A duration for messages."""
-    for unit, length in (("days", 86_400), ("hours", 3600), ("minutes", 60)):
-        if seconds >= 2 * length and seconds % length == 0:
-            return f"{seconds / length:g} {unit}"
-    return f"{seconds:g} s"

@@ -8,7 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.data.cells.counts import span
+from gossipfl.common.durations import describe_exactly
+from gossipfl.common.suggestion import find_closest
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.cleaning.gaps import mark_sentinels, name_suspects, remove_codes, remove_settled
@@ -120,8 +121,8 @@ def other_steps(timeline: Timeline, schema: Schema, first_row: int = 0) -> list[
     if not own or 1 / STEP_RATIO < own / wanted < STEP_RATIO:
         return []
     note = OtherStep(
-        f"a row every {span(own)}, but the model was made for one every {span(wanted)}, so it "
-        "takes the time wrongly; record as often"
+        f"a row every {describe_exactly(own)}, but the model was made for one every "
+        f"{describe_exactly(wanted)}, so it takes the time wrongly; record as often"
     )
     return [note]
 
@@ -144,12 +145,10 @@ def check_columns(table: Table, schema: Schema, given: FileFormat, *, needs_targ
 def _refuse_misspelt(table: Table, target: str, schema: Schema, given: FileFormat) -> None:
     """Raises DataError if a column that is no input has almost the name of the missing target."""
     inputs = filter(None, map(table.find, given.own(schema.row_columns, schema)))
-    from difflib import get_close_matches  # tables without the target's column are rare
-
     used = {name_key(column.name) for column in inputs}
     names = {name_key(name): name for name in table.header or table.names}
     names = {key: name for key, name in names.items() if key not in used}
-    for near in get_close_matches(name_key(target), names, 1, MISSPELT):
+    if near := find_closest(name_key(target), names, MISSPELT):
         raise DataError(
             f"{table.source}: no column {target!r}, but {names[near]!r}: say --columns "
             f'"{target}={names[near]}" if it has the answers, or "{target}=" if this device has '

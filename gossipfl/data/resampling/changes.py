@@ -13,9 +13,9 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.durations import describe_exactly
 from gossipfl.common.listing import count_of, first_names
 from gossipfl.common.time_units import HOUR_S
-from gossipfl.data.cells.counts import span
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cells.words import Names, name_key
@@ -147,7 +147,9 @@ def widen(
         columns = [_latest(c, at, ticks, grid, is_total=c.name in summed) for c, at in found]
     columns.insert(0, attrs.evolve(times, values=ticks))
     latest = np.clip(np.searchsorted(log.times, ticks, side="right") - 1, 0, None)
-    every = "a row for each time" if grid is None else f"a row every {span(grid.step_s)}"
+    every = (
+        "a row for each time" if grid is None else f"a row every {describe_exactly(grid.step_s)}"
+    )
     note = f"a log of {count_of(len(series.names), 'sensor')}, {MADE_INTO} {every}"
     wide = attrs.evolve(table, columns=tuple(columns), lines=log.lines[latest], header=(), notes=())
     return wide.replaced(columns, *table.notes, *notes, note), grid
@@ -271,7 +273,8 @@ def _on_silence(columns: Collection[Column], step_s: float) -> list[str]:
     names = sorted((x for x in longest if longest[x] >= SILENCE_S), key=lambda x: -longest[x])
     if not names:
         return []
-    hours = span(round(longest[names[0]] / HOUR_S) * HOUR_S).replace("3600 s", "an hour")
+    silent_s = round(longest[names[0]] / HOUR_S) * HOUR_S
+    hours = describe_exactly(silent_s).replace("3600 s", "an hour")
     return [f"{first_names(names, 4)}: silent for longer than usual, so missing for up to {hours}"]
 
 
@@ -332,5 +335,7 @@ def _edges(source: str, times: Times, grid: Grid, from_s: float, zone: tzinfo | 
     edges = local_edges(min(start, end), end, grid.step_s, zone)
     edges = edges[np.searchsorted(edges, start) - 1 : np.searchsorted(edges, end, side="right")]
     if len(edges) < 2:
-        raise TooFewRows(f"{source}: {span(times[-1] - times[0])} of changes; record longer")
+        raise TooFewRows(
+            f"{source}: {describe_exactly(times[-1] - times[0])} of changes; record longer"
+        )
     return edges

@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 
 from attrs import evolve, frozen
 
-from gossipfl.common.time_units import DAY_S
+from gossipfl.common.durations import SYMBOLS, WORDS, describe_duration
 from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
 from gossipfl.fleet.alarm_rules.lapse import Lapse, word_lapse
 from gossipfl.fleet.view import Silence, Silent
@@ -269,9 +269,7 @@ def _known(number: float | None) -> float | None:
 
 def _roughly(seconds: float) -> str:
     """Such as "about 3 days"."""
-    size, unit = (DAY_S, "days") if seconds >= 2 * DAY_S else (3600, "h")
-    size, unit = (60, "min") if seconds < 7200 else (size, unit)
-    return f"about {max(1, round(seconds / size))} {unit}"
+    return f"about {describe_duration(max(1.0, seconds), (WORDS[0], *SYMBOLS[1:]))}"
 
 
 def _length(seconds: float) -> str:

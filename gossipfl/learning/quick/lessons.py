@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.repetitions import begin_known_runs, find_repeated_runs
+from gossipfl.data.quality.repetitions import begin_known_runs, find_repeated_runs
 
 # A row is taught again if it is among this many that follow each other as they did before, each
 # within these seconds.

@@ -9,6 +9,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.durations import SYMBOLS, WORDS, describe_duration
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name
@@ -58,7 +59,7 @@ from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 
 NOT_NAMED: Final = "--use-column adds it"
 _OF_ONE_COLUMN: Final = frozenset({"column", "without", "kind", "states", "range", "fill"})
-_UNITS: Final = ((86_400, "days"), (3600, "hours"), (60, "min"))
+_UNITS: Final = (*WORDS[:2], SYMBOLS[2])
 
 
 @frozen
@@ -331,5 +332,4 @@ def _waits(device: str, offer: Outline, task: type[OutlineProposer]) -> Iterator
 
 def about(seconds: float) -> str:
     """A time to wait, rounded up, such as "40 min"."""
-    length, unit = next((each for each in _UNITS if seconds >= 2 * each[0]), (1, "s"))
-    return f"{math.ceil(seconds / length)} {unit}"
+    return describe_duration(seconds, _UNITS, math.ceil)

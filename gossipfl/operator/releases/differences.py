@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.data.cells.counts import span
+from gossipfl.common.durations import describe_exactly
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names, name_key
@@ -86,7 +86,7 @@ def _schema(model: Schema, cluster: Schema) -> Iterator[str]:
     is_timeless = is_row_model(model) and model.windowing == WHOLE_ROWS and not model.increases
     has_same_step = (is_timeless and model.grid is None) or _are_near(own, wanted)
     if (model.grid is None) != (cluster.grid is None) or not has_same_step:
-        yield f"it takes a row every {span(own)}, not every {span(wanted)}"
+        yield f"it takes a row every {describe_exactly(own)}, not every {describe_exactly(wanted)}"
 
 
 def _extractors(model: Schema, cluster: Schema) -> str:

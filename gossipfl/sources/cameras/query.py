@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Collection
-from difflib import get_close_matches
 from typing import Final
 from urllib.parse import quote
 
@@ -14,6 +13,7 @@ from gossipfl.common.addresses import (
     is_camera_secret,
     parse_option,
 )
+from gossipfl.common.suggestion import find_closest
 from gossipfl.errors import ConfigError
 
 PASSWORD_VARIABLE: Final = "GOSSIPFL_CAMERA_PASSWORD"
@@ -36,10 +36,10 @@ def check_query(address: Address, known: Collection[str]) -> None:
         )
     for name in (name for name, _ in address.options if name not in known):
         is_of_camera = name.startswith(ESCAPE) or is_camera_secret(name)
-        close = [] if is_of_camera else get_close_matches(name, known, 1, 0.8)
+        close = None if is_of_camera else find_closest(name, known, 0.8)
         if close:
             raise ConfigError(
-                f"{address.place}: no option {name[:40]!r}; write {close[0]}=, or "
+                f"{address.place}: no option {name[:40]!r}; write {close}=, or "
                 f"{ESCAPE}{name[:40]}= if it is a parameter of the camera"
             )
 

@@ -1,10 +1,10 @@
 """The entities and attributes that `only=` names. They are read whatever their kind."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from difflib import get_close_matches
 from fnmatch import fnmatchcase
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.suggestion import find_closest
 from gossipfl.sources.homeassistant.connection import Message
 from gossipfl.sources.homeassistant.entities import ATTRIBUTES, ENTITY_ID, USUAL
 from gossipfl.sources.live.names import loose
@@ -67,7 +67,7 @@ def _hint(entity_id: str, states: Mapping[str, Message]) -> str:
     """Compares without the domain, which would make all short ids similar."""
     domain, _, name = entity_id.partition(".")
     names = [each.partition(".")[2] for each in states if each.startswith(f"{domain}.")]
-    near = get_close_matches(name, names, 1, 0.7)
+    near = find_closest(name, names, 0.7)
     if near:
-        return f"did you mean '{domain}.{near[0][:200]}'?"
+        return f"did you mean '{domain}.{near[:200]}'?"
     return "check that its integration has loaded; `gossipfl data show` without only= lists all"

@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import define
 
-from gossipfl.data.cells.counts import span
+from gossipfl.common.durations import describe_exactly
 from gossipfl.sources.live.feed import Notice
 from gossipfl.sources.live.listener import Listener
 from gossipfl.sources.live.names import find_sensor
@@ -117,7 +117,7 @@ class LateValues:
         if (track.name, track.is_late) in self._reported:
             return
         self._reported.add((track.name, track.is_late))
-        stamped = f"stamped {span(round(track.delay_s))} before its arrival"
+        stamped = f"stamped {describe_exactly(round(track.delay_s))} before its arrival"
         if track.is_late:
             sentence = (
                 f"{track.name} is {stamped}, so it labels the row of that time; if it is a "

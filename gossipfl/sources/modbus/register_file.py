@@ -3,7 +3,6 @@
 import re
 import struct
 from collections.abc import Sequence
-from difflib import get_close_matches
 from fractions import Fraction
 from pathlib import Path
 from typing import Final
@@ -12,7 +11,7 @@ from attrs import evolve, frozen
 
 from gossipfl.common.files import read_bytes
 from gossipfl.common.listing import first_names
-from gossipfl.common.suggestion import suggest
+from gossipfl.common.suggestion import find_closest, suggest
 from gossipfl.data.kinds import KINDS, ColumnKind
 from gossipfl.data.readers.text.written import read_rows
 from gossipfl.data.records.keys import unit_of_key
@@ -135,8 +134,8 @@ class RegisterFile:
             elif name not in ("", "size", "comment") and name in COLUMNS and name in names[:at]:
                 fault = f"{title[:40]!r} is a second column for {name!r}; name one of them comment"
             elif name and name not in COLUMNS:
-                if close := get_close_matches(name[:40], absent, 1, 0.8):
-                    fault = f"the column {title[:40]!r} is unknown; did you mean {close[0]!r}?"
+                if close := find_closest(name[:40], absent, 0.8):
+                    fault = f"the column {title[:40]!r} is unknown; did you mean {close!r}?"
                 self.ignored.append(title[:40])
             if fault:
                 self._faults.append((number, ConfigError(fault)))

@@ -9,8 +9,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.common.durations import describe_exactly
 from gossipfl.data.builder import ExampleBuilder, Rows
-from gossipfl.data.cells.counts import span
 from gossipfl.data.cleaning.timeline import Timeline, order_all
 from gossipfl.data.dataset import pieces
 from gossipfl.data.format import FileFormat
@@ -99,7 +99,7 @@ class NextRowBuilder(ExampleBuilder):
             timeline = attrs.evolve(timeline, unpaced=(whole, kept))
         if kept.mean() < 1 / STEP_RATIO:
             note = (
-                f"the model was made for a row every {span(schema.step_s)}, so "
+                f"the model was made for a row every {describe_exactly(schema.step_s)}, so "
                 f"{count_rows(int((~kept).sum()))} between those are left out of its forecasts"
             )
             timeline = attrs.evolve(

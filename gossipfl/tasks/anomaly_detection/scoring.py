@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Mask
-from gossipfl.data.cells.counts import span
+from gossipfl.common.durations import describe_exactly
 from gossipfl.data.cleaning.timeline import in_given_order, join_clock, order_all
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import CHECK_UNIT
@@ -102,7 +102,7 @@ def _why(model: UsableModel, *, has_between: bool = True) -> str:
     schema = model.manifest.schema
     rows = f"the first {schema.windowing.length} rows of a file or after a pause, empty rows"
     if schema.step_s and has_between:
-        rows += f", rows between the model's steps of {span(schema.step_s)}"
+        rows += f", rows between the model's steps of {describe_exactly(schema.step_s)}"
     if profile_of(model).readings is None:
         return f"rows without a forecast are not scored ({rows})"
     return f"rows without a forecast are scored, but printed only if unusual ({rows})"

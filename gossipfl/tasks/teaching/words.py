@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
+from gossipfl.common.suggestion import find_closest
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.teaching.labels import NORMAL
 
@@ -74,13 +75,12 @@ def spellings(words: Iterable[str]) -> dict[str, str]:
 
 def near_word(word: str, known: Iterable[str]) -> str | None:
     """Another word that was probably meant. Words with different numbers are different."""
-    from difflib import get_close_matches  # only new words need it
-
     key = key_of(word)
     digits = re.findall(r"\d+", key)
     keys = {key_of(each): each for each in known}
     others = [each for each in keys if each != key and re.findall(r"\d+", each) == digits]
-    return next((keys[each] for each in get_close_matches(key, others, 1, NEAR)), None)
+    near = find_closest(key, others, NEAR)
+    return None if near is None else keys[near]
 
 
 def assigned_name(text: str) -> str:

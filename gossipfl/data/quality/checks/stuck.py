@@ -14,7 +14,8 @@ from attrs import define
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import IndexArray, Mask, distinct, runs
-from gossipfl.common.time_units import DAY_S
+from gossipfl.common.durations import WORDS, describe_duration
+from gossipfl.common.time_units import DAY_S, HOUR_S, WEEK_S
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.dataset import Dataset, are_lessons
 from gossipfl.data.format import FileFormat
@@ -39,7 +40,6 @@ HOLDS_MIN: Final = 3
 HOLD_ROWS: Final = 4
 # The labels beside a stuck input have this many times the usual squared error.
 HARMED: Final = 2.0
-_SPANS: Final = ((7 * 86_400.0, "weeks"), (86_400.0, "days"), (3600.0, "hours"))
 
 
 class Stuck(Check):
@@ -262,9 +262,8 @@ class Runs:
 
 
 def _span(run: Run) -> str:
-    for length, unit in _SPANS:
-        if run.lasted_s >= 2 * length:
-            return f"{run.lasted_s / length:.0f} {unit}"
+    if run.lasted_s >= 2 * HOUR_S:
+        return describe_duration(run.lasted_s, ((WEEK_S, "weeks"), *WORDS))
     return "a day" if run.lasted_s else f"{run.rows:,} rows"
 
 

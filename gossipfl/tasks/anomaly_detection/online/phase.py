@@ -14,8 +14,8 @@ import math
 from collections.abc import Mapping
 from typing import Final
 
+from gossipfl.common.durations import describe_exactly
 from gossipfl.common.time_units import DAY_S
-from gossipfl.data.cells.counts import span
 
 # The rows have to contain all ways in which the machine usually works.
 ROWS: Final = 1000
@@ -92,7 +92,7 @@ def describe_wait(rows: int, span_s: float | None, step_s: float) -> str:
     days = math.ceil((span_s + left_s) / DAY_S)
     return (
         f"its first {days} days or so are not judged, and {int(span_s // DAY_S)} have passed: "
-        f"learning takes over {RARE_ROWS} rows, and one comes every {span(step_s)}"
+        f"learning takes over {RARE_ROWS} rows, and one comes every {describe_exactly(step_s)}"
     )
 
 
