@@ -16,13 +16,13 @@ from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.config import NodeConfig
 from gossipfl.data.readers.faults import file_errors
-from gossipfl.errors import ConfigError, DataError, StateError
+from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.undefined import NoLearner
 from gossipfl.learning.learner import Learner
-from gossipfl.learning.trainer.snapshot import has_steps
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.migrations.split import has_trained_without_split
 from gossipfl.runtime.state.privacy_ledger import (
     forget_succession,
     open_ledger,
@@ -97,6 +97,7 @@ def open_job(
     needs_rows = bool(agreement.private) or agreement.trust == "open"
     is_live = any(each.is_live or not each.has_rows_in_files for each in sources.values())
     may_wait = (is_live or home.database.exists()) and not needs_rows
+    read_stored_model = partial(read_model, home.database, agreement.id)
     rows = read_machines(
         sources,
         config,
@@ -106,22 +107,11 @@ def open_job(
         may_wait=may_wait,
         folder=folder,
         may_fail=may_fail,
-        has_former_split=folder is None and _has_trained_without_split(home, agreement),
+        has_former_split=folder is None and has_trained_without_split(home, read_stored_model),
     )
     if records is None and all(each.readings.train is None for each in rows.values()):
         check_unlabelled(agreement)
     return Job(agreement, sources, rows, recorders=recorders)
-
-
-def _has_trained_without_split(home: Home, manifest: Manifest) -> bool:
-    """Release 0.1 stored no split. It drew the same validation rows at each start."""
-    if home.split.exists() or not home.database.exists():
-        return False
-    try:
-        model = read_model(home.database, manifest.id)
-    except StateError:  # opening the database reports or mends that
-        return False
-    return model is not None and has_steps(model.trainer)
 
 
 def open_without_model(

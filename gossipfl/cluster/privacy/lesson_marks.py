@@ -135,11 +135,6 @@ class Marks:
         return np.asarray(found)
 
 
-def lacks_further_marks(used: UsedRows, store: str) -> bool:
-    """Whether only release 0.10 has kept the marks of this store."""
-    return used.rows_of(LESSONS + store) is not None and used.rows_of(FURTHER + store) is None
-
-
 def only(keys: Keys, kept: Mask) -> Keys:
     """The other keys become 0, which matches none."""
     return np.where(kept, keys, np.uint64(0))

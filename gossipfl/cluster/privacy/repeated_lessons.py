@@ -36,7 +36,6 @@ from gossipfl.cluster.privacy.lesson_marks import (
     Marks,
     find_first,
     find_places,
-    lacks_further_marks,
     only,
 )
 from gossipfl.cluster.privacy.spending import Traces, spent_by
@@ -97,11 +96,6 @@ class LessonHistory:
     def keep(self, used: UsedRows) -> None:
         """Call it before a mechanism reads any of them. Raises StateError."""
         self.marks.keep(used)
-
-    def upgrade(self, used: UsedRows) -> None:
-        """Completes the marks of release 0.10, which other tasks need. Raises StateError."""
-        if lacks_further_marks(used, self.marks.store):
-            self.keep(used)
 
     def find_originals(self) -> IndexArray:
         """i64[n]: the place of the lesson that each one repeats, or else its own."""

@@ -256,7 +256,7 @@ class Proposer:
             rules = {each.name: without_constant(rules[each.name], each) for each in chosen}
         recipe = [*rules.values(), *(ColumnRule(kind="clock", unit=p) for p in choices.clock)]
         if all(rule == ColumnRule() for rule in recipe):
-            recipe = []  # without a recipe, nodes of version 0.1.0 can read the manifest
+            recipe = []  # plain numbers need none, and a recipe would change how gaps are filled
         if choices.clock and timeline.times is None:
             raise DataError(f"{table.source}: no column of times for --clock; leave it out")
         has_step = (self.windowing != WHOLE_ROWS or choices.increases) and not (grid or classes)

@@ -18,7 +18,7 @@ from gossipfl.cluster.privacy.batches.new_rows import Batch, NewRows, batch_read
 from gossipfl.cluster.privacy.batches.present import Present
 from gossipfl.cluster.privacy.course import MEMBERS_MIN
 from gossipfl.cluster.privacy.learner import OwnNoise
-from gossipfl.cluster.privacy.ledger import ALWAYS, LINES_MAX, REPORTS, ROUNDING
+from gossipfl.cluster.privacy.ledger import LINES_MAX, ROUNDING
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.dataset import Dataset, mixed_rows
@@ -30,6 +30,7 @@ from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.private.summaries import NoisedSummaries
 from gossipfl.jobs.training.training_data import TrainingData
+from gossipfl.runtime.state.migrations import privacy_rows
 from gossipfl.runtime.state.saved import Kept
 
 if TYPE_CHECKING:
@@ -325,11 +326,11 @@ class RowBatches(Batches):
         self._is_dated = bool(present.is_dated.all())
 
     def _resume(self, machines: dict[str, Dataset], present: Present) -> None:
-        if self._new_rows.is_of_former_release:
-            self._new_rows.upgrade(present, self._spent_by_repeated())
-            self._inputs.keep_lessons()
-        for name in self._inputs.machines:
-            self._inputs.lesson_history(name).upgrade(self._records.rows)
+        histories = [
+            (self._inputs.lesson_history(name), machine.readings.train)
+            for name, machine in self._inputs.machines.items()
+        ]
+        privacy_rows.migrate(self._records, self._new_rows, present, histories)
         self._new_rows.follow_classes(len(self._manifest.schema.classes))
         newest = self._new_rows.newest(present)
         if newest is None:
@@ -340,21 +341,6 @@ class RowBatches(Batches):
         if budget.cost <= self._manifest.privacy.budget * (1 + ROUNDING):
             rows = _chosen_rows(machines, chosen)
             self._begin(budget, rows, self._units_of(rows))
-
-    def _spent_by_repeated(self) -> float:
-        """Release 0.9 has learnt a lesson as often as it was taught."""
-        entries = [x for x in self._records.book.account.entries if x.course != REPORTS]
-        first = next((entry for entry in entries if entry.reader == self._reader), None)
-        if first is None:
-            return 0.0
-        # The scales are from the rows of the first batch.
-        lines = [evolve(x, span=first.span) if x.span == ALWAYS else x for x in entries]
-        sources = [(name, each.readings.train) for name, each in self._inputs.machines.items()]
-        return max(
-            self._inputs.lesson_history(name).most_spent(lines, rows)
-            for name, rows in sources
-            if rows
-        )
 
     def _open_budget(self, line: int) -> BatchBudget:
         budget = BatchBudget(self._records.book, line)

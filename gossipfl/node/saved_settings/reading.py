@@ -10,6 +10,7 @@ from attrs.validators import deep_iterable, in_, optional
 from gossipfl.common.toml import build, check_keys, read_toml, write_pair
 from gossipfl.config import COMMAND_LINE, KEYS, MODEL_KEYS, SOURCES, build_config
 from gossipfl.data.cells.words import find_name
+from gossipfl.runtime.state.migrations import saved_settings
 from gossipfl.runtime.state.settings_file import NAME, SECRETS, find_settings_file
 
 # Keys of the file that are no settings of a node.
@@ -79,9 +80,7 @@ class SavedSettings:
 
 def read_saved(path: Path) -> SavedSettings:
     """Raises ConfigError. The values are checked when they are joined with the flags."""
-    values = read_toml(path)
-    if "unsaved" in values:  # release 0.11 stored only the names of its secrets
-        values["secrets"] = values.pop("unsaved")
+    values = saved_settings.migrate(read_toml(path))
     check_keys(values, [key for key in (*KEYS, *OWN_KEYS) if key not in NEVER_SAVED], str(path))
     own: dict[str, Any] = {key: values.pop(key) for key in OWN_KEYS if key in values}
     return build(SavedSettings, {**own, "values": values}, str(path))

@@ -20,6 +20,7 @@ from gossipfl.jobs.calls.lessons import mark_question
 from gossipfl.jobs.calls.limits import BATCH_MAX
 from gossipfl.jobs.calls.requests import read_question
 from gossipfl.jobs.calls.waiting import Asked, WaitingIds
+from gossipfl.runtime.state.migrations.privacy_rows import complete_marks
 
 START_S = 1.8e9
 BUDGET = Privacy(epsilon=3).budget
@@ -313,7 +314,7 @@ def test_a_further_task_finds_the_twin_whose_value_is_among_its_readings(rng, fo
         LessonHistory.read(records, "lessons-1", used).keep(records.rows)
         arrays = {"lessons lessons-1": records.rows.rows_of("lessons lessons-1")}
         records = PrivacyRecords(records.book, UsedRows(len, arrays))
-        LessonHistory.read(records, "lessons-1", used).upgrade(records.rows)
+        complete_marks(records.rows, LessonHistory.read(records, "lessons-1", used))
     else:
         for marks in marks_of(rows, [0.0] * 10, START_S), used:
             LessonHistory.read(records, "lessons-1", marks).keep(records.rows)

@@ -91,7 +91,7 @@ class NewRows:
         self.share = budget / tasks
         self.skipped = 0
         self._records = records
-        self._reader = reader
+        self.reader = reader
         self._budget = budget
         self._is_only_task = tasks == 1
 
@@ -103,7 +103,7 @@ class NewRows:
         if may_be_edited:
             self._follow_edit(rows)
         if self._has_unknown_lines():
-            note_first_rows(self._records, self._reader, rows.spans)
+            note_first_rows(self._records, self.reader, rows.spans)
             self._note_early(rows)
         if (copies := self._find_copies(rows)).size:
             known = np.union1d(self._read("known"), copies)
@@ -137,7 +137,7 @@ class NewRows:
         spent = np.array([self.most_spent(), batch.elsewhere])
         span = Traces(rows.spans).span_of(batch.counted | batch.chosen)
         kind = BATCH if keys.size else BLANK
-        line = pay_for_batch(self._records.book, batch.cost, of_sums, self._reader, span, kind)
+        line = pay_for_batch(self._records.book, batch.cost, of_sums, self.reader, span, kind)
         self._note_known(
             rows,
             _NO_KEYS,
@@ -189,34 +189,6 @@ class NewRows:
             return before
         return max(before, elsewhere + BatchBudget(self._records.book, line).cost)
 
-    def upgrade(self, rows: Present, of_repeated: float = 0.0) -> None:
-        """Add the arrays that release 0.9 lacks.  of_repeated: the most that a lesson has paid."""
-        known = self._read("known")
-        # Blank rows are numbered too now, so equal readings can have other keys than before.
-        is_shifted = np.isin(rows.unnumbered, rows.unnumbered[rows.is_blank])
-        known = np.union1d(known, rows.keys[is_shifted & np.isin(rows.unnumbered, known)])
-        entries = self._records.book.account.entries
-        batches = [entry for entry in entries if entry.reader == self._reader]
-        has_counted = (np.isin(rows.keys, known) | rows.is_blank) & (self._cost(batches, rows) > 0)
-        spent = np.array([of_repeated, 0.0])
-        if (line := self._newest_line()) is not None:  # each batch took all that was left
-            spent[0] = max(of_repeated, self.share * (batches[0] is not entries[line]))
-            spent[1] = max(0, self.share - BatchBudget(self._records.book, line).cost)
-        counted = rows.places[has_counted]
-        sizes = _as_array(len(counted), len(counted))
-        self._write(
-            known=known,
-            early=known,
-            only_held=np.setdiff1d(rows.held, rows.keys),
-            counted=counted,
-            sizes=sizes,
-            spent=spent.view(np.uint64),
-        )
-
-    @property
-    def is_of_former_release(self) -> bool:
-        return self._read("known").size > 0 and not self._read("early").size
-
     def newest(self, rows: Present) -> tuple[int, Mask] | None:
         """The last result of `enter`, and the rows of that batch."""
         line = self._newest_line()
@@ -227,9 +199,7 @@ class NewRows:
     def _newest_line(self) -> int | None:
         line = self._number("line")
         entries = self._records.book.account.entries
-        is_listed = (
-            line is not None and line < len(entries) and entries[line].reader == self._reader
-        )
+        is_listed = line is not None and line < len(entries) and entries[line].reader == self.reader
         return line if is_listed else None
 
     def _has_unknown_lines(self) -> bool:
@@ -256,7 +226,7 @@ class NewRows:
     def _spare_after_lines(self) -> Keys:
         """An older copy of `privacy.rows` does not know what later batches have read."""
         later = self._records.book.account.entries[self._number("lines") :]
-        return _NO_KEYS if any(x.reader == self._reader for x in later) else self._read("spare")
+        return _NO_KEYS if any(x.reader == self.reader for x in later) else self._read("spare")
 
     def _note_known(self, rows: Present, held: Keys, **more: Keys) -> None:
         lines = _as_array(len(self._records.book.account.entries))
@@ -308,7 +278,7 @@ class NewRows:
     def _are_unused(self, rows: Present) -> Mask:
         """bool[n]: the rows that no batch of this task can have read, and that copy no other."""
         entries = self._records.book.account.entries[self._number("first") :]
-        batches = [entry for entry in entries if entry.reader == self._reader]
+        batches = [entry for entry in entries if entry.reader == self.reader]
         is_used = np.isin(rows.keys, self._read("known")) & (self._cost(batches, rows) > 0)
         is_used &= ~np.isin(rows.keys, self._read("spare"))
         return np.asarray(~is_used & ~np.isin(rows.keys, self._read("copies")))
@@ -330,26 +300,26 @@ class NewRows:
         if twins is None or not twins.size:
             return np.zeros(len(rows.keys))
         traces = Traces(rows.spans, twins=twins)
-        spent = spent_by(self._other_lines(), self._records.rows, self._reader, traces)
+        spent = spent_by(self._other_lines(), self._records.rows, self.reader, traces)
         return np.asarray(spent * np.isfinite(twins).any(axis=1))
 
     def _other_lines(self) -> list[Entry]:
         entries = self._records.book.account.entries
         first = self._number("first") or 0
-        return entries[:first] + [x for x in entries[first:] if x.reader != self._reader]
+        return entries[:first] + [x for x in entries[first:] if x.reader != self.reader]
 
     def _cost(self, entries: list[Entry], rows: Present) -> Float64Array:
-        return spent_by(entries, self._records.rows, self._reader, Traces(rows.spans))
+        return spent_by(entries, self._records.rows, self.reader, Traces(rows.spans))
 
     def _read(self, name: str) -> Keys:
-        keys = self._records.rows.rows_of(f"{self._reader} {name}")
+        keys = self._records.rows.rows_of(f"{self.reader} {name}")
         return _NO_KEYS if keys is None else keys
 
     def _number(self, name: str) -> int | None:
         return next(map(int, self._read(name)), None)
 
     def _write(self, **arrays: Keys) -> None:
-        self._records.rows.update({f"{self._reader} {name}": x for name, x in arrays.items()})
+        self._records.rows.update({f"{self.reader} {name}": x for name, x in arrays.items()})
 
 
 def _as_array(*numbers: int) -> Keys:

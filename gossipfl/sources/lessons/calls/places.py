@@ -15,6 +15,7 @@ from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import name_key, without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.runtime.state.home import Home
+from gossipfl.runtime.state.migrations.lesson_lines import has_line_files
 from gossipfl.runtime.state.written import begin_inventory
 
 # Stands for the target of a device that waits for its admission, and has no --target.
@@ -43,23 +44,18 @@ def early_results_path(state: Path, machine: str, targets: Sequence[str]) -> Pat
 
 
 def database_path(path: Path) -> Path:
-    """The file of a store. Releases 0.8 and 0.9 have written lines to the path itself."""
+    """The file of a store."""
     return path.with_name(f"{path.name}.db")
 
 
 def has_store(path: Path) -> bool:
-    return database_path(path).exists() or path.exists() or ids_path(path).exists()
+    return database_path(path).exists() or has_line_files(path)
 
 
 def has_early_stores(state: Path, machines: Iterable[str]) -> bool:
     """Whether lessons wait for a target, or results for a definition."""
     unnamed = (lessons_path(state, machine, UNNAMED) for machine in machines)
     return any(map(has_store, unnamed)) or any(state.glob("early-results-*"))
-
-
-def ids_path(path: Path) -> Path:
-    """Where releases 0.8 and 0.9 have kept the ids that wait."""
-    return path.with_name(f"{path.name}.ids")
 
 
 def with_calls(config: NodeConfig, *, is_invited: bool = False) -> NodeConfig:

@@ -5,19 +5,27 @@ import shutil
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.disk import refusal
+from gossipfl.runtime.state.migrations.lesson_lines import LineFile, delete_files, import_files
 from gossipfl.runtime.state.reading import Damaged, NoRoom, closed_on_error
+from gossipfl.sources.lessons.results import tables
 from gossipfl.sources.lessons.results.checking import check_content, check_files
 from gossipfl.sources.lessons.results.database import empty_log, open_copy, open_file, protect
 from gossipfl.sources.lessons.results.encoding import Codec
 from gossipfl.sources.lessons.results.log_file import log_path
-from gossipfl.sources.lessons.results.migration import LineFile, delete_files, import_files
-from gossipfl.sources.lessons.results.repair import finish_repair, repair, repair_in_memory
+from gossipfl.sources.lessons.results.names import spread_copies
+from gossipfl.sources.lessons.results.repair import (
+    finish_repair,
+    repair,
+    repair_in_memory,
+    set_aside,
+)
 from gossipfl.sources.lessons.results.scrubbing import scrub_and_close
 from gossipfl.sources.lessons.results.shared_file import shared_file
 from gossipfl.sources.lessons.store_problems import note_lack_of_room
@@ -175,7 +183,7 @@ class Connection:
             raise
         if former:
             self.empty_log()
-            delete_files(former)
+            delete_files(former, set_aside)
         file.room_needed = 0
         note_lack_of_room(file.path, "")
 
@@ -287,7 +295,11 @@ class Connection:
         if former:
             self._protect()
             with file.transaction("BEGIN IMMEDIATE") as db:
-                warnings = import_files(db, file.codec, former)
+                changes = tables.count_changes(db)
+                is_stored = partial(tables.has_key, db)
+                put = partial(tables.put_entries, db, file.codec)
+                warnings = import_files(db, former, is_stored=is_stored, put=put)
+                spread_copies(db, changes, tables.count_changes(db))
             file.warnings += [each for each in warnings if each not in file.warnings]
         file.taken |= self._former_paths
 

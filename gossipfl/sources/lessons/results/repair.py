@@ -76,10 +76,9 @@ def repair_in_memory(path: Path) -> tuple[sqlite3.Connection, str]:
             raise _failure(path, error) from None
 
 
-def keep_line_file(path: Path, sound: int, damaged: int) -> None:
-    """Of release 0.8 or 0.9, after a store has taken it. Raises OSError and StateError."""
+def set_aside(path: Path, problem: str) -> None:
+    """Renames a damaged file, and notes its problem. Raises OSError and StateError."""
     copy = _name_copy(path)
-    problem = f"{path.name} was damaged. Of its lines, it has kept {sound:,} and lost {damaged:,}."
     write_private(note_path(copy), f"{problem}\n".encode())
     note_written(copy)
     system.replace(path, copy)

@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from gossipfl.data.results.matching import Cell, Key, Result
-from gossipfl.sources.lessons.calls.places import database_path, ids_path
+from gossipfl.runtime.state.migrations.lesson_lines import files_of_lessons, files_of_results
+from gossipfl.sources.lessons.calls.places import database_path
 from gossipfl.sources.lessons.results import tables
 from gossipfl.sources.lessons.results.connection import Connection
 from gossipfl.sources.lessons.results.dropping import Dropped, Tally
@@ -21,7 +22,6 @@ from gossipfl.sources.lessons.results.encoding import (
     encode_text,
 )
 from gossipfl.sources.lessons.results.lot_index import LotIndex
-from gossipfl.sources.lessons.results.migration import LineFile
 from gossipfl.sources.lessons.results.names import spread_copies
 
 # Begins the id of a lesson that came without one.
@@ -262,15 +262,13 @@ def _as_name(content: object) -> str:
 
 def open_lessons(path: Path, timed: Path | None = None, *, writes: bool = True) -> ResultStore:
     """path: from `lessons_path`.  timed: that of the results for times, if there is a model."""
-    former = [LineFile(own, True) for own in (path, ids_path(path))]
-    if timed is not None:
-        former[:0] = [LineFile(own, True, is_shared=True) for own in (timed, ids_path(timed))]
+    former = files_of_lessons(path, timed)
     return ResultStore("lessons", Connection(database_path(path), former, repairs=writes))
 
 
 def open_timed(path: Path, lessons: ResultStore) -> ResultStore:
     """lessons: the store that takes those of release 0.8 from the same files."""
-    former = [LineFile(own, False) for own in (path, ids_path(path))]
+    former = files_of_results(path)
     connection = Connection(
         database_path(path), former, repairs=True, before_migration=lessons.migrate
     )

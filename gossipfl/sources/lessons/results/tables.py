@@ -72,6 +72,24 @@ def _with_row(tally: Tally, sign: int, readings: int, *, is_withdrawn: bool) -> 
     return tally._replace(kept=tally.kept + sign, readings=tally.readings + sign * readings)
 
 
+def has_key(db: sqlite3.Connection, key: Key) -> bool:
+    """Whether there is a result or a withdrawal with this key."""
+    query = f"SELECT 1 FROM results WHERE {HAS_KEY}"
+    return db.execute(query, encode_key(key)).fetchone() is not None
+
+
+def put_entries(db: sqlite3.Connection, codec: Codec, entries: Iterable[Result]) -> None:
+    """Stores any mix of results, withdrawals and requests."""
+    tally = read_tally(db)
+    requests = []
+    for entry in entries:
+        if entry.readings and not entry.values:
+            requests.append(entry)
+        else:
+            tally = put_result(db, codec, entry, tally)
+    put_requests(db, codec, requests)
+
+
 def put_requests(db: sqlite3.Connection, codec: Codec, requests: Iterable[Result]) -> None:
     rows = [codec.encode(request, db) for request in requests]
     db.executemany(f"REPLACE INTO requests({COLUMNS}) VALUES(?, ?, ?, ?, ?)", rows)

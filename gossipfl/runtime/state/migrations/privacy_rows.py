@@ -1,0 +1,96 @@
+"""Adds the arrays that `privacy.rows` of releases 0.9 and 0.10 lacks.
+
+They are computed from the rows and lessons that the device has. So a job calls `migrate` when it
+has read these, under the lock of the ledger, and before it begins or resumes a batch. The ledger
+itself never changes.
+
+Each update replaces the whole file. The array that shows a finished step is written last, so the
+next start repeats a step after a crash or a full disk.
+"""
+
+from collections.abc import Sequence
+
+import numpy as np
+from attrs import evolve
+
+from gossipfl.cluster.privacy.batches.budget import BatchBudget
+from gossipfl.cluster.privacy.batches.new_rows import NewRows
+from gossipfl.cluster.privacy.batches.present import Present
+from gossipfl.cluster.privacy.ledger import ALWAYS, REPORTS
+from gossipfl.cluster.privacy.lesson_marks import FURTHER, LESSONS
+from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
+from gossipfl.cluster.privacy.spending import Traces, spent_by
+from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
+from gossipfl.data.dataset import Dataset
+from gossipfl.data.known_rows import Keys
+
+# The lessons of a machine, and its training rows.
+Machine = tuple[LessonHistory, Dataset | None]
+
+
+def migrate(
+    records: PrivacyRecords, task: NewRows, rows: Present, machines: Sequence[Machine]
+) -> None:
+    """Completes the arrays of one task and of its machines. Raises StateError."""
+    used = records.rows
+    known = _read(used, task, "known")
+    if known.size and not _read(used, task, "early").size:
+        arrays = _find_arrays_of_batches(records, task, rows, machines)
+        for history, _ in machines:
+            history.keep(used)
+        used.update({f"{task.reader} {name}": array for name, array in arrays.items()})
+    for history, _ in machines:
+        complete_marks(used, history)
+
+
+def complete_marks(used: UsedRows, history: LessonHistory) -> None:
+    """Release 0.10 kept four fields of each lesson's mark. Other tasks need all of them."""
+    store = history.marks.store
+    if used.rows_of(LESSONS + store) is not None and used.rows_of(FURTHER + store) is None:
+        history.keep(used)
+
+
+def _find_arrays_of_batches(
+    records: PrivacyRecords, task: NewRows, rows: Present, machines: Sequence[Machine]
+) -> dict[str, Keys]:
+    """The arrays that release 0.9 lacks. `NewRows` describes them."""
+    known = _read(records.rows, task, "known")
+    # Blank rows are numbered too now, so equal readings can have other keys than before.
+    is_shifted = np.isin(rows.unnumbered, rows.unnumbered[rows.is_blank])
+    known = np.union1d(known, rows.keys[is_shifted & np.isin(rows.unnumbered, known)])
+    entries = records.book.account.entries
+    batches = [entry for entry in entries if entry.reader == task.reader]
+    has_paid = spent_by(batches, records.rows, task.reader, Traces(rows.spans)) > 0
+    counted = rows.places[(np.isin(rows.keys, known) | rows.is_blank) & has_paid]
+    before = _spent_by_repeated(records, task.reader, machines)
+    elsewhere = 0.0
+    if (newest := task.newest(rows)) is not None:  # each batch took all that was left
+        line, _ = newest
+        if batches[0] is not entries[line]:
+            before = max(before, task.share)
+        elsewhere = max(0.0, task.share - BatchBudget(records.book, line).cost)
+    return {
+        "known": known,
+        "early": known,
+        "only_held": np.setdiff1d(rows.held, rows.keys),
+        "counted": counted,
+        "sizes": np.array([len(counted), len(counted)], np.uint64),
+        "spent": np.array([before, elsewhere], np.float64).view(np.uint64),
+    }
+
+
+def _spent_by_repeated(records: PrivacyRecords, reader: str, machines: Sequence[Machine]) -> float:
+    """The most that a lesson has paid. Release 0.9 learnt it as often as it was taught."""
+    entries = [entry for entry in records.book.account.entries if entry.course != REPORTS]
+    first = next((entry for entry in entries if entry.reader == reader), None)
+    if first is None:
+        return 0.0
+    # The scales are from the rows of the first batch.
+    lines = [evolve(x, span=first.span) if x.span == ALWAYS else x for x in entries]
+    spent = (history.most_spent(lines, rows) for history, rows in machines if rows)
+    return max(spent, default=0.0)
+
+
+def _read(used: UsedRows, task: NewRows, name: str) -> Keys:
+    keys = used.rows_of(f"{task.reader} {name}")
+    return np.zeros(0, np.uint64) if keys is None else keys
