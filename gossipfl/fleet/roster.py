@@ -517,14 +517,14 @@ class Roster:
         try:
             rows: Any = msgpack.unpackb(stored, use_list=False, strict_map_key=False)
             for row in rows:
-                id, name, serial, roles, until_s, heard_s, silent, codes, points, step_s = row[:10]
+                id, name, serial, roles, until_s, heard_s, silent = row[:7]
+                codes, points, step_s, report = row[7:]
                 vitals = from_codes(codes)
                 trend = Trend(list(points), step_s)
                 known = name, serial, roles, until_s, heard_s, silent
                 predictions = self._predictions_in(vitals)
                 self._devices[id] = Device(*known, codes, vitals, trend, predictions=predictions)
-                for report in row[10:11]:  # earlier releases stored none
-                    self.note_report(id, decode_report(report))
+                self.note_report(id, decode_report(report))
         except (ValueError, TypeError, RemoteProtocolError, msgpack.UnpackException):
             return
 

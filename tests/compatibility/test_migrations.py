@@ -14,7 +14,7 @@ from tests.node.stored import comparable
 from tests.runtime.state.test_migration import set_format
 
 ARCHIVES = sorted(HERE.glob("*.tar.*"))
-CONVERTED = {"alarms", "own networks", "own mixture"}
+CONVERTED = {"alarms", "own networks", "own mixture", "anomalies", "fleet"}
 
 
 @pytest.mark.parametrize("archive", ARCHIVES, ids=lambda path: path.name)

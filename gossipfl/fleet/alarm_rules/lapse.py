@@ -101,8 +101,8 @@ class Coverage:
         self._known: dict[Key, _Known] = {}
         self._looked_s: float | None = None
         with suppress(ValueError, TypeError):
-            looked_s, rows, *_ = stored
-            self._known = {(text, is_model): _Known(*rest[:6]) for text, is_model, *rest in rows}
+            looked_s, rows = stored
+            self._known = {(text, is_model): _Known(*rest) for text, is_model, *rest in rows}
             self._looked_s = float(looked_s)
 
     def encode(self) -> tuple[Any, ...] | None:

@@ -18,6 +18,7 @@ from gossipfl.monitoring.alarms.limits import Limits
 from gossipfl.monitoring.alarms.outages import Outages
 from gossipfl.monitoring.alarms.readings import KEPT
 from gossipfl.monitoring.alarms.watching import Watching
+from gossipfl.runtime.state.migrations.addresses import migrate_outages
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.live.overview import notes
 
@@ -53,6 +54,7 @@ class LiveReadings:
         self._after_s = parse_silence(context.config.silence)
         self._asked: list[Lapse] = []
         _, known = context.saved.kept.get(KEPT) or (None, None)
+        known = migrate_outages(known, {feed.name: feed.address for feed in self._listener.feeds})
         self._outages = Outages(self._listener, self._after_s, known)
         self.reported = self._outages.present
         self._obstacle = ""

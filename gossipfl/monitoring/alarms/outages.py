@@ -38,18 +38,13 @@ class Outages:
         self._step_s = 0.0
         self._counts: dict[str, int] = {}  # of the readings of each address
         with suppress(ValueError, TypeError):
-            present, failures, *more = stored
+            present, failures, out = stored
             self._failures = {name: Rhythm(each, of_failures=True) for name, each in failures}
             names = {*listener.table.tracks, *(each.name for each in listener.feeds)}
             names |= {"", *map(self._device_of, listener.table)}
-            # Releases up to 0.5 stored the location of an address.
-            renamed = {feed.address.location: feed.name for feed in listener.feeds}
-            renamed |= {name: name for name in names}
-            stored_silences = (Silence(Silent(kind), *rest) for kind, *rest in present)
-            known = (evolve(x, column=renamed.get(x.column, x.column)) for x in stored_silences)
+            known = (Silence(Silent(kind), since_s, name) for kind, since_s, name in present)
             self.present = tuple(each for each in known if each.column in names)
-            out = more[0] if more else ()
-            counted = {renamed.get(name, name): (float(a), float(b)) for name, a, b in out}
+            counted = {name: (float(since_s), float(out_s)) for name, since_s, out_s in out}
             self._out = {name: counted[name] for name in counted.keys() & names}
 
     def encode(self) -> tuple[Any, ...]:

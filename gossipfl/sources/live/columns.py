@@ -47,11 +47,10 @@ class Columns:
     warnings: sentences that the reader removes.
     """
 
-    def __init__(self, stored: bytes, settings: str | None = None, former: str = "") -> None:
+    def __init__(self, stored: bytes, settings: str | None = None) -> None:
         """stored: what `encode` returned. Damaged bytes count as none.
 
         settings: those that select and name the sensors. None: as before.
-        former: the same settings as an earlier release has stored them.
         """
         self._known: dict[str, RecordedColumn] = {}
         self._settings = settings
@@ -60,7 +59,7 @@ class Columns:
             before, known = msgpack.unpackb(stored)
             for fields in known:
                 column = RecordedColumn(**fields)
-                is_same = settings is None or before in (settings, former)
+                is_same = settings is None or before == settings
                 self._known[column.name] = column if is_same else evolve(column, day=0)
         self._renew()
 

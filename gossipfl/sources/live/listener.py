@@ -174,12 +174,7 @@ class Listener:
             seen_s, began_s = map(float, state["times"])
             tracks = [decode_track(each) for each in state["tracks"][: SENSORS_MAX + SPARE_MAX]]
             machines = list(zip(self.feeds, state["machines"], strict=True))
-            # Releases up to 0.5 stored whole addresses.
-            former = [*self._settings[:3], *(str(each.address) for each in self.feeds)]
-            if (
-                state["settings"] not in (self._settings, former)
-                or not 0 <= began_s <= seen_s < 1e11
-            ):
+            if state["settings"] != self._settings or not 0 <= began_s <= seen_s < 1e11:
                 return False
         except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
             return False

@@ -19,6 +19,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
 from gossipfl.runtime.environment import RunBlocking, run_in_thread
 from gossipfl.runtime.observer import Observer
+from gossipfl.runtime.state.migrations.addresses import migrate_note
 from gossipfl.sources.live.columns import COLUMNS, Columns, RecordedColumn
 from gossipfl.sources.live.day import Line
 from gossipfl.sources.live.feed import GRACE_S, Feed, Notice
@@ -163,9 +164,8 @@ class Recorder:
         self.folder, self.card = self._recording.folder, self._recording.card
         self.protect = self._recording.protect
         self._settings = repr([selection["machine"], name, *map(stored_text, config.data)])
-        # Releases up to 0.5 stored whole addresses.
-        self._former_settings = repr([selection["machine"], name, *map(str, config.data)])
-        self._columns = Columns(self._noted(COLUMNS), self._settings, self._former_settings)
+        self._addresses = *config.data, *(feed.address for feed in self.listener.feeds)
+        self._columns = Columns(self._noted(COLUMNS), self._settings)
         self.failure = ""
         self._waiting: list[Line] = []  # rows that are in no file yet
         self._early_s = 0.0  # time of a row that was written before its end, at the last stop
@@ -493,7 +493,7 @@ class Recorder:
         return max(since_s, self._clock() - GRACE_S)
 
     def _noted(self, name: str) -> bytes:
-        return read_note(name, self.folder, self.card)
+        return migrate_note(read_note(name, self.folder, self.card), self._addresses)
 
     def _restore(self) -> None:
         last_s = self.last_s or 0.0
@@ -510,7 +510,7 @@ class Recorder:
                 if is_restored or stopped_s < early_s - self.row_s:
                     last_s = min(last_s - self.row_s / 2, stopped_s)
             # A recording that the owner has deleted is filled again.
-            if settings in (self._settings, self._former_settings) and self.rows:
+            if settings == self._settings and self.rows:
                 for feed, since_s in zip(self.listener.feeds, missing, strict=True):
                     feed.missing_since_s = max(float(since_s), feed.missing_since_s or 0.0)
         self.listener.resume_after(last_s)

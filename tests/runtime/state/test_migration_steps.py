@@ -2,15 +2,19 @@
 
 from types import SimpleNamespace
 
+import msgpack
 import numpy as np
 import pytest
+from attrs import astuple
 
 from gossipfl.common.arrays import pack_floats
+from gossipfl.fleet.report import DeviceReport, decode_report
 from gossipfl.learning.own.stored import read_own
 from gossipfl.learning.trainer.execution import forward
 from gossipfl.runtime.state.migrations import FORMAT, OLDEST_FORMAT
 from gossipfl.runtime.state.migrations.steps import STEPS, find_changes
 from gossipfl.runtime.state.saved import Saved
+from gossipfl.tasks.anomaly_detection.online.events import Event, Events
 from tests.learning.own.devices import CLASSES, classes, model
 
 MIXTURE = {
@@ -39,6 +43,31 @@ def test_alarms_of_each_machine_leave_their_pair_and_get_the_missing_fields():
     completed = {"row_s": 1e6, "is_primed": True, "own_s": 1e6, "spans": ((395_200, 1e6),)}
     assert kept == {"room/alarms": (("pi", "air > 8", completed), late), "past alarms": ((), ())}
     assert migrated(kept) == kept
+
+
+def test_each_device_in_the_roster_of_an_early_viewer_gets_a_report():
+    devices = [(bytes([x]), f"pi{x}", x, 1, 9.0, 5.0, False, {}, (), 1.0) for x in (1, 2)]
+    kept = migrated({"fleet": msgpack.packb(devices)})
+    rows = msgpack.unpackb(kept["fleet"], use_list=False)
+    assert [row[:-1] for row in rows] == devices
+    assert [decode_report(row[-1]) for row in rows] == [DeviceReport()] * 2
+    assert migrated(kept) == kept
+
+
+def test_an_event_of_the_third_release_gets_the_defaults_of_later_fields():
+    stored = 5.0, 1, 6.0, 2.5, 7.0, 3.0, ((1, 3.0),), None
+    kept = migrated({"pump/anomalies": (1.0, None, (), (), (8.0, (stored,)))})
+    events = Events()
+    events.restore(kept["pump/anomalies"][4], 4, 2)
+    expected = Event(5.0, 1, 6.0, expected=2.5, until_s=7.0, score=3.0, columns={1: 3.0})
+    assert [*map(astuple, events.known)] == [astuple(expected)]
+    assert migrated(kept) == kept
+
+
+@pytest.mark.parametrize("name", ["fleet", "anomalies"])
+@pytest.mark.parametrize("value", [b"\xc1", "text", (7, b"windows", ()), (0, 0, 0, 0, 0)])
+def test_a_value_of_another_shape_stays(name, value):
+    assert migrated({name: value}) == {name: value}
 
 
 def test_a_mixture_of_the_sixth_release_answers_as_it_did():

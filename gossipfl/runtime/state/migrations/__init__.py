@@ -1,6 +1,6 @@
-"""Brings the database of an earlier release to the present format, in numbered steps.
+"""Brings what an earlier release has stored to the present format.
 
-Each database states its format in SQLite's `user_version`. Releases up to 0.11 all wrote 2. The
+Each `state.db` states its format in SQLite's `user_version`. Releases up to 0.11 all wrote 2. The
 file `to_N_*.py` is the step from format N - 1 to N, and `steps.py` lists them in order.
 
 - A step has no I/O. It gets what is stored, and returns the values that change.
@@ -12,10 +12,19 @@ file `to_N_*.py` is the step from format N - 1 to N, and `steps.py` lists them i
   an older node, read-only directories, and the databases in `former/` and `earlier/`.
 - A step leaves alone what it does not recognise, so repeating it does no harm.
 
-Only this file is imported while all databases are current.
+The numbered steps are not imported while all databases are current.
+
+The other files of a node state no format, or need more than the directory has. Their owner calls
+their step when it opens them:
+
+lesson_lines.py     the lessons and results of releases 0.8 and 0.9
+privacy_rows.py     `privacy.rows` of 0.9 and 0.10. It needs the rows of the job.
+addresses.py        values in which releases up to 0.5 named an address. It needs the addresses.
+split.py            the validation rows of 0.1. It needs the rows of the job.
+saved_settings.py   `saved.toml` of 0.11
 """
 
 from typing import Final
 
 OLDEST_FORMAT: Final = 2
-FORMAT: Final = 5
+FORMAT: Final = 6

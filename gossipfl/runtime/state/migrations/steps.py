@@ -6,7 +6,12 @@ from typing import Any, Final
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.runtime.state.migrations import to_3_alarms, to_4_own_vector, to_5_answering_base
+from gossipfl.runtime.state.migrations import (
+    to_3_alarms,
+    to_4_own_vector,
+    to_5_answering_base,
+    to_6_complete_fields,
+)
 from gossipfl.runtime.state.saved import Saved
 
 # Gets the stored model and values, and their manifest if the device still has it. Returns the
@@ -18,6 +23,7 @@ STEPS: Final[dict[int, Step]] = {
     3: to_3_alarms.migrate,
     4: to_4_own_vector.migrate,
     5: to_5_answering_base.migrate,
+    6: to_6_complete_fields.migrate,
 }
 
 

@@ -441,20 +441,25 @@ class Events:
 
     def restore(self, stored: Any, inputs: int, columns: int) -> None:
         """Continue with what `encode` returned. Raises ValueError or TypeError for other values."""
-        newest_s, events, reviews = (*stored, 0)[:3]
-        found = []
-        for since_s, cause, last_s, expected, until_s, score, sums, peak, *more in events:
-            rows = None if peak is None else decode_forecasts(peak, inputs, columns)
-            plain = since_s, cause, last_s, expected, until_s, score
-            more[4:5] = [onset and decode_forecasts(onset, inputs, columns) for onset in more[4:5]]
-            more[9:10] = map(tuple, more[9:10])
-            more[11:12] = [(*map(tuple, still),) for still in more[11:12]]
-            more[14:15] = [last and decode_forecasts(last, inputs, columns) for last in more[14:15]]
-            more[15:16] = map(Typical._make, more[15:16])
-            found.append(Event(*plain, rows, dict(sums), *more))
-            if until_s is None and not found[-1].told_s:
-                found[-1].told_s = last_s
+        newest_s, events, reviews = stored
+        found = [_decode_event(fields, inputs, columns) for fields in events]
         self.newest_s, self.known, self.reviews = float(newest_s), found, int(reviews)
+
+
+def _decode_event(stored: Any, inputs: int, columns: int) -> Event:
+    since_s, cause, newest_s, expected, until_s, score, sums, peak = stored[:8]
+    is_accepted, measured, pause_s, held_s, onset, way, shown_s, told_s = stored[8:16]
+    begun_s, involved, stuck, still, is_repaired, total, latest, typical = stored[16:]
+    packed = peak, onset, latest
+    peak, onset, latest = (rows and decode_forecasts(rows, inputs, columns) for rows in packed)
+    if until_s is None:
+        told_s = told_s or newest_s
+    return Event(
+        *(since_s, cause, newest_s, expected, until_s, score, peak, dict(sums)),
+        *(is_accepted, measured, pause_s, held_s, onset, way, shown_s, told_s),
+        *(begun_s, tuple(involved), stuck, (*map(tuple, still),), is_repaired, total, latest),
+        Typical._make(typical),
+    )
 
 
 def _rank(event: Event) -> tuple[bool, float]:

@@ -1,4 +1,4 @@
-"""What a machine's anomaly detection keeps across restarts, in the formats of all releases."""
+"""What a machine's anomaly detection keeps across restarts."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -66,7 +66,7 @@ class Stored:
 
 
 def decode_stored(values: Any, schema: Schema) -> Stored:
-    """The reverse of `encode`. None, or what a later release has stored, gives a new machine."""
+    """The reverse of `encode`. None, or an unreadable value, gives a new machine."""
     try:
         return _decode(values, schema)
     except (ValueError, TypeError, KeyError):
@@ -90,18 +90,17 @@ def _decode(values: Any, schema: Schema) -> Stored:
     stored.upkeep.events.restore(events, *sizes)
     if not more:
         return stored
-    readings, reviewed, *later = more
+    readings, reviewed, entries = more
     normal.readings = decode_normal(readings)
     normal.reviewed = int(reviewed)
-    # In this place, release 0.4.0 has the readings before a label was applied.
-    for entries in (part for part in later if isinstance(part, dict)):
+    if entries is not None:
         stored.upkeep.restore(entries)
         stored.false_events = entries["false_events"]
         normal.named = dict(entries["roles"])
         labelled, beyond = map(_stretches, entries["faults"])
-        recognised = _stretches(entries.get("recognised", ()))
+        recognised = _stretches(entries["recognised"])
         stored.faulty = Faulty(labelled, beyond=beyond, recognised=recognised)
-        stored.tally = Tally(*map(int, entries.get("tally", ())))
+        stored.tally = Tally(*map(int, entries["tally"]))
     return stored
 
 

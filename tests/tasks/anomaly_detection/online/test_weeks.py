@@ -7,6 +7,9 @@ import numpy as np
 import pytest
 
 from gossipfl.errors import ConfigError
+from gossipfl.runtime.state.migrations import OLDEST_FORMAT
+from gossipfl.runtime.state.migrations.steps import find_changes
+from gossipfl.runtime.state.saved import Saved
 from gossipfl.sources.source import Source
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import decode_profile
 from gossipfl.tasks.anomaly_detection.online.thresholds import Thresholds
@@ -212,7 +215,8 @@ def test_more_acceptable_false_events_find_a_smaller_fault(tmp_path):
 def test_a_profile_of_release_0_4_goes_on_without_events(machine):
     learnt, rows, others, accepted, events, readings, reviewed, _ = machine.condition.encode()
     earlier = [each for each in readings if not isinstance(each, dict)]
-    machine.start((learnt, rows, others, accepted, events, earlier, reviewed, earlier))
+    kept = {"anomalies": (learnt, rows, others, accepted, events, earlier, reviewed, earlier)}
+    machine.start(find_changes(OLDEST_FORMAT, Saved(None, {}, [], kept), None)["anomalies"])
     assert machine.run(3).label == "normal"
     assert machine.run(0.2, power=12).column == "power"
     assert machine.blamed == ["power"]
