@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import tzinfo
 from functools import lru_cache
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names, find_name, is_missing
@@ -33,6 +33,16 @@ AHEAD_S: Final = 60.0
 
 Remarks = tuple[list[str], str]
 """For a receipt: the names of the readings that are not stored, and a note or ""."""
+
+
+class Wait(NamedTuple):
+    """Why a question gets no answer yet.
+
+    lessons_missing: until a model. 0 if that is about to come, None if lessons do not decide.
+    """
+
+    lessons_missing: int | None
+    note: str
 
 
 def has_readings(request: object, targets: Sequence[str]) -> bool:
@@ -245,11 +255,10 @@ def write_withdrawal(request: Document, count: int, *, has_others: bool) -> Docu
     return Refusal(field, reason, HTTPStatus.NOT_FOUND).reply(request)
 
 
-def write_no_answer(question: Question, target: str, missing: int | None, note: str) -> Document:
-    """missing: lessons until a model. 0 if that is about to come, None if lessons do not decide."""
+def write_no_answer(question: Question, target: str, wait: Wait) -> Document:
     reply: Document = {} if question.id is None else {"id": question.id}
     reply |= {"target": target, "value": None, "class": None, "missing": [], "outside": []}
-    return reply | {"provisional": None, "lessons_missing": missing, "note": note}
+    return reply | {"provisional": None, "lessons_missing": wait.lessons_missing, "note": wait.note}
 
 
 def check_ended(truth: Truth, now_s: float) -> None:

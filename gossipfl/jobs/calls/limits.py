@@ -19,6 +19,7 @@ READINGS_MAX: Final = 1024
 WAITING_MAX: Final = 10_000
 WAITING_READINGS_MAX: Final = 100_000
 Document = dict[str, Any]
+UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
 
 
 class Refusal(DataError):

@@ -12,7 +12,6 @@ import trio
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import ConfigError
-from gossipfl.jobs.calls.early import EarlyEndpoint
 from gossipfl.jobs.calls.endpoint import Endpoint
 from gossipfl.jobs.calls.limits import QUEUED_MAX, RATE_MAX, Document, Refusal
 from gossipfl.jobs.calls.published import Published
@@ -40,7 +39,6 @@ BURST_S: Final = 1.0
 THREADS_BURST_S: Final = 0.5
 Address = tuple[str, str]  # task and machine, as given
 Reply = Document | list[Document]
-Served = Endpoint | EarlyEndpoint
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
 
 
@@ -88,7 +86,7 @@ class Calls:
         self._jobs = jobs
         self._usual = next((job for job in jobs if job.answering.own is not None), jobs[0])
         self._find_machine = find_machine
-        self._endpoints: dict[tuple[RunningJob, str], Served] = {}
+        self._endpoints: dict[tuple[RunningJob, str], Endpoint] = {}
         self._load = Load()
         self._clock = jobs[0].context.environment.wall_clock
         self._published: dict[Address, Published] = {}
@@ -143,7 +141,7 @@ class Calls:
         address = request.get("task", ""), request.get("machine", "")
         return self.answer_plain(request.get("readings"), level, *address, BURST_S)
 
-    def _publish(self, address: Address, endpoint: Served) -> None:
+    def _publish(self, address: Address, endpoint: Endpoint) -> None:
         if len(self._published) >= ADDRESSES_MAX:
             self._published = {}
             self._asked = set()
@@ -211,21 +209,19 @@ class Calls:
         return replies
 
     async def _describe(self, requests: list[Any]) -> list[Document]:
-        async def describe(endpoint: Served, own: Sequence[Any]) -> list[Document]:
-            answerer = endpoint.answerer()
-            description = await self._jobs[0].context.run_blocking(lambda: answerer.description)
-            return [description | {"time_zone": endpoint.time_zone}] * len(own)
+        async def describe(endpoint: Endpoint, own: Sequence[Any]) -> list[Document]:
+            return [await endpoint.describe()] * len(own)
 
         return await self._in_turn(describe, requests)
 
     async def _in_turn(
         self,
-        serve: Callable[[Served, Sequence[Any]], Awaitable[list[Document]]],
+        serve: Callable[[Endpoint, Sequence[Any]], Awaitable[list[Document]]],
         requests: list[Any],
     ) -> list[Document]:
         """Gives each endpoint its requests together."""
         replies: dict[int, Document] = {}
-        places: dict[Served, list[int]] = {}
+        places: dict[Endpoint, list[int]] = {}
         async with self._load.turn():
             for place, request in enumerate(requests):
                 try:
@@ -241,7 +237,7 @@ class Calls:
                 replies.update(zip(own, served, strict=True))
         return [replies[place] for place in range(len(requests))]
 
-    def _endpoint_at(self, task: str, given: str) -> Served:
+    def _endpoint_at(self, task: str, given: str) -> Endpoint:
         job = self._find_job(task) if task else self._usual
         try:
             machine = self._find_machine(given)
@@ -249,8 +245,7 @@ class Calls:
             reason = str(error).replace("--machine ", "")
             raise Refusal("machine", reason, HTTPStatus.NOT_FOUND) from None
         if (job, machine) not in self._endpoints:
-            kind = Endpoint if job.context.job.has_model else EarlyEndpoint
-            self._endpoints[job, machine] = kind(job, machine)
+            self._endpoints[job, machine] = Endpoint(job, machine)
         return self._endpoints[job, machine]
 
     def _find_job(self, task: str) -> RunningJob:

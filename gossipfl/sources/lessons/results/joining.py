@@ -188,7 +188,7 @@ class Joiner:
         owners = find_owners(times, present)
         table = self._labelled(timeline.table, present, owners, given)
         self._note_new_classes(changed, present, owners, joined)
-        joined.overruled.update(_find_overruled(times, changed, present, owners))
+        joined.overruled.update(find_overruled(times, changed, present, owners))
         arrival = None
         with suppress(TooFewRows):  # the only results were withdrawn
             examples = self._builder.examples(evolve(timeline, table=table), given)
@@ -297,9 +297,10 @@ class Joiner:
         yield timeline, times
 
 
-def _find_overruled(
+def find_overruled(
     times: Float64Array, changed: Sequence[Result], present: Sequence[Result], owners: IndexArray
 ) -> Iterator[Key]:
+    """The changed results whose rows all have other values.  owners: see `find_owners`."""
     for result, first, end in zip(changed, *find_rows(times, changed), strict=True):
         values = (present[owner].values for owner in owners[first:end] if owner >= 0)
         if end > first and result.values not in values:
