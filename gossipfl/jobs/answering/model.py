@@ -365,16 +365,6 @@ class AnsweringModel:
     def _note_fixed(self) -> None:
         self._progress.own = None if self.fixed is None else self.fixed.own
 
-    def fix_own(self, average: Vector) -> FixedModel | None:
-        """The own model of the cluster's rows, after its update on this averaged model f32[d]."""
-        own = None if self.own is None else self.own.model
-        if own is None or self._manifest is None or self._inputs is None:
-            return None
-        fitted = self._fitted
-        if fitted is not None and fitted.own is not None and fitted.own.vector is own.vector:
-            return evolve(fitted, own=own)  # with the newest temperature
-        return FixedModel(TrainedModel(self._manifest, average, self._inputs.scale), own)
-
     async def _gives_way(
         self, former: FixedModel, fitted: FixedModel | None, rounds: float
     ) -> bool:

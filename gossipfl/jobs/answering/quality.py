@@ -1,26 +1,30 @@
-"""Judges the shared model, and updates the own one unless a local learner does that."""
+"""Judges the shared model between two rounds, and calls the `OwnLearner` of the cluster's rows."""
 
 import math
 from collections.abc import Sequence
+from functools import partial
 from typing import Final
 
 import trio
 
 from gossipfl.answers.local.definition import is_table
 from gossipfl.answers.own_models import cluster_decay
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Vector
 from gossipfl.common.recycling import copy_vector
 from gossipfl.common.systems.memory import return_freed
 from gossipfl.data.transforms.statistics import Moments
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering.learner import OwnLearner, note_quality
+from gossipfl.jobs.answering.learner import OwnLearner, SharedModel
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.answering.others import Others
+from gossipfl.jobs.answering.snapshot import FixedModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.learning.evaluation import with_errors
 from gossipfl.learning.learner import Evaluation
+from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import FIRST_ROUND, Moment
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.offsets import with_offsets
@@ -60,14 +64,18 @@ class Quality:
     def _follow_rows_in_use(self) -> None:
         """The cluster's rows teach the own model unless there are local ones."""
         answering = self._answering
-        rows = rows_of(self._training)
         if self._learner is not None:
             self._learner.close()
         self._learner = None
-        if rows is not None and not answering.has_local_rows:
-            own = None if answering.is_separate else answering.own
+        if not answering.has_local_rows:
             self._learner = OwnLearner(
-                self._context, rows, answering, self._others, own=own, grown_model=self._grown_model
+                self._context,
+                rows_of(self._training),
+                answering,
+                self._others,
+                model=self._model,
+                own=None if answering.is_separate else answering.own,
+                grown_model=self._grown_model,
             )
 
     def _grown_model(self) -> Vector | None:
@@ -90,29 +98,35 @@ class Quality:
     async def _measure(self, *, may_train: bool, is_starting: bool) -> None:
         training = self._training
         progress = self._progress
-        answering = self._answering
         average = copy_vector(self._mixer.replica.average)
         may_decay = self._rehearsing is None or self._rehearsing.may_decay
-        statistics = training.moments.entries() if may_decay else ()
-        now = self._moment(may_train=may_train, is_starting=is_starting)
-        learner = self._learner
+        judge = partial(self._judge, average, training.moments.entries() if may_decay else ())
+        now = Moment(
+            rounds=self._mixer.replica.rounds,
+            edition=training.inputs.edition,
+            may_train=may_train,
+            is_starting=is_starting,
+            spared_rounds=progress.spared_rounds,
+        )
 
-        def judge() -> tuple[Vector, Vector, Evaluation, Evaluation]:
-            offsets, shared, of_shared = self._judge(average, statistics)
-            of_answers = of_shared if learner is None else learner.examine(shared, now, of_shared)
-            return offsets, shared, of_shared, of_answers
+        def note(shared: SharedModel) -> None:
+            progress.offsets = shared.offsets
+            training.best.note(shared.evaluation, shared.whole, now.rounds, training.inputs.edition)
 
-        progress.offsets, shared, of_shared, evaluation = await self._run_blocking(judge)
-        training.best.note(of_shared, shared, now.rounds, training.inputs.edition)
-        if answering.has_local_rows:
-            progress.temperature = of_shared.temperature
-            return
-        await answering.review(answering.fix_own(average), self._model.rounds)
-        # Without a fixed model, the answers are those of the shared one.
-        progress.temperature = (evaluation if answering.fixed is None else of_shared).temperature
-        note_quality(progress, evaluation, has_units=training.has_units)
-        if learner is not None:
-            await learner.conclude(now)
+        if self._learner is None:
+            shared = await self._run_blocking(judge)
+            note(shared)
+            progress.temperature = shared.evaluation.temperature
+        else:
+            fix = partial(self._fix, average)
+            await self._learner.update(now, find_shared=judge, fix=fix, note_shared=note)
+
+    def _fix(self, average: Vector, own: OwnModel) -> FixedModel:
+        """The own model with the averaged model f32[d] on which it was fitted."""
+        rows = rows_of(self._training)
+        assert self._manifest is not None
+        assert rows is not None
+        return FixedModel(TrainedModel(self._manifest, average, rows.scale), own)
 
     def _return_memory(self) -> None:
         """Fits and saves leave megabytes free. Many nodes in one process use them in turn."""
@@ -122,19 +136,6 @@ class Quality:
             self._returned_s = now_s
             return_freed()
 
-    def _moment(self, *, may_train: bool, is_starting: bool) -> Moment:
-        training = self._training
-        return Moment(
-            rounds=self._mixer.replica.rounds,
-            edition=training.inputs.edition,
-            release=self._progress.release,
-            may_train=may_train,
-            is_starting=is_starting,
-            spared_rounds=self._progress.spared_rounds,
-            has_company=self._model.has_company,
-            has_gaps=self._others.has_gaps,
-        )
-
     def _follow_rows(self, statistics: Sequence[Moments]) -> None:
         """Regularise the shared model for the rows that these statistics count."""
         manifest = self._manifest
@@ -143,20 +144,15 @@ class Quality:
         if own is not None and manifest is not None and isinstance(learner, Trainer):
             learner.add_decay(cluster_decay(manifest, statistics, own.noise))
 
-    def _judge(
-        self, average: Vector, statistics: Sequence[Moments]
-    ) -> tuple[Vector, Vector, Evaluation]:
-        """The offsets for the averaged model f32[d], the whole model with them, and its evaluation.
-
-        It can block.
-        """
+    def _judge(self, average: Vector, statistics: Sequence[Moments]) -> SharedModel:
+        """Adapt the averaged model f32[d] to the device, and evaluate it. It can block."""
         training = self._training
         self._follow_rows(statistics)
         offsets = self._answering.find_offsets(average)
         adapted = with_offsets(average, offsets) if len(offsets) else average
         evaluation = training.learner.evaluate(adapted)
         whole = training.learner.complete(adapted)
-        return offsets, whole, self._as_logged(evaluation, whole)
+        return SharedModel(whole, self._as_logged(evaluation, whole), offsets)
 
     def _as_logged(self, evaluation: Evaluation, whole: Vector) -> Evaluation:
         """The learner has limited values, which would hide the largest errors of this model."""

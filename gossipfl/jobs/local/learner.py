@@ -1,4 +1,4 @@
-"""Fits the own model on local rows. With its own clock, it waits for no round and delays none."""
+"""Calls the `OwnLearner` of local rows on its own clock. It waits for no round and delays none."""
 
 from typing import Final
 
@@ -9,14 +9,14 @@ from attrs import evolve
 from gossipfl.answers.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
 from gossipfl.common.arrays import Vector
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering.learner import OwnLearner, note_quality
+from gossipfl.jobs.answering.learner import OwnLearner, SharedModel
 from gossipfl.jobs.answering.model import AnsweringModel, LocalRows
 from gossipfl.jobs.answering.snapshot import FixedModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.local.cluster_view import LocalOthers, read_knowledge
 from gossipfl.jobs.local.rows import LocalReader
 from gossipfl.jobs.training.rehearsing import Rehearsing
-from gossipfl.learning.learner import NOT_JUDGED, Evaluation
+from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import Moment
 from gossipfl.runtime.flags import until_set
 
@@ -33,7 +33,7 @@ MEASURED_AGAIN_ROWS: Final = 1000
 
 
 class LocalLearner:
-    """Lasts as long as its local definition."""
+    """Follows the rows, their scales and the cluster, as long as its local definition lasts."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class LocalLearner:
         answering: AnsweringModel,
         rehearsing: Rehearsing | None,
     ) -> None:
-        """context, model, rehearsing: of the cluster's job."""
+        """The context, the model and the rehearsal are those of the cluster's job."""
         self._context = context
         self._reader = reader
         self._inputs = reader.inputs
@@ -60,10 +60,9 @@ class LocalLearner:
         self._measured_rows = self._encoded_rows = self._inputs.seen
         assert reader.encoding.scale is not None
         self._usual = reader.encoding.scale.mean[None]
-        self._fitted: FixedModel | None = None
-        self._training, self._others, self._learner = self._open()
+        self._training, self._learner = self._open()
 
-    def _open(self) -> tuple[LocalTraining, LocalOthers, OwnLearner]:
+    def _open(self) -> tuple[LocalTraining, OwnLearner]:
         """The parts that depend on the scales."""
         context = self._context
         cluster = context.job.manifest
@@ -71,16 +70,16 @@ class LocalLearner:
         training = LocalTraining(self._reader.encoding, cluster, lambda: self._usual, newest)
         training.knowledge = self._knowledge
         self._inputs.replace_rows = training.replace_rows
-        others = LocalOthers(context, self._model, self._rehearsing, training)
         learner = OwnLearner(
             evolve(context, job=self._reader.job),
             self._inputs,
             self._answering,
-            others,
+            LocalOthers(context, self._model, self._rehearsing, training),
+            model=self._model,
             own=training.own,
             grown_model=lambda: None if self._answering.fixed is None else training.shared(),
         )
-        return training, others, learner
+        return training, learner
 
     def _read_knowledge(self) -> Knowledge:
         if self._reader.definition.stands_alone:
@@ -89,8 +88,6 @@ class LocalLearner:
 
     async def run(self) -> None:
         """Run until cancelled."""
-        inputs = self._inputs
-        await inputs.hold(lambda: self._training.replace_rows(inputs.train, inputs.held_back))
         await self._announce()
         while True:
             self._reader.progress.news = trio.Event()
@@ -98,10 +95,13 @@ class LocalLearner:
             await self._wait()
 
     async def _announce(self) -> None:
+        """Let these rows teach the own model from now on."""
+        inputs = self._inputs
+        await inputs.hold(lambda: self._training.replace_rows(inputs.train, inputs.held_back))
         reader = self._reader
         own = self._training.own
         is_alone = reader.definition.stands_alone
-        local = LocalRows(reader.job, self._inputs, own, reader.progress, is_alone)
+        local = LocalRows(reader.job, inputs, own, reader.progress, is_alone)
         await self._answering.use(local)
 
     async def _update(self) -> None:
@@ -117,43 +117,26 @@ class LocalLearner:
         await self._follow_scales()
         self._updates += 1
         now = self._moment()
-        evaluation = await context.run_blocking(self._fit, now)
-        waited = self._first_round + now.usual_rounds - FIRST_ROUNDS
-        await self._answering.review(self._fix(), max(waited, self._model.rounds))
-        note_quality(context.progress, evaluation, has_units=True)
-        _, held = self._training.own.rows()
-        context.progress.constant_loss = held.constant_loss() if held else None
-        await self._learner.conclude(now)
+        await self._learner.update(
+            now,
+            find_shared=lambda: SharedModel(self._training.shared()),
+            fix=self._fix,
+            waited_rounds=self._first_round + now.usual_rounds - FIRST_ROUNDS,
+        )
         if not context.job.has_model:  # otherwise the checkpoints of the rounds do that
             self._answering.write()
 
-    def _fit(self, now: Moment) -> Evaluation:
-        return self._learner.examine(self._training.shared(), now, NOT_JUDGED)
-
-    def _fix(self) -> FixedModel | None:
-        own = self._training.own.model
-        fitted = self._fitted
-        if own is None:
-            self._fitted = None
-        elif fitted is None or fitted.base.parameters is not own.vector:
-            self._fitted = FixedModel.of_local(self._training.as_model(own), own.temperature)
-        elif fitted.own is not None and fitted.own.temperature != own.temperature:
-            self._fitted = evolve(fitted, own=evolve(fitted.own, temperature=own.temperature))
-        return self._fitted
+    def _fix(self, own: OwnModel) -> FixedModel:
+        return FixedModel.of_local(self._training.as_model(own), own.temperature)
 
     def _moment(self) -> Moment:
-        context = self._context
         intervals = (trio.current_time() - self._started_s) / self._interval_s
-        has_shared = self._knowledge.shared is not None
         return Moment(
             rounds=FIRST_ROUNDS + self._updates,
             edition=self._inputs.edition + self._knowledge.edition,
-            release=context.progress.release,
-            may_train=context.gate.pause is None,
+            may_train=self._context.gate.pause is None,
             spared_rounds=max(0.0, intervals - self._updates),
-            has_company=has_shared and self._model.has_company,
-            has_gaps=self._others.has_gaps,
-            has_shared=has_shared,
+            has_shared=self._knowledge.shared is not None,
         )
 
     async def _follow_scales(self) -> None:
@@ -178,9 +161,7 @@ class LocalLearner:
         self._reader.encode_with(encoding, len(covered))
         self._inputs.replace_rows = None
         await self._inputs.refresh()
-        self._training, self._others, self._learner = self._open()
-        inputs = self._inputs
-        await inputs.hold(lambda: self._training.replace_rows(inputs.train, inputs.held_back))
+        self._training, self._learner = self._open()
         await self._announce()
 
     async def _wait(self) -> None:
