@@ -73,6 +73,11 @@ def softmax(logits: NDArray[Real], axis: int = -1) -> NDArray[Real]:
     return powers
 
 
+def solve_ridge(gram: Float64Array, right: Float64Array, penalty: float) -> Float64Array:
+    """Solve (gram + penalty * I) x = right, the normal equations of a ridge regression."""
+    return np.asarray(np.linalg.solve(gram + penalty * np.eye(len(gram)), right))
+
+
 def encode_vector(vector: Vector) -> str:
     """float32 values as Base64 text."""
     return base64.b64encode(pack_floats(vector)).decode()

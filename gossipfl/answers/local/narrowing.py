@@ -13,7 +13,7 @@ from gossipfl.answers.local.columns import as_read, widen
 from gossipfl.answers.measured.experience import Experience
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask, solve_ridge
 from gossipfl.data.preprocessing.filling import fill_examples
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.imputation import Imputer
@@ -88,8 +88,7 @@ def _regress(inputs: Float64Array, is_kept: Mask) -> tuple[Float32Array, Float32
     means = inputs.mean(0)
     centred = inputs - means
     kept = centred[:, is_kept]
-    products = kept.T @ kept + RIDGE * np.eye(kept.shape[1])
-    slopes = np.linalg.solve(products, kept.T @ centred[:, ~is_kept]).T
+    slopes = solve_ridge(kept.T @ kept, kept.T @ centred[:, ~is_kept], RIDGE).T
     levels = means[~is_kept] - slopes @ means[is_kept]
     return slopes.astype(np.float32), levels.astype(np.float32)
 

@@ -16,7 +16,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array, softmax
+from gossipfl.common.arrays import Float32Array, Float64Array, softmax, solve_ridge
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import OwnModel, Term
@@ -120,7 +120,7 @@ def _reductions(term: Term, features: Float32Array, weights: Float64Array) -> It
     penalty = PENALTY * len(features)
     shared = line.T @ hidden
     # Each unit is a line, which costs nothing, and a bend.
-    lines = np.linalg.solve(line.T @ line + penalty * np.eye(line.shape[1]), shared)
+    lines = solve_ridge(line.T @ line, shared, penalty)
     products = hidden.T @ hidden - shared.T @ lines + penalty * np.eye(units)
     ranking = _rank(products, term.heads)
     ranked: list[int] = []

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, solve_ridge
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, round_moments
 
 # The least number of distinct rows in a summary.
@@ -150,10 +150,8 @@ def _slopes(centred: Float64Array, values: Float64Array) -> Float64Array:
     if not values.size:
         return np.zeros((0, inputs))
     if rows < inputs:  # the dual form has fewer equations
-        pulls = np.linalg.solve(centred @ centred.T + penalty * np.eye(rows), values)
-        return np.asarray(pulls.T @ centred)
-    products = centred.T @ centred + penalty * np.eye(inputs)
-    return np.asarray(np.linalg.solve(products, centred.T @ values).T)
+        return solve_ridge(centred @ centred.T, values, penalty).T @ centred
+    return solve_ridge(centred.T @ centred, centred.T @ values, penalty).T
 
 
 def _loadings(centred: Float64Array) -> Float32Array:

@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.arrays import Float64Array, IndexArray, solve_ridge
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.coarse import FLOAT32_MAX, round_moments
@@ -123,8 +123,8 @@ class Cells:
             matrix[self.first, self.second] = correlations
             matrix[self.second, self.first] = correlations
             of_inputs = matrix[:inputs, :inputs]
-            slopes = np.linalg.solve(of_inputs + PENALTY * np.eye(inputs), matrix[:inputs, inputs:])
-            return find_loadings(of_inputs, count).astype(np.float64), np.asarray(slopes.T)
+            slopes = solve_ridge(of_inputs, matrix[:inputs, inputs:], PENALTY)
+            return find_loadings(of_inputs, count).astype(np.float64), slopes.T
         if not self.has_values:
             return np.zeros((0, inputs)), np.zeros((0, inputs))
         # The first value is taken for the only common factor.

@@ -16,7 +16,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.arrays import Float64Array, IndexArray, solve_ridge
 from gossipfl.tasks.forecasting.components import DAYS, FILLED, MONTH_DAYS, NAMES, Month
 from gossipfl.tasks.forecasting.response import RESPONSE_DAYS, fit_response
 from gossipfl.tasks.forecasting.series import Series
@@ -192,10 +192,7 @@ class _Trials:
             signed = np.append(found, -1)
             noise = max(signed @ products @ signed, 1e-9 * np.trace(products)) / days
             penalty = (SOLAR_DAYS if is_solar else LOAD_DAYS) * noise
-            found = np.linalg.solve(
-                products[:-1, :-1] + penalty * np.eye(len(first)),
-                products[:-1, -1] + penalty * first,
-            )
+            found = solve_ridge(products[:-1, :-1], products[:-1, -1] + penalty * first, penalty)
         return found
 
     def _sums(self, day: int) -> tuple[Float64Array, float]:

@@ -10,7 +10,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.arrays import Float64Array, IndexArray, solve_ridge
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.unmet.probes import are_apart
 from gossipfl.learning.own.unmet.rare import LOST_SHARE
@@ -73,7 +73,7 @@ def _fit_head(
     spread = math.sqrt(units.var(0).mean()) or 1.0
     values = np.column_stack([(units - middle) / spread, np.ones(len(units))])
     weighted = values.T * weights
-    projection = np.linalg.solve(weighted @ values + PENALTY * np.eye(len(weighted)), weighted)
+    projection = solve_ridge(weighted @ values, weighted, PENALTY)
     rows = np.arange(len(units))
     coefficients = np.zeros((len(weighted), outputs.shape[1]))
     for _ in range(PASSES):
