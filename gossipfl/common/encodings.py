@@ -3,12 +3,15 @@
 import codecs
 import math
 import re
+from itertools import filterfalse, islice
 from typing import Final
 
 # It has a character for nearly every byte, so it also serves for lines with noise.
 WINDOWS: Final = "cp1252"
-# Without a list, charset-normalizer takes "°C" for Japanese.
-_NARROW: Final = ["utf_8", WINDOWS]
+# A line of cp1252 is hardly ever valid UTF-8. So each valid one outweighs this many damaged ones,
+# among this number of the first lines outside of ASCII.
+DAMAGED_MAX: Final = 20
+SAMPLE_LINES: Final = 1000
 _WIDE: Final = ["utf_16_le", "utf_16_be"]
 # The mark of UTF-32 begins with that of UTF-16.
 _MARKS: Final = (
@@ -18,8 +21,6 @@ _MARKS: Final = (
     (codecs.BOM_UTF16_LE, "utf-16"),
     (codecs.BOM_UTF16_BE, "utf-16"),
 )
-# Whole characters outside of ASCII within one line, and the text between them.
-_ACCENTED: Final = re.compile(rb"(?:[\x80-\xff]+[^\n\x80-\xff]{0,80}){1,20}")
 # ASCII in UTF-16. The library alone also takes a log for UTF-16 if a power cut left zeros in it.
 _WIDE_LETTERS: Final = re.compile(rb"(?:[\t-~]\0){4}")
 START_BYTES: Final = 4096
@@ -35,30 +36,27 @@ def unicode_form(content: bytes) -> str | None:
     start = content[: min(START_BYTES, len(content) // 2 * 2)]
     marked = marked_encoding(content)
     if marked is None and _WIDE_LETTERS.search(start):
-        return _best_encoding(start, _WIDE)
+        return _byte_order(start)
     return marked
 
 
 def narrow_encoding(content: bytes) -> str | None:
     """Choose between UTF-8 and cp1252, or return None for ASCII.
 
-    Only the first line outside of ASCII decides, so later damage does not change a column's name.
+    charset-normalizer cannot do this, because it takes UTF-8 with one damaged byte for cp1252.
     """
-    sample = None if content.isascii() else _ACCENTED.search(content)
-    if sample is None:
+    if content.isascii():
         return None
-    return _best_encoding(sample[0], _NARROW) or WINDOWS
+    lines = [*islice(filterfalse(bytes.isascii, content.splitlines()), SAMPLE_LINES)]
+    damaged = sum("\ufffd" in line.decode("utf-8", "replace") for line in lines)
+    return "utf-8" if damaged <= DAMAGED_MAX * (len(lines) - damaged) else WINDOWS
 
 
-def _best_encoding(sample: bytes, candidates: list[str]) -> str | None:
-    from charset_normalizer import from_bytes  # most logs are ASCII, and do not need it
+def _byte_order(start: bytes) -> str | None:
+    from charset_normalizer import from_bytes  # few logs need it
 
     # Units and separators look like noise to the library, so no share of them is too high.
-    matches = from_bytes(
-        sample, cp_isolation=candidates, threshold=math.inf, preemptive_behaviour=False
-    )
-    # Valid UTF-8 is no accident, but the library can rank cp1252 higher for signs such as "→".
-    best = next((match for match in matches if match.encoding == "utf_8"), matches.best())
+    best = from_bytes(start, cp_isolation=_WIDE, threshold=math.inf).best()
     return codecs.lookup(best.encoding).name if best else None
 
 

@@ -7,6 +7,7 @@ settings; cells with only one meaning, such as 13/2/2026; what earlier files hav
 as "commas between semicolons are decimal marks".
 """
 
+import codecs
 import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, Literal
@@ -282,6 +283,6 @@ def _check_encoding(name: str) -> None:
     if not re.fullmatch(r"(?i)(utf|cp|windows|latin|iso|koi8|mac|shift|big5|gb|euc)[\w-]*", name):
         raise ConfigError(f"{name[:40]!r} is no text encoding; write one like utf-8 or cp1252")
     try:
-        b"".decode(name)
+        codecs.lookup(name)
     except LookupError:
         raise ConfigError(f"{name[:40]!r} is not known here; write utf-8 or cp1252") from None

@@ -10,6 +10,7 @@ from gossipfl.answers.trained import TRAINED_BYTES_MAX, TrainedModel, UsableMode
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.files import read_bytes, write_output
 from gossipfl.common.listing import count_of
+from gossipfl.common.suggestion import find_closest
 from gossipfl.data.preprocessing.arrays import takes_windows
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import is_long
@@ -113,7 +114,8 @@ def note_untrained(own: TrainedModel) -> list[str]:
 
 def _choose_form(path: Path, form: Form | None) -> Form:
     ending = path.suffix.lower()
-    if form is None and ending in OTHERS:
+    is_misspelt = ending not in ENDINGS and find_closest(ending, ENDINGS, 0.75)
+    if form is None and (ending in OTHERS or is_misspelt):
         raise ConfigError(
             f"{path}: gossipfl writes no {ending} files: name a file with one of the endings "
             f"{', '.join(ENDINGS)} or .h, or choose the format with --to"

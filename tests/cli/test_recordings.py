@@ -104,3 +104,15 @@ def test_clusters_and_simulations_take_recordings(home: Path, tmp_path: Path) ->
     assert run(f"simulate 3 --data {home}/all --rounds 2").exit_code == 0
     assert run(f"partition --data {home}/all --nodes 2 --output {tmp_path}/parts").exit_code == 0
     assert len(np.load(tmp_path / "parts/test.npz")["y"]) == 12
+
+
+def test_data_show_counts_all_spellings_of_a_class_together(tmp_path: Path) -> None:
+    labels = ["good", "GOOD", "good", "worn", "worn"]
+    for number in range(len(labels)):
+        write_wav(tmp_path / f"{number}.wav", tone(200 + 50 * number))
+    lines = [f"{number}.wav,{label}" for number, label in enumerate(labels)]
+    (tmp_path / "labels.csv").write_text("\n".join(["file,label", *lines]))
+    shown = CliRunner().invoke(gossipfl, ["data", "show", str(tmp_path), "--json"]).output
+    counts = {name: each["recordings"] for name, each in json.loads(shown)["labels"].items()}
+    assert counts == {"good": 3, "worn": 2}
+    assert "only one recording" not in shown

@@ -3,7 +3,9 @@
 import pytest
 
 from gossipfl.common.encodings import encoding_of
+from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.text.encoding import scan_file
+from gossipfl.errors import ConfigError
 
 ROWS = "".join(f"{row},{row / 4}\n" for row in range(30))
 
@@ -18,6 +20,19 @@ def test_a_text_is_decoded_as_it_was_written(header, encoding):
 @pytest.mark.parametrize("header", ["→;μ;€;°C", "a\t█", "温度,湿度"])
 def test_valid_utf8_is_never_taken_for_another_encoding(header):
     assert encoding_of(f"{header}\n{ROWS}".encode()) == "utf-8"
+
+
+@pytest.mark.parametrize(
+    ("start", "encoding"), [(b"\xff\xfa boot\n", "utf-8"), (b"", "utf-8"), (b"", "cp1252")]
+)
+def test_one_line_does_not_decide_for_a_whole_file(start, encoding):
+    """In cp1252, "ß²" happens to be valid UTF-8."""
+    assert encoding_of(start + ("Maß²,state\n" + "1,Störung\n" * 50).encode(encoding)) == encoding
+
+
+def test_a_misspelt_encoding_is_refused():
+    with pytest.raises(ConfigError, match="not known here"):
+        FileFormat(encoding="cp1525")
 
 
 @pytest.mark.parametrize("zeros", [1, 2, 512, 3000])

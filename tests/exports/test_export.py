@@ -37,6 +37,8 @@ def test_the_ending_selects_the_format(tmp_path: Path, model: str) -> None:
     assert "x_run()" in export(tmp_path / "x.npz", "--model", model, "--to", "c")
     export(tmp_path / "x.model", "--model", model)
     assert (tmp_path / "x.model").read_bytes() == Path(model).read_bytes()
+    with pytest.raises(ConfigError, match=r"writes no \.onx files"):
+        export(tmp_path / "x.onx", "--model", model)
     with pytest.raises(ConfigError, match=r"writes no \.json files: .* or \.h"):
         export(tmp_path / "x.json", "--model", model)
     assert "x_run()" in export(tmp_path / "x.json", "--model", model, "--to", "c")

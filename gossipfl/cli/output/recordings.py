@@ -9,6 +9,7 @@ from typing import Any, Final
 import click
 
 from gossipfl.cli.output.reports import print_lines
+from gossipfl.data.preprocessing.labels import spelling_of
 from gossipfl.data.recordings.clips import Collection, find_recordings
 from gossipfl.data.recordings.examples import Reading
 from gossipfl.data.recordings.folder import testing_part
@@ -68,7 +69,9 @@ def _counts(found: Collection, schema: Schema, windows: Counter[int]) -> dict[st
             own = clip.open(found.given, schema)
             seconds = own.rows / own.rate_hz if own.rate_hz else 0.0
             label = clip.labels[0] if clip.labels and schema.classes else "-"
-            classes[label].append((count, seconds, own.rate_hz, own.channels))
+            classes[spelling_of(label, schema.classes)].append(
+                (count, seconds, own.rate_hz, own.channels)
+            )
     totals = {}
     for label, rows in sorted(classes.items()):
         counts, lengths, rates, channels = zip(*rows, strict=True)

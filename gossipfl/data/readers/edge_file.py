@@ -124,7 +124,7 @@ def _is_header(first: Sequence[str], below: Sequence[Sequence[str]], line: int) 
     if _count_names(first):
         return True
     degrees = Counter(id for pair in below for id in pair)
-    if not below or any(id in degrees or id.isdecimal() for id in first):
+    if not below or any(id in degrees for id in first) or all(map(str.isdecimal, first)):
         return False
     if all(map(str.isdecimal, degrees)):
         return True

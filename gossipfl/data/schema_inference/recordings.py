@@ -18,7 +18,7 @@ from gossipfl.data.cleaning.channels import CONSTANT, describe_channels
 from gossipfl.data.cleaning.pace import describe_rate
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.labels import one_spelling
+from gossipfl.data.preprocessing.labels import one_spelling, spelling_of
 from gossipfl.data.readers.endings import is_audio
 from gossipfl.data.recordings.captures import channel_names
 from gossipfl.data.recordings.clips import LABEL, Clip, Collection, find_recordings
@@ -362,7 +362,10 @@ def _by_names(found: Collection, schema: Schema) -> Iterator[str]:
 
 
 def _hints(clips: Sequence[Clip], schema: Schema) -> tuple[str, ...]:
-    counts = Counter(clip.labels[0] for clip in clips if clip.labels and schema.classes)
+    labels = Counter(clip.labels[0] for clip in clips if clip.labels and schema.classes)
+    counts = Counter[str]()
+    for label, count in labels.items():
+        counts[spelling_of(label, schema.classes)] += count
     single = [repr(label) for label, count in counts.items() if count == 1]
     if not single:
         return ()

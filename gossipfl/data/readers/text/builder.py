@@ -108,7 +108,10 @@ class Builder:
 
         Raises csv.Error if a quoted cell continues after the block, and HeaderChanged.
         """
-        is_simple = self._layout.decimal == "." and not self._layout.where
+        separator = self._layout.separator
+        # NumPy would keep a quote that follows a blank.
+        has_padded_quotes = quoted and separator != " " and f'{separator} "' in "".join(lines)
+        is_simple = self._layout.decimal == "." and not (self._layout.where or has_padded_quotes)
         block = self._at_once(lines, quoted) if is_simple else None
         if block is not None:
             self._behind = 0
@@ -118,10 +121,10 @@ class Builder:
                 for wanted in self._wanted
             ]
             self.add_columns(np.arange(number, number + len(lines)), columns)
-        elif quoted and self._layout.separator == " ":
+        elif quoted and separator == " ":
             self.add_rows(range(number, number + len(lines)), list(map(split_blanks, lines)))
         elif quoted:
-            reader = csv.reader(lines, delimiter=self._layout.separator, strict=True)
+            reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
             numbers = []
             rows = []
             for cells in reader:
@@ -130,7 +133,7 @@ class Builder:
             self._check_headers(rows)
             self.add_rows(numbers, rows)
         else:
-            cut = split_plainly(lines, self._layout.separator)
+            cut = split_plainly(lines, separator)
             if self._layout.width == 1:  # an empty cell would have quotes
                 cut = [list(filter(None, cells)) for cells in cut]
             self._check_headers(cut)

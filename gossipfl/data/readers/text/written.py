@@ -8,7 +8,7 @@ import io
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from gossipfl.common.encodings import encoding_of
+from gossipfl.common.encodings import narrow_encoding, unicode_form
 from gossipfl.data.readers.text.header import TITLES_MAX, Row, find_rows
 
 # A single known name can also be a cell of a title or of a row.
@@ -29,7 +29,11 @@ def read_rows(
         count = max((count_names(row.cells) for row in rows[:TITLES_MAX]), default=0)
         return count if count >= NAMES_MIN else 0
 
-    text = content.decode(encoding or encoding_of(content), "replace").removeprefix("\ufeff")
+    # People add lines with different editors, so each line can have its own encoding.
+    encoding = encoding or unicode_form(content)
+    parts = [content] if encoding else content.splitlines(keepends=True)
+    texts = (part.decode(encoding or narrow_encoding(part) or "utf-8", "replace") for part in parts)
+    text = "".join(texts).removeprefix("\ufeff")
     rows = find_rows(list(io.StringIO(text, newline=None)), most_names)
     top = list(enumerate(rows[:TITLES_MAX]))
     if most := most_names(rows):

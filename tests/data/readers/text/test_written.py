@@ -122,6 +122,22 @@ def test_all_tables_are_read_in_all_variants(tmp_path, kind, variant):
     assert read(path) == expected
 
 
+@pytest.mark.parametrize("kind", TABLES)
+def test_a_blank_can_precede_each_quote(tmp_path, kind):
+    read, table, expected = TABLES[kind]
+    path = tmp_path / "labels.csv"
+    path.write_bytes(saved(table))
+    expected = expected or read(path)
+    path.write_bytes(saved(table, quoting=csv.QUOTE_ALL).replace(b'","', b'", "'))
+    assert read(path) == expected
+
+
+def test_a_line_can_come_from_an_editor_with_another_encoding(tmp_path):
+    path = tmp_path / "labels.csv"
+    path.write_bytes("file,label\na 1.wav,Öl\n".encode() + "b.wav,Tür\n".encode("cp1252"))
+    assert labelled(path) == [{"label": "Öl"}, {"label": "Tür"}, {}]
+
+
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if kind != "edges"])  # see below
 def test_a_title_can_have_as_many_cells_as_a_row(tmp_path, kind):
     read, table, expected = TABLES[kind]
@@ -137,6 +153,7 @@ def test_a_title_can_have_as_many_cells_as_a_row(tmp_path, kind):
     [
         ("von,nach\n0,1\n1,2", 3),
         ("Node A,Node B\nattic,kitchen", 2),
+        ("Links, 2027\n0,1\n1,2", 3),
         ("My links\n0,1\n1,2", 3),
         ("node1,node2\nnode2,node3", 3),
         ("node1,node2\nnode3,node4", 4),
