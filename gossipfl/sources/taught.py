@@ -1,11 +1,16 @@
 """What a source knows about the lessons of its machine."""
 
+from array import array
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import numpy as np
 from attrs import Factory, define
+
+from gossipfl.common.arrays import Float64Array
 
 if TYPE_CHECKING:
     from gossipfl.data.results.marks import Mark
@@ -13,6 +18,8 @@ if TYPE_CHECKING:
 
 # The newest lessons of which the stated time is kept, at least.
 STATED_KEPT: Final = 4096
+# The same for `lesson_time`. A store keeps this many.
+DATED_KEPT: Final = 100_000
 # Readings are missing for a while if this many lessons in a row lack one.
 LASTING_GAPS: Final = 8
 
@@ -41,6 +48,7 @@ class Taught:
     novel: int = 0
     stated: dict[float, float] = Factory(dict)
     marks: "dict[float, Mark]" = Factory(dict)
+    _dated: "array[float]" = Factory(lambda: array("d"))  # moments and times, alternating
     _lacks: "dict[Key, Lack]" = Factory(dict)  # of the lessons that wait for their class
     _counts: Counter[str] = Factory(Counter)
     _has_gap: dict[float, bool] = Factory(dict)  # of the newest lessons, by their moments
@@ -54,6 +62,21 @@ class Taught:
         self.stated |= {x.since_s: x.time_s for x in lessons if x.time_s is not None}
         if len(self.stated) > 2 * STATED_KEPT:
             self.stated = dict(sorted(self.stated.items())[-STATED_KEPT:])
+
+    def note_dated(self, times: Mapping[float, float]) -> None:
+        """times: the `lesson_time` of lessons, by the moments of their rows, where these differ."""
+        self._dated += array("d", chain.from_iterable(times.items()))
+        if len(self._dated) > 4 * DATED_KEPT:
+            self._dated = self._dated[-2 * DATED_KEPT :]
+
+    def find_times(self, moments: Float64Array) -> Float64Array:
+        """The Unix times of the rows with these moments. They differ only for dated lessons."""
+        known, times = np.array(self._dated[:]).reshape(-1, 2).T  # another thread can add to it
+        if not known.size:
+            return moments
+        order = np.argsort(known, kind="stable")
+        places = order[np.searchsorted(known[order], moments, "right") - 1]
+        return np.where(known[places] == moments, times[places], moments)
 
     def note_gaps(self, moments: Iterable[float], gaps: Iterable[bool]) -> None:
         """Whether each of these lessons lacks a reading that the model takes."""

@@ -1,7 +1,10 @@
 """A lesson that states a time is found by that time, and not by the moment of its call."""
 
+from datetime import UTC, datetime
+
 import pytest
 
+from gossipfl.learning.rehearsal.memory import Memory
 from gossipfl.runtime.state.maintenance import MaintenanceFile
 from tests.simulation.cluster import until
 from tests.simulation.test_lessons import ask, call, cluster, hall, kept, rooms, schema_of, teach
@@ -75,9 +78,40 @@ async def test_an_id_with_a_new_meaning_keeps_that(autojump_clock, cluster, hall
         assert [14.5, 1000, 18.5] in kept(hall).tolist()
 
 
-async def test_maintenance_leaves_it_out_by_its_time(autojump_clock, cluster, hall, rng):
+def measured(lessons):
+    for lesson in dated(lessons):
+        stamp = datetime.fromtimestamp(lesson["time"], UTC).isoformat()
+        lesson["readings"] |= {"best_before": "2024-08-15", "measured_at": stamp}
+    return lessons
+
+
+async def test_the_date_of_another_event_is_not_its_time(autojump_clock, cluster, hall, rng):
     async with cluster.open():
-        await teach(hall, dated(rooms(rng, 30)))
+        await teach(hall, rooms(rng, 3, best_before="2024-08-15") + measured(rooms(rng, 2)))
+        assert await withdraw(hall, since=JUNE_S + 30 * 86_400, until=JUNE_S + 90 * 86_400) == 0
+        assert await withdraw(hall, since=now_of(hall) - 600, until=now_of(hall) + 1) == 3
+        assert await withdraw(hall, since=JUNE_S, until=JUNE_S + 3600) == 2
+
+
+@pytest.mark.parametrize("date", [dated, measured])
+async def test_summaries_are_forgotten_by_it(autojump_clock, cluster, hall, rng, monkeypatch, date):
+    memories = []
+    renew = Memory.renew
+    monkeypatch.setattr(Memory, "renew", lambda *args: (renew(*args), memories.append(args[0])))
+    async with cluster.open():
+        await teach(hall, date(rooms(rng, 100)))
+        await until(lambda: memories and memories[-1].present, within_s=300)
+    memory = memories[-1]
+    memory.retire()
+    assert not memory.forget_before(JUNE_S)
+    assert memory.forget_before(JUNE_S + 100 * 3600)
+    assert not memory.past
+
+
+@pytest.mark.parametrize("date", [dated, measured])
+async def test_maintenance_leaves_it_out_by_its_time(autojump_clock, cluster, hall, rng, date):
+    async with cluster.open():
+        await teach(hall, date(rooms(rng, 30)))
         await until(lambda: schema_of(hall), within_s=5)
         now_s = now_of(hall)
         await cluster.stop(hall)

@@ -84,6 +84,10 @@ async def test_a_protected_first_device_answers_before_it_has_the_rows_for_a_sha
         await band.wear("walk", rows=20)
         await trio.sleep(2 * ROW_S)
         assert await band.answers() == ["rest", "walk"]
+        assert (await ask(band.machine, {"unknown": 1}, id="refused"))["status"] == 422
+        assert (await call(band.machine, "learn", {"id": "refused", "value": "rest"}))[
+            "status"
+        ] == 404
         assert "The shared model waits" in band.machine.status()["definition"]["next"]
 
 

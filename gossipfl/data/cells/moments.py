@@ -70,7 +70,7 @@ STAMP: Final = re.compile(
     re.ASCII,
 )
 # A week with or without its day, and a month.
-_WEEK: Final = re.compile(r"(\d{4})-?W(\d{2})(?:-?([1-7]))?")
+_WEEK: Final = re.compile(r"([1-9]\d{3})-?W(\d{2})(?:-?([1-7]))?", re.ASCII)
 _MONTH: Final = re.compile(rf"((?:19|20)\d\d)-(\d\d)|({_WORD})[ -]((?:19|20)\d\d)")
 
 

@@ -16,7 +16,7 @@ SETTING: Final = "a setting"
 LOG: Final = "a log"
 
 # Smaller numbers are durations or temperatures, also if they are called `t` or `run_time`.
-_UNIX_S_MIN: Final = 1e9
+UNIX_S_MIN: Final = 1e9
 _UNIX_S_MAX = 2.2e9
 _CLOCKS_APART_S = 86_400.0
 _TIME: Final = re.compile(
@@ -97,7 +97,7 @@ def why_no_reading(name: str, value: object, now_s: float = 0.0) -> str:
 
     name: with dots between its parts.  now_s: Unix time, if the value has just arrived.
     """
-    if isinstance(value, float) and value < _UNIX_S_MIN:
+    if isinstance(value, float) and value < UNIX_S_MIN:
         return _why_no_number(name)
     return _why_no_reading(name, value, now_s)
 
@@ -115,7 +115,7 @@ def _why_no_reading(name: str, value: object, now_s: float) -> str:
     ):
         return SECRET
     is_number = isinstance(value, float)
-    is_large = isinstance(value, float) and value >= _UNIX_S_MIN
+    is_large = isinstance(value, float) and value >= UNIX_S_MIN
     is_date = isinstance(value, str) and _DATE.match(value)
     if is_date or _TIME.fullmatch(words) or (is_large and _TIME_IF_LARGE.fullmatch(words)):
         return TIME
@@ -134,7 +134,7 @@ def _why_no_reading(name: str, value: object, now_s: float) -> str:
 def _is_time_cell(place: str, number: float, now_s: float) -> bool:
     """A list begins with its time, also if that clock is wrong. Other cells must follow ours."""
     seconds = next((s for k in range(4) if (s := number / 1000**k) < _UNIX_S_MAX), 0.0)
-    return seconds >= _UNIX_S_MIN and (place == "1" or abs(seconds - now_s) < _CLOCKS_APART_S)
+    return seconds >= UNIX_S_MIN and (place == "1" or abs(seconds - now_s) < _CLOCKS_APART_S)
 
 
 @lru_cache(1024)

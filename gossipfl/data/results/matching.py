@@ -54,7 +54,7 @@ class Result(NamedTuple):
 
     @property
     def lesson_s(self) -> float:
-        """The Unix time of a lesson: the one that it states, or else that of its call."""
+        """`time_s`, or else the moment of its call. No setting changes it, unlike `lesson_time`."""
         return self.since_s if self.time_s is None else self.time_s
 
     @property

@@ -79,14 +79,17 @@ class Arrival:
     whole: a random number of 64 bits for the recording that they are part of. All its examples are
         for training, or all for validation.
     rewrite: set if these are all examples of a file that was read before.
-    stated_times: f64[n], the `Result.lesson_s` of lessons. Their other times are arrivals.
+    lesson_times: f64[n], the `lesson_time` of lessons. Their other times are arrivals.
+    budget_times: f64[n], their `Result.lesson_s`, which names the day whose privacy budget they
+        spend. A stored lesson must never move to another day.
     """
 
     dataset: Dataset
     origin: Origin | None = None
     whole: int | None = None
     rewrite: Rewrite | None = None
-    stated_times: Times | None = None
+    lesson_times: Times | None = None
+    budget_times: Times | None = None
 
     def __len__(self) -> int:
         return len(self.dataset)
@@ -135,11 +138,11 @@ class Arrival:
         """
         if self.origin is None or (times := self.origin.times) is None or not stretches:
             return self
-        if self.stated_times is None:
+        if self.lesson_times is None:
             times = times if self.origin.utc else times - local_offsets(times, zone)
             is_gone = self.origin.share(_are_inside(times, stretches)) > 0
         else:
-            is_gone = _are_inside(self.stated_times, stretches)
+            is_gone = _are_inside(self.lesson_times, stretches)
         return self._take(np.flatnonzero(~is_gone)) if is_gone.any() else self
 
     def _take(self, new: Places) -> "Arrival | None":
@@ -147,9 +150,12 @@ class Arrival:
         if not new.size:
             return None
         origin = attrs.evolve(self.origin, ends=self.origin.ends[new])
-        stated = None if self.stated_times is None else self.stated_times[new]
         return attrs.evolve(
-            self, dataset=self.dataset.take(new), origin=origin, stated_times=stated
+            self,
+            dataset=self.dataset.take(new),
+            origin=origin,
+            lesson_times=None if self.lesson_times is None else self.lesson_times[new],
+            budget_times=None if self.budget_times is None else self.budget_times[new],
         )
 
 

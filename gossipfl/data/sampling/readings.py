@@ -290,8 +290,8 @@ class Readings:
         origin = arrival.origin
         if self.days is None or origin is None:
             return
-        if arrival.stated_times is not None:
-            rows = attrs.evolve(rows, spans=np.tile(arrival.stated_times[:, None], 2))
+        if arrival.budget_times is not None:
+            rows = attrs.evolve(rows, spans=np.tile(arrival.budget_times[:, None], 2))
         counts = origin.fresh[origin.ends] | (arrival.rewrite is not None)
         counts &= ~are_blank(rows)
         if without is not None:

@@ -3,17 +3,17 @@
 import math
 from collections.abc import Collection, Iterable
 from contextlib import suppress
-from datetime import tzinfo
 from typing import Any, Final
+from zoneinfo import ZoneInfo
 
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.data.results.lesson_time import find_own_time
 from gossipfl.data.results.matching import Result
 from gossipfl.jobs.calls.limits import Refusal
 from gossipfl.jobs.calls.reading import UNFIT
 from gossipfl.jobs.calls.requests import Truth, read_truth
-from gossipfl.jobs.calls.written_time import find_written_time
 from gossipfl.sources.lessons.results.store import NAMELESS, ResultStore
 
 # Begins the ids that the page makes for its Undo. The owner never sees them.
@@ -27,12 +27,12 @@ Stretch = tuple[float, float]
 class TimedLessons:
     """The stored lessons in some stretches. One pass over the store serves a whole call.
 
-    A lesson that states a time is found by it. Others are found by the moment of their call,
-    unless their caller has an id for them.
+    They are found by `lesson_time`. But deleting cannot be undone, so the moment of its call finds
+    no lesson with a doubtful date, and none for which its caller has an id.
     """
 
     def __init__(
-        self, store: ResultStore, stretches: Collection[Stretch], zone: tzinfo | None
+        self, store: ResultStore, stretches: Collection[Stretch], zone: ZoneInfo | None
     ) -> None:
         """It blocks unless there are no stretches, and raises StateError."""
         self._lessons: list[Result] = []
@@ -59,7 +59,7 @@ class TimedLessons:
         return lessons
 
 
-def read_stretches(requests: Iterable[Any], zone: tzinfo | None) -> set[Stretch]:
+def read_stretches(requests: Iterable[Any], zone: ZoneInfo | None) -> set[Stretch]:
     """Those of the valid requests that have a time or a stretch, and no readings."""
     stretches = set()
     for request in requests:
@@ -75,11 +75,8 @@ def _are_within(times: Float64Array, stretch: Stretch) -> Mask:
     return np.asarray((times >= since_s - ROUNDING_S) & (times <= until_s + ROUNDING_S))
 
 
-def _time_of(lesson: Result, zone: tzinfo | None) -> float:
+def _time_of(lesson: Result, zone: ZoneInfo | None) -> float:
     """The Unix time by which it is found, or NaN."""
-    if lesson.time_s is not None:
-        return lesson.time_s
-    written_s = find_written_time(lesson.readings[-1], zone) if lesson.readings else None
-    if written_s is not None:
-        return written_s
+    if (own_s := find_own_time(lesson, zone)) is not None:
+        return own_s
     return lesson.since_s if lesson.id.startswith((NAMELESS, OF_PAGE)) else math.nan

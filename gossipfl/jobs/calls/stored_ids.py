@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from datetime import tzinfo
 from http import HTTPStatus
 from typing import Any, Final
+from zoneinfo import ZoneInfo
 
 import trio
 
@@ -79,7 +79,7 @@ class StoredIds:
         if is_reused:  # after a power cut, its result would go to the former readings
             await self.save()
 
-    async def recall_timed(self, requests: Iterable[Any], zone: tzinfo | None) -> TimedLessons:
+    async def recall_timed(self, requests: Iterable[Any], zone: ZoneInfo | None) -> TimedLessons:
         """The lessons that the times of these requests have."""
         stretches = read_stretches(requests, zone)
         if not stretches:

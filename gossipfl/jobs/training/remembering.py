@@ -58,8 +58,12 @@ class Remembering:
         marked = screening.apply(machine, rows)
         teaches = ~(marked.skipped | marked.limited) & screening.teaches(machine)
         was_edited = readings.removed != self._removed.get(machine, 0)
+        source = self._context.job.sources.get(machine)
         log = Log(
-            parts=readings.kept_once(), teaching=np.flatnonzero(teaches), was_edited=was_edited
+            parts=readings.kept_once(),
+            teaching=np.flatnonzero(teaches),
+            was_edited=was_edited,
+            find_times=np.asarray if source is None else source.taught.find_times,
         )
         # A full sample replaces rows all the time, so the checksum counts only after these events.
         screened = screening.state[machine], screening.teaches(machine)

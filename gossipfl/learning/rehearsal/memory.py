@@ -6,7 +6,7 @@ logger has rotated away cannot be made again, so it is kept as a past one.
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import combinations
 from typing import Any, Final
 
@@ -36,11 +36,13 @@ class Log:
 
     parts: all labelled ones, the training rows first.  teaching: the places of those that teach.
     was_edited: whether the node has seen its owner correct or delete rows since the last update.
+    find_times: returns the Unix times of rows by their moments. For lessons, these are arrivals.
     """
 
     parts: Sequence[Dataset]
     teaching: IndexArray
     was_edited: bool = False
+    find_times: Callable[[Float64Array], Float64Array] = np.asarray
 
 
 @attrs.frozen(eq=False)
@@ -49,6 +51,7 @@ class Episode:
 
     file_s: the start of the file with its first row. None without dates.
     last_value: the first value of its last row. 0 for a class.
+    earliest_s: the earliest of `Log.find_times`. None if only `first_s` is known.
     """
 
     summary: Summary
@@ -56,6 +59,7 @@ class Episode:
     last_s: float
     file_s: float | None = None
     last_value: float = 0.0
+    earliest_s: float | None = None
 
     def is_rotated(self, moments: Float64Array, targets: Float64Array) -> bool:
         """Whether a log has lost its first row with all earlier ones, and corrected no later one.
@@ -125,7 +129,7 @@ class Memory:
     def forget_before(self, time_s: float) -> bool:
         """Drop the past summaries with rows before this Unix time. Returns whether it had any."""
         count = len(self._past)
-        self._past = [episode for episode in self._past if episode.first_s >= time_s]
+        self._past = [each for each in self._past if (each.earliest_s or each.first_s) >= time_s]
         return len(self._past) < count
 
     def has_changed(self, log: Log) -> bool:
@@ -170,7 +174,10 @@ class Memory:
         rows = log.parts[0]
         self._keep_past(log)
         groups = summarise_rows(rows, log.teaching, rng)
-        self._present = [_episode(summary, rows, places, now_s) for summary, places in groups]
+        times = log.find_times(moments_of_rows(rows))
+        self._present = [
+            _episode(summary, rows, places, times, now_s) for summary, places in groups
+        ]
         self._counts = self._count(log)
         self._until = float(moments_of_rows(rows).max())
         self._checksum = checksum(rows, log.teaching, self._until)
@@ -190,7 +197,9 @@ class Memory:
         )
 
 
-def _episode(summary: Summary, rows: Dataset, places: IndexArray, now_s: float) -> Episode:
+def _episode(
+    summary: Summary, rows: Dataset, places: IndexArray, times: Float64Array, now_s: float
+) -> Episode:
     moments = moments_of_rows(rows)
     if not is_time(moments[places]).all():
         return Episode(summary, now_s, now_s)
@@ -202,6 +211,7 @@ def _episode(summary: Summary, rows: Dataset, places: IndexArray, now_s: float) 
         last_s=float(moments[last]),
         file_s=float(moments[files == files[first]].min()),
         last_value=0.0 if rows.classification else float(rows.targets[last, 0]),
+        earliest_s=float(times[places].min()),
     )
 
 

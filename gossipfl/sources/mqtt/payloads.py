@@ -3,10 +3,9 @@
 import re
 from contextlib import suppress
 from datetime import datetime
-from functools import lru_cache
 from typing import Any, Final
 
-from gossipfl.data.records.documents.layouts import is_moment, time_key
+from gossipfl.data.records.documents.layouts import is_moment, sample_keys, time_key, unix_seconds
 from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.keys import is_prose
 from gossipfl.data.records.values import LeftOut
@@ -33,9 +32,6 @@ _ALIVE: Final = _ONLINE | {
     **dict.fromkeys(("ready", "init", "sleeping", "alert", "asleep", "awake"), True),
     **dict.fromkeys(("false", "0", "off", "disconnected", "no", "unavailable", "down"), False),
 }
-_SAMPLE_TIME: Final = re.compile(
-    r"(?i)(?:sampl|measur|collect|observ|taken)[a-z]{0,6}[ _-]?(?:at|time|timestamp|ts|date)?"
-)
 _STATUS_BYTES_MAX: Final = 300
 
 
@@ -101,17 +97,11 @@ def read_status(payload: bytes, *, is_certain: bool) -> bool | None:
     )
 
 
-@lru_cache(maxsize=64)
-def _sample_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
-    """A laboratory can state when it took the sample, beside when it sent the result."""
-    return tuple(filter(_SAMPLE_TIME.fullmatch, keys))
-
-
 def is_of_sample(document: object) -> bool:
     """Whether its time has a key such as `sampled_at`. Meters write `measured_at` too."""
     if not isinstance(document, dict):
         return False
-    keys = (key for key in _sample_keys(tuple(document)) if is_moment(document[key]))
+    keys = (key for key in sample_keys(tuple(document)) if is_moment(document[key]))
     return next(keys, "").lower().startswith(("sampl", "collect"))
 
 
@@ -119,11 +109,11 @@ def stated_time(document: object) -> float | None:
     """The Unix time that a document states for itself. One without a zone is local."""
     if not isinstance(document, dict):
         return None
-    of_sample = [key for key in _sample_keys(tuple(document)) if is_moment(document[key])]
+    of_sample = [key for key in sample_keys(tuple(document)) if is_moment(document[key])]
     value = document.get(of_sample[0] if of_sample else time_key(document) or "")
     if not is_moment(value):
         return None
     with suppress(ValueError, OverflowError, OSError):
-        text = str(value)  # the first ten digits are seconds, whatever the unit
-        return float(text[:10]) if text[4] != "-" else datetime.fromisoformat(text).timestamp()
+        text = str(value)
+        return unix_seconds(text) if text[4] != "-" else datetime.fromisoformat(text).timestamp()
     return None

@@ -38,6 +38,9 @@ _AIR: Final = re.compile(r"(?i)air|aqi|iaq|co2|voc|pm_?\d")
 _NAMES: Final = ("dsnames", "names", "columns", "keys", "labels", "fields", "headers")
 _LISTS: Final = ("values", "data", "rows")
 _SHORT_TIME_KEYS: Final = "t", "dt", "1"
+_SAMPLE_TIME: Final = re.compile(
+    r"(?i)(?:sampl|measur|collect|observ|taken)[a-z]{0,6}[ _-]?(?:at|time|timestamp|ts|date)?"
+)
 # An ISO time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds.
 _MOMENT: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?")
 
@@ -123,8 +126,19 @@ def time_key(record: dict[str, Any]) -> str | None:
     return next((key for key in _SHORT_TIME_KEYS if is_moment(record.get(key))), None)
 
 
+@lru_cache(maxsize=64)
+def sample_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
+    """Those such as `measured_at`, which say when a sample was taken, not when it was sent."""
+    return tuple(filter(_SAMPLE_TIME.fullmatch, keys))
+
+
 def is_moment(value: object) -> bool:
     return type(value) in (str, int, float) and bool(_MOMENT.fullmatch(str(value)))
+
+
+def unix_seconds(moment: object) -> float:
+    """The seconds of a Unix time that `is_moment` accepts: its first ten digits, in any unit."""
+    return float(str(moment)[:10])
 
 
 def arrange(record: dict[str, Any], *, has_units: bool = True) -> dict[str, Any]:

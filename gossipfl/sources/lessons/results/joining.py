@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
@@ -22,6 +22,7 @@ from gossipfl.data.preprocessing.blanks import are_blank
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.recorded import is_recorded
+from gossipfl.data.results.lesson_time import lesson_time
 from gossipfl.data.results.matching import (
     Key,
     Result,
@@ -130,9 +131,8 @@ class Joiner:
             arrival = None if examples is None else self._salted(examples)
             if self._schema.independent:
                 self._source.taught.note_marks(group)
-            has_times = self._source.has_days or any(lesson.time_s for lesson in group)
-            if arrival is not None and has_times:
-                arrival = _with_stated_times(arrival, group)
+            if arrival is not None:
+                arrival = self._with_times(arrival, group, given)
             if not are_new:
                 joined.parts.append((np.array([lesson.since_s for lesson in group]), arrival))
             elif arrival is not None:
@@ -140,6 +140,23 @@ class Joiner:
             joined.rows.update(lesson.key for lesson in group)
             joined.waiting |= waiting
         return joined
+
+    def _with_times(
+        self, arrival: Arrival, lessons: Sequence[Result], given: FileFormat
+    ) -> Arrival:
+        zone = given.zone
+        dated = {
+            lesson.since_s: time_s
+            for lesson in lessons
+            if (time_s := lesson_time(lesson, zone)) != lesson.since_s
+        }
+        if dated:
+            self._source.taught.note_dated(dated)
+            arrival = evolve(arrival, lesson_times=_look_up(arrival, dated))
+        if self._source.has_days:
+            stated = {lesson.since_s: lesson.lesson_s for lesson in lessons}
+            arrival = evolve(arrival, budget_times=_look_up(arrival, stated))
+        return arrival
 
     def _group(self, lessons: Sequence[Result], given: FileFormat) -> Iterable[Sequence[Result]]:
         if len(lessons) == 1:
@@ -307,8 +324,7 @@ def find_overruled(
             yield result.key
 
 
-def _with_stated_times(arrival: Arrival, lessons: Sequence[Result]) -> Arrival:
+def _look_up(arrival: Arrival, times: Mapping[float, float]) -> Float64Array:
+    """The time of each example.  times: by the moments of their calls."""
     assert arrival.times is not None
-    stated = {lesson.since_s: lesson.lesson_s for lesson in lessons}
-    times = [stated.get(time_s, time_s) for time_s in arrival.times.tolist()]
-    return evolve(arrival, stated_times=np.array(times))
+    return np.array([times.get(moment, moment) for moment in arrival.times.tolist()])
