@@ -24,6 +24,7 @@ from gossipfl.data.quality.spellings import (
     pair_columns,
     pair_of,
 )
+from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, name_and_unit, outline_of
 from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
@@ -31,6 +32,7 @@ from gossipfl.fleet.questions import Question, ask_unit
 from gossipfl.jobs.context import Columns
 from gossipfl.node.additions.evidence import Evidence
 from gossipfl.node.additions.labels import Labels, ask_labels
+from gossipfl.node.additions.resemblance import are_apart
 from gossipfl.node.additions.trial import Trial
 from gossipfl.tasks.registry import task_of
 
@@ -204,6 +206,16 @@ class Asker:
             for own in (classes, classes[first:])
         )
         own_labels = Labels(unknown, ever, since, dict(self._given.labels))
+        own_inputs = (self._table.find(names[x]) for x in schema.row_columns if x in names)
+        inputs = [each for each in own_inputs if each is not None][:COLUMNS_MAX]
+        ended = {x: np.flatnonzero(classes == schema.classes.index(x)) for x in {*ever} - {*since}}
+        apart = set[tuple[str, str]]()
+        for label in own_labels.open[:CATEGORIES_MAX]:
+            rows = np.flatnonzero(places == labels.index(label))
+            apart |= {
+                (label, x) for x, earlier in ended.items() if are_apart(inputs, earlier, rows)
+            }
+        own_labels = evolve(own_labels, apart=apart)
         yield from ask_labels(schema, own_labels, trial.leanings(), is_novel=self._is_novel())
 
     def _is_novel(self) -> bool:

@@ -29,12 +29,14 @@ class Labels:
     """unknown: the rows of each label of a machine that is no class.  meant: its --labels.
 
     ever: the classes that it has.  since: those that it has had since its first unknown label.
+    apart: the pairs of a label and one of its classes whose rows are clearly unlike each other.
     """
 
     unknown: Counter[str]
     ever: Collection[str]
     since: Collection[str]
     meant: Mapping[str, str]
+    apart: Collection[tuple[str, str]] = ()
 
     @property
     def open(self) -> list[str]:
@@ -43,6 +45,18 @@ class Labels:
         return sorted(
             x for x, rows in self.unknown.items() if x not in self.meant and rows >= least
         )
+
+    @property
+    def have_replaced_classes(self) -> bool:
+        """Whether its classes have ended, and the rows of most go on under these labels.
+
+        The classes also end in a recording of one class after another, but the readings change.
+        """
+        labels = self.open
+        if self.since or len(labels) < max(2, len(self.ever)):
+            return False
+        continued = [x for x in self.ever if any((label, x) not in self.apart for label in labels)]
+        return 2 * len(continued) > len(self.ever)
 
 
 def ask_labels(
@@ -61,19 +75,21 @@ def ask_labels(
     has_other_form = _are_numbers(labels) != _are_numbers(schema.classes)
     # A device is expected to share a class, unless it has met one new state only.
     shares_none = not own.ever and (len(labels) > 1 or not is_novel)
-    has_replaced_all = not own.since and len(labels) >= max(2, len(own.ever))
-    is_expected = not own.meant and (has_other_form or shares_none or has_replaced_all)
+    is_expected = not own.meant and (has_other_form or shares_none or own.have_replaced_classes)
     usual = np.mean([*leanings.values()], axis=0) if len(leanings) > 1 else 0.0
 
     def cost(label: str, name: str) -> float:
-        is_lacking = name not in own.since
+        is_apart = (label, name) in own.apart
+        is_lacking = name not in own.since and (has_other_form or not is_apart)
         if _are_equal_words(label, name) or (is_lacking and names_are_alike(label, name)):
-            return -2.0
+            return -3.0
         if not (is_expected and is_lacking):
             return math.inf
         place = schema.classes.index(name)
         leaning = (leanings[label] - usual)[place] if label in leanings else 0.0
-        return 1e-3 * abs(place - labels.index(label)) - float(leaning)
+        # The device's own rows of a class say more than the model, which changes as it learns.
+        likeness = (-1.0 if is_apart else 1.0) if name in own.ever else 0.0
+        return 1e-3 * abs(place - labels.index(label)) - float(leaning) - likeness
 
     same = dict(sorted(cheapest(labels, schema.classes, cost)))
     if not same:

@@ -1,0 +1,60 @@
+"""Compares a machine's rows of an unknown label with its own rows of a class."""
+
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+
+from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.data.table import Column
+
+# Rows are apart from this Mahalanobis distance on. A classifier then gets three quarters right.
+APART: Final = 1.5
+# Rows that are compared of each side: at most, and next to the change of the labels.
+ROWS_MAX: Final = 200
+ADJACENT_ROWS: Final = 30
+# Added to the correlations, so that nearly equal columns do not magnify a small drift.
+RIDGE: Final = 0.1
+
+
+def are_apart(inputs: Sequence[Column], earlier: IndexArray, later: IndexArray) -> bool:
+    """Whether two sets of rows clearly have other readings. Too few rows never do.
+
+    A column can drift, so the last of the earlier rows must also be unlike the first later ones.
+    """
+    if not inputs:
+        return False
+    rows = np.concatenate([earlier[-ROWS_MAX:], later[:ROWS_MAX]])
+    count = min(len(earlier), ROWS_MAX)
+    readings = np.concatenate([_as_numbers(each.take(rows)) for each in inputs], axis=1)
+    # Raw vibrations differ only in how far they swing.
+    swings = np.abs(readings - np.median(readings[:count], axis=0))
+    values = np.concatenate([readings, swings], axis=1)
+    values = values[:, np.ptp(values, axis=0) > 0]
+    if not values.size:
+        return False
+    first, second = np.split(values, [count])
+    residuals = np.concatenate([first - first.mean(0), second - second.mean(0)])
+    deviations = np.maximum(residuals.std(0), 1e-3 * values.std(0))
+    residuals /= deviations
+    width = values.shape[1]
+    correlations = residuals.T @ residuals / len(rows)
+    correlations += (RIDGE + width / len(rows)) * np.eye(width)
+
+    def differ(before: Float64Array, after: Float64Array) -> bool:
+        shift = (after.mean(0) - before.mean(0)) / deviations
+        by_chance = width * (1 / len(before) + 1 / len(after))
+        return bool(shift @ np.linalg.solve(correlations, shift) > APART**2 + by_chance)
+
+    return differ(first, second) and differ(first[-ADJACENT_ROWS:], second[:ADJACENT_ROWS])
+
+
+def _as_numbers(column: Column) -> Float64Array:
+    """f64[n, k]: the readings or an indicator of each text, and an indicator of the gaps."""
+    gaps = column.missing
+    if column.kind == "words" or gaps.all():
+        texts = np.unique(column.values[~gaps])
+        return np.column_stack([column.values[:, None] == texts, gaps]).astype(np.float64)
+    numbers = column.numbers()
+    low, middle, high = np.quantile(numbers[~gaps], (0.01, 0.5, 0.99), method="nearest")
+    return np.column_stack([np.where(gaps, middle, np.clip(numbers, low, high)), gaps])
