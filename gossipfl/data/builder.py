@@ -280,6 +280,7 @@ class ExampleBuilder:
             resampling=self.resampling(given),
             optional=beside_signal(schema),
             keeps_rows=not schema.kinds,
+            has_sparse_rows=schema.has_sparse_rows,
         )
 
     def input_selection(self, given: FileFormat) -> Selection:

@@ -252,6 +252,19 @@ class Schema:
         return tuple(name for name in sensors if name not in self.optional)
 
     @property
+    def expected_columns(self) -> tuple[str, ...]:
+        """The required inputs whose gaps are unusual: no input marks them, and no fill is given."""
+        rules = self.named_rules
+        return tuple(
+            x for x in self.required_columns if not (rules[x].marked or rules[x].is_fill_given)
+        )
+
+    @property
+    def has_sparse_rows(self) -> bool:
+        """Whether gaps are usual for most inputs, as in Wi-Fi scans."""
+        return 2 * len(self.expected_columns) < len(self.required_columns)
+
+    @property
     def has_measured_target(self) -> bool:
         """Whether a target is also an input or a meter, so that it cannot come after its rows."""
         return bool({*self.target} & {*self.row_columns, *self.increases})

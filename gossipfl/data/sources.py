@@ -113,7 +113,7 @@ def merged(table: Table, selection: Selection, grid: Grid | None) -> tuple[Table
     if grid is None:
         table, _ = fold_late_lines(table, selection)
     table = lengthen(table, selection.target, selection.inputs)
-    if needs_changes(table, selection.target, selection.names, grid):
+    if needs_changes(table, selection, grid):
         if selection.every_row:
             return latest_readings(table), None
         table = as_changes(table, selection.names)
@@ -130,6 +130,6 @@ def is_log(table: Table, selection: Selection, grid: Grid | None) -> bool:
     """Whether each row has the new value of one sensor, so that earlier rows belong to it."""
     return (
         grid is not None
-        or is_scattered(fold_late_lines(table, selection)[0], selection.names, grid)
+        or is_scattered(fold_late_lines(table, selection)[0], selection, grid)
         or find_roles(table.header, selection.target, selection.names) is not None
     )

@@ -16,6 +16,7 @@ from gossipfl.data.cleaning.date_parts import find_parts
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.increases import is_total
 from gossipfl.data.cleaning.personal import is_personal
+from gossipfl.data.cleaning.sparse import stray_columns
 from gossipfl.data.cleaning.timeline import are_durations, join_clock
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.table import Column, Table
@@ -24,7 +25,6 @@ from gossipfl.data.transforms.constants import only_jitters
 Kind = Literal[
     "number", "flag", "category", "time", "counter", "identifier", "constant", "text", "empty"
 ]
-EMPTY_SHARE: Final = 0.9
 TOTAL: Final = "only rises, as totals do (--increase uses what is added per row)"
 TIME_OF_DAY: Final = "taken for the time of day (--use-column makes it a duration)"
 PERSONAL: Final = "seems to name people or things (--use-column puts its texts into the model)"
@@ -72,9 +72,10 @@ def survey(table: Table, targets: Collection[str]) -> tuple[Finding, ...]:
     dated = (
         {column.name for part, column in parts.items() if part != "hour"} if "year" in parts else ()
     )
+    strays = stray_columns(table, targets)
     found = [
-        _judge(column, column.name in targets, is_time=column.name not in durations)
-        for column in table.columns
+        _judge(x, x.name in targets, is_time=x.name not in durations, is_stray=x.name in strays)
+        for x in table.columns
     ]
     found = [
         attrs.evolve(each, kind="time", reason=each.reason or "a part of the date")
@@ -141,8 +142,8 @@ def _durations(columns: Collection[Column]) -> set[str]:
     return found
 
 
-def _judge(column: Column, is_target: bool, *, is_time: bool) -> Finding:
-    kind, reason = _kind(column, is_time=is_time)
+def _judge(column: Column, is_target: bool, *, is_time: bool, is_stray: bool) -> Finding:
+    kind, reason = _kind(column, is_time=is_time, is_stray=is_stray)
     if is_target:
         reason = "to be predicted"
     elif not column.name and kind not in ("empty", "counter"):
@@ -150,7 +151,7 @@ def _judge(column: Column, is_target: bool, *, is_time: bool) -> Finding:
     return Finding(column, kind, reason)
 
 
-def _kind(column: Column, *, is_time: bool) -> tuple[Kind, str]:
+def _kind(column: Column, *, is_time: bool, is_stray: bool) -> tuple[Kind, str]:
     missing = column.missing
     count = len(column)
     present = count - int(missing.sum())
@@ -166,7 +167,7 @@ def _kind(column: Column, *, is_time: bool) -> tuple[Kind, str]:
     if has_identifiers(column):
         return "identifier", "names things"
     kind: Kind = "category" if column.kind == "words" else "number"
-    if present < (1 - EMPTY_SHARE) * count:
+    if is_stray:
         return kind, f"missing in {1 - present / count:.0%} of the rows"
     if is_coordinate(column.name) and only_jitters(column.numbers()):
         return kind, "a fixed position"

@@ -201,15 +201,27 @@ def _values(column: Column, table: Table) -> NDArray[np.float64]:
     return found
 
 
+def readings_needed(schema: Schema) -> float:
+    """The readings that a row of training needs: half of the expected ones, and not none.
+
+    Other gaps are part of the data, such as the access points that a scan does not hear.
+    """
+    if isinstance(schema.columns, int):
+        return schema.columns / 2
+    rules = schema.named_rules
+    can_be_empty = all(rules[name].is_fill_given for name in schema.required_columns)
+    return 0.0 if can_be_empty else max(1, len(schema.expected_columns)) / 2
+
+
 def mostly_there(timeline: Timeline, features: Features, schema: Schema) -> NDArray[np.bool_]:
-    """Whether most of a row's readings are present. Rows on a time grid are all kept.
+    """Whether each row has the `readings_needed`. Rows on a time grid are all kept.
 
     Raises DataError if hardly any row remains.
     """
     width = schema.columns if isinstance(schema.columns, int) else len(schema.columns)
-    # Rows from before a machine got its optional sensors count too.
-    optional = sum(features.gaps[name] for name in schema.optional if name in features.gaps)
-    kept: NDArray[np.bool_] = features.missing - optional <= (width - len(schema.optional)) / 2
+    # A clock is never missing, so it counts as half a reading.
+    clocks = sum(rule.kind == "clock" for rule in schema.recipe)
+    kept: NDArray[np.bool_] = width - clocks / 2 - features.missing >= readings_needed(schema)
     if schema.grid is not None or kept.all():
         return np.ones_like(kept)
     if kept.sum() < len(kept) / 2:

@@ -27,6 +27,7 @@ class Selection:
     every_row: whether a row counts even if most or all of its cells are empty.
     resampling: of logs of changes. None gives each row the latest readings.
     keeps_rows: whether the model has learnt from a row for each message of a log.
+    has_sparse_rows: see `Schema`.
     is_new: whether the file is for a new model, so that it needs no header.
     layout: with it, a folder has the columns of its newest files. Otherwise those of all its files.
     """
@@ -44,6 +45,7 @@ class Selection:
     every_row: bool = False
     resampling: Resampling | None = None
     keeps_rows: bool = False
+    has_sparse_rows: bool = False
     is_new: bool = False
     layout: "Layout | None" = None
 

@@ -13,6 +13,7 @@ import numpy as np
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.survey import survey
 from gossipfl.data.cleaning.timeline import join_clock
+from gossipfl.data.readers.selection import Selection
 from gossipfl.data.recipe import Grid
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.resampling.expiry import HOLD_S
@@ -28,10 +29,9 @@ MEASURED: Final = ("number", "flag", "category")
 HEADER: Final = ("time", "entity_id", "state")
 
 
-def is_scattered(table: Table, names: Collection[str] | None, grid: Grid | None) -> bool:
+def is_scattered(table: Table, selection: Selection, grid: Grid | None) -> bool:
     """Whether single rows have too few readings to be examples.
 
-    names: required columns. None: all columns with measurements.
     grid: of the cluster. Its devices can have a single sensor.
     """
     if len(table) < ROWS_MIN:
@@ -41,22 +41,23 @@ def is_scattered(table: Table, names: Collection[str] | None, grid: Grid | None)
     has_clock = len(gaps) < len(some.columns)
     if not gaps or not has_clock or max(gaps) < 1 - FILLED_MAX:
         return False
-    readings = _readings(some, names)
+    readings = _readings(some, selection.names)
     if len(readings) < (2 if grid is None else 1):
         return False
     filled = np.array([~column.missing for column in readings])
     if filled.mean(axis=1).max() > FILLED_MAX:
         return False
+    if selection.has_sparse_rows and grid is None:
+        # The messages of a gateway's sensors share no columns, but scans overlap.
+        return bool(np.unique(filled, axis=1).sum(axis=1).max() <= 1)
     return len(readings) == 1 or bool(filled[:, filled.any(axis=0)].mean() <= FILLED_MAX)
 
 
-def needs_changes(
-    table: Table, target: str | None, names: Collection[str] | None, grid: Grid | None
-) -> bool:
+def needs_changes(table: Table, selection: Selection, grid: Grid | None) -> bool:
     """Whether a table has to become a log of changes, because its rows are no examples."""
-    if grid is not None and find_roles(table.header, target, names) is None:
-        return _is_finer(table, grid) or is_scattered(table, names, grid)
-    return is_scattered(table, names, grid)
+    if grid is not None and find_roles(table.header, selection.target, selection.names) is None:
+        return _is_finer(table, grid) or is_scattered(table, selection, grid)
+    return is_scattered(table, selection, grid)
 
 
 def _is_finer(table: Table, grid: Grid) -> bool:

@@ -285,7 +285,7 @@ class GrowingFile:
         selection = self._selection
         if self._schema.grid is None:
             table, _ = fold_late_lines(table, selection)
-        return needs_changes(table, selection.target, selection.names, self._schema.grid)
+        return needs_changes(table, selection, self._schema.grid)
 
     def _taken(self, rows: Rows) -> Rows:
         """Note what the rows show, and give scattered readings a row each."""

@@ -136,7 +136,7 @@ class SignalReader:
         schema = self.builder.schema
         selection = self.builder.input_selection(given)
         roles = find_roles(table.header, selection.target, selection.names)
-        return roles is not None or is_scattered(table, selection.names, schema.grid)
+        return roles is not None or is_scattered(table, selection, schema.grid)
 
     def read(
         self, table: Table, given: FileFormat, now_s: float, *, holds: bool, first_line: int = 0

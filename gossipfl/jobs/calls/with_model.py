@@ -37,7 +37,7 @@ from gossipfl.jobs.calls.requests import (
     has_local_time,
 )
 from gossipfl.jobs.running import RunningJob
-from gossipfl.sources.lessons.calls.examples import readings_needed
+from gossipfl.sources.lessons.calls.examples import lesson_readings_needed
 from gossipfl.sources.lessons.calls.spelling import write_spelling
 from gossipfl.sources.lessons.result_values import check_value
 from gossipfl.sources.lessons.results.joining import Joined
@@ -67,7 +67,7 @@ class _Naming(NamedTuple):
         given = source.own_format
         written = source.written_targets
         spelling = write_spelling(given, written)
-        needed = readings_needed(source.schema) if source.has_log else 0
+        needed = lesson_readings_needed(source.schema) if source.has_log else 0
         return cls(source.schema, source.own_targets, given, written, spelling, needed)
 
 
@@ -185,7 +185,12 @@ class WithModel:
         return self._reader
 
     def read_inputs(self, question: Question, now_s: float) -> list[Row]:
-        return self._reader.check(question, now_s)
+        reader = self._reader
+        if self._source.is_live and reader.schema.has_sparse_rows and len(question.rows) == 1:
+            unnamed, _ = reader.find_misnamed(question.rows[0])
+            if len(unnamed) == len(reader.inputs):  # a scan in a new room waits for its columns
+                return [all_readings(question, self.targets, self.given)]
+        return reader.check(question, now_s)
 
     def rows_to_store(self, question: Question, inputs: list[Row]) -> list[Row]:
         """With the readings that the model lacks, unless a file says which columns there are."""

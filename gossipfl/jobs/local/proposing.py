@@ -11,7 +11,7 @@ from gossipfl.answers.local.columns import extend, with_optional
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.survey import Finding, names_row_number
+from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
 from gossipfl.data.preprocessing.switches import with_texts
@@ -24,7 +24,8 @@ from gossipfl.data.table import Table
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.jobs.context import OwnTable
-from gossipfl.sources.lessons.calls.examples import readings_needed
+from gossipfl.sources.lessons.calls.examples import lesson_readings_needed
+from gossipfl.sources.lessons.calls.rows import further_inputs
 from gossipfl.tasks.registry import task_of
 
 TOO_FEW: Final = f"a first model needs {LESSONS_MIN} rows with a target that changes"
@@ -109,7 +110,7 @@ def choices_of(schema: Schema) -> Choices:
 
 
 def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposal:
-    table = _without_sparse(own.table, targets) if own.are_lessons else own.table
+    table = own.table
     choices = _for_table(choices, table)
     if own.are_lessons:
         choices = _for_lessons(choices, table, targets)
@@ -117,15 +118,6 @@ def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposa
         choices = evolve(choices, predict=choices.predict or "value")
     proposer = _TableProposer(targets, Windowing(), choices, FileFormat(labels=own.labels))
     return proposer.propose(table, lambda schema: task_of(schema).builder)
-
-
-def _without_sparse(lessons: Table, targets: Sequence[str]) -> Table:
-    """A file whose rows mostly lack most inputs is refused. Lessons go on with fewer sensors."""
-    gaps = [column.missing for column in lessons.columns if not find_name(column.name, targets)]
-    is_sparse = 2 * np.sum(gaps, axis=0) > len(gaps)
-    if 2 * np.sum(is_sparse) < len(lessons):
-        return lessons
-    return lessons.take(np.flatnonzero(~is_sparse))
 
 
 def _for_table(choices: Choices, table: Table) -> Choices:
@@ -143,10 +135,10 @@ def _for_table(choices: Choices, table: Table) -> Choices:
 
 
 def _for_lessons(choices: Choices, table: Table, targets: Sequence[str]) -> Choices:
-    """A program sends what matters, so a number that is constant or counts up is an input too."""
+    """Lessons are single rows, and their numbers are never classes."""
     numbers = [column.name for column in table.columns if column.kind == "numbers"]
     is_value = find_name(targets[0], numbers) is not None
-    inputs = [x for x in numbers if not find_name(x, targets) and not names_row_number(x)]
+    inputs = further_inputs(table, targets)
     predict = choices.predict or ("value" if is_value else "class")
     return evolve(choices, columns=(*choices.columns, *inputs), predict=predict, has_window=True)
 
@@ -199,7 +191,7 @@ def _for_incomplete_lessons(schema: Schema, found: Schema, own: OwnTable) -> Sch
         for name in schema.required_columns
     }
     given = len(missing) - np.sum([*missing.values()], axis=0)
-    waits = (given > 0) & (given < readings_needed(schema))
+    waits = (given > 0) & (given < lesson_readings_needed(schema))
     if np.sum(waits) < CLASS_ROWS_MIN:
         return schema
     return with_optional(

@@ -14,6 +14,7 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.cleaning.sparse import typical_columns
 from gossipfl.data.cleaning.survey import TOTAL, survey
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
@@ -100,7 +101,7 @@ class Finder:
                 self._lacking |= {*required} - own.keys() - renamed
                 used = [*own.values(), *self._labels]
                 named = [name for name, its in given.columns if its]
-                is_stream = bool(passing_columns(table))
+                is_stream = bool(passing_columns(table, [schema]))
                 for column in _sensors(table, outline, schema, used) if teaches else ():
                     is_from_start = 0 < outline.span_s <= column.known_s and not column.silent_s
                     if not is_stream or is_from_start or find_name(column.name, named):
@@ -147,10 +148,14 @@ def takes_optional(schema: Schema) -> bool:
     return task_of(schema).outline_proposer.optional_inputs().are_possible(schema)
 
 
-def passing_columns(table: Table) -> list[str]:
-    """The columns that have been silent for more rows than they had lasted, if these are many."""
+def passing_columns(table: Table, schemas: Sequence[Schema] = ()) -> list[str]:
+    """The columns that have been silent for more rows than they had lasted, if these are many.
+
+    Those of a class do not count. They end when the recording goes on to the next class.
+    """
+    typical = {x for each in schemas if each.classes for x in typical_columns(table, each.target)}
     found = []
-    for column in table.columns:
+    for column in (each for each in table.columns if each.name not in typical):
         rows = np.flatnonzero(~column.missing)
         if rows.size >= CLASS_ROWS_MIN and len(table) - rows[-1] > rows[-1] - rows[0] + 1:
             found.append((int(rows[-1]), column.name))
@@ -201,7 +206,7 @@ def _sensors(
 
     inputs = {
         name_and_unit(each.column)[0]
-        for each in survey(table, ())
+        for each in survey(table, schema.target if schema.classes else ())
         if (each.is_input or each.reason == TOTAL) and not says_events(each.column)
     }
     optional = task_of(schema).outline_proposer.optional_inputs()

@@ -216,8 +216,9 @@ class RowWatch:
             if self._is_settling and self._needs_evidence:
                 return [], {}
         self._needs_evidence |= bool(questions)
-        may_grow = any(takes_optional(each.manifest.schema) for each in evidence)
-        self._passing[name] = passing_columns(table) if table and may_grow else []
+        schemas = [each.manifest.schema for each in evidence]
+        may_grow = any(map(takes_optional, schemas))
+        self._passing[name] = passing_columns(table, schemas) if table and may_grow else []
         if questions or self._has_question_of_units(name):
             return questions, {}
         for target, counts in unknown.items():

@@ -13,7 +13,6 @@ from gossipfl.common.files import read_present, write_private
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.quality.sizes import widened
 from gossipfl.data.results.matching import Result
 from gossipfl.data.transforms.pieces import even_knots, usual_pieces
@@ -27,9 +26,10 @@ from gossipfl.sources.lessons.calls.rows import (
     NUMBERS_SHARE,
     ROWS_MAX,
     SOURCE,
-    Cells,
     LessonRows,
     as_csv,
+    as_table,
+    further_inputs,
     headings_of,
 )
 from gossipfl.sources.lessons.results.store import read_lessons
@@ -141,10 +141,7 @@ class LessonModels:
         targets = task.options["target"]
         rows = LessonRows(config.format, targets).convert(lessons)
         headings = headings_of(rows)
-        # A reading that has not changed in the first lessons will do so later.
-        kept = [name for name in headings if _is_constant_number(rows, name)]
-        kept += [name for name in headings if _is_swept(rows, name)]
-        kept = [name for name in kept if not find_name(name, targets)]
+        kept = further_inputs(as_table(rows), targets)
         predict = _choose_prediction(lessons)
         if isinstance(task.manifest, Manifest):
             kept = [name for name in task.manifest.schema.row_columns if find_name(name, headings)]
@@ -193,18 +190,6 @@ def _is_number(text: str) -> bool:
     except ValueError:
         return False
     return True
-
-
-def _is_constant_number(rows: Sequence[Cells], name: str) -> bool:
-    cells = {row.get(name) for row in rows} - {None}
-    return len(cells) == 1 and isinstance(cells.pop(), float)
-
-
-def _is_swept(rows: Sequence[Cells], name: str) -> bool:
-    """Whether a reading counts up, as from `range`. In a file, it would be the row's number."""
-    cells = [row.get(name) for row in rows]
-    counts = any(cells == [*range(first, first + len(rows))] for first in (0, 1))
-    return counts and not names_row_number(name)
 
 
 def _with_even_knots(manifest: Manifest) -> Manifest:

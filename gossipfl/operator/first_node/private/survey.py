@@ -12,7 +12,8 @@ from gossipfl.cluster.privacy.scales import MECHANISMS
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name, name_key
 from gossipfl.data.cleaning.identifiers import names_identifier
-from gossipfl.data.cleaning.survey import EMPTY_SHARE, names_row_number
+from gossipfl.data.cleaning.sparse import EMPTY_SHARE
+from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.resampling.inference import CLASSES_LIKELY, is_numbered

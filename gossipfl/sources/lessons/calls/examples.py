@@ -14,7 +14,7 @@ from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.blanks import blank_targets
-from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples, as_dataset
+from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples, as_dataset, readings_needed
 from gossipfl.data.preprocessing.filling import find_unknown_texts
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import (
@@ -132,7 +132,7 @@ class LessonExamples:
         rules = own_inputs(schema, given)
         written = Names(set[str]().union(*(lesson.readings[-1] for lesson in lessons)))
         keys = [*filter(None, map(written.find, rules))]
-        least = rows_needed(schema), readings_needed(schema)
+        least = rows_needed(schema), lesson_readings_needed(schema)
         incomplete = (lesson for lesson in lessons if not _is_complete(lesson, keys, *least))
         waiting = {lesson.key: _lacking_readings(lesson, [*rules]) for lesson in incomplete}
         lessons = [lesson for lesson in lessons if lesson.key not in waiting]
@@ -183,9 +183,9 @@ def _lacking_readings(lesson: Result, inputs: Sequence[str]) -> Lack:
     return Lack(f"it lacks readings that this model needs: {which}")
 
 
-def readings_needed(schema: Schema) -> float:
-    """As in a file, a row needs half of its inputs. Only a recipe says what replaces others."""
-    return len(schema.required_columns) / (2 if schema.recipe else 1)
+def lesson_readings_needed(schema: Schema) -> float:
+    """As in a file, but only a recipe says what replaces the readings that a lesson lacks."""
+    return readings_needed(schema) if schema.recipe else len(schema.required_columns)
 
 
 def _rows_of(lessons: Sequence[Result], schema: Schema) -> list[Row]:

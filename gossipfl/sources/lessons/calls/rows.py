@@ -14,6 +14,8 @@ import numpy as np
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name, is_missing, name_key, without_unit
 from gossipfl.data.cleaning.measures import change_to, with_units
+from gossipfl.data.cleaning.sparse import stray_columns
+from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import table_of
@@ -155,6 +157,26 @@ def as_table(rows: Sequence[Cells]) -> Table:
                 row[heading] = None
     headings = [heading for heading in headings if heading not in dates]
     return table_of(rows, dict.fromkeys(headings, ColumnRule()))
+
+
+def further_inputs(lessons: Table, targets: Sequence[str]) -> list[str]:
+    """The numbers that are inputs of lessons, although a file would not have them as inputs.
+
+    A reading that is constant in the first lessons will change later. One that counts up is a
+    sweep, as from `range`. As in a file, a stray column is no input.
+    """
+    strays = stray_columns(lessons, targets)
+    found = []
+    for column in lessons.columns:
+        name = column.name
+        if column.kind != "numbers" or name in strays or find_name(name, targets):
+            continue
+        numbers = column.numbers()
+        is_constant = np.nanmin(numbers) == np.nanmax(numbers)
+        is_swept = numbers[0] in (0, 1) and (np.diff(numbers) == 1).all()
+        if is_constant or (is_swept and not names_row_number(name)):
+            found.append(name)
+    return found
 
 
 def is_date(cell: Cell) -> bool:
