@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+import numpy as np
 from attrs import field, frozen
 
 from gossipfl.data.format import FileFormat
@@ -27,12 +28,19 @@ from gossipfl.data.recordings.selection import name_in, select
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.tasks.registry import task_of
+from gossipfl.tasks.window_anomalies.labels import (
+    choose_labels,
+    describe_left_out,
+    find_normal,
+    labels_of_clips,
+)
 
 # A recorder rewrites the first bytes when it ends. At most MARK_BYTES of the others are compared.
 HEADER_BYTES = 256
 MARK_BYTES = 2**20
 # Folders whose files have no label, like those that are named by a date.
 UNLABELLED: Final = ("new", "incoming", "unlabelled", "unlabeled")
+_DATE: Final = re.compile(r"\d{4}")
 _AUDIO_COLUMNS: Final = ("signal", "channel 1")
 
 
@@ -70,6 +78,8 @@ class Listing:
         self.format = given  # without the part of `where` that selects files
         self._listed: object = None
         self._labels: dict[Path, str] = {}
+        # For anomaly detection: the files of the last scan that are not normal, with their labels.
+        self.faults: dict[Path, str] = {}
 
     def scan(self) -> dict[Path, tuple[Stamp, str]]:
         """Each file with its label or "", without those for testing. Raises DataError."""
@@ -91,8 +101,40 @@ class Listing:
             with suppress(OSError):  # it has been deleted meanwhile
                 if held is None or not file.is_relative_to(held):
                     found[file] = Stamp.of(file.stat())
+        if not self._is_supervised and path.is_dir():
+            self._find_faults(files)
         named = self._named(files)
         return {file: (x, named.get(file) or self._folder_of(file)) for file, x in found.items()}
+
+    def is_example_of_fault(self, file: Path) -> bool:
+        """Whether it is filed under a fault, and not in new/, a dated folder or no folder."""
+        label = self.faults.get(file, "")
+        return label.lower() not in (*UNLABELLED, "") and not _DATE.match(label)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """The note that names the classes of `faults`, if there are any."""
+        labels = sorted({x for file, x in self.faults.items() if self.is_example_of_fault(file)})
+        return (describe_left_out(labels),) if labels else ()
+
+    def _find_faults(self, files: list[Path]) -> None:
+        """By the rule of `train`: the files that are not called normal, although others are."""
+        meant = dict(self._given.labels)
+        try:
+            listed = files, sorted((x, x.stat().st_mtime_ns) for x in index_tables(self._path))
+            if listed == self._listed:
+                return
+            found = find_recordings(self._path, self._given)
+            paths = [clip.path for clip in found.clips]
+            labels = labels_of_clips(found, meant)
+            self._listed = listed
+        except (DataError, OSError):  # a file is being written or is damaged, but paths still count
+            paths = files
+            names = [name_in(self._path, file) for file in files]
+            labels = choose_labels(names, np.full(len(files), ""), meant)
+        is_normal = find_normal(labels)
+        places = np.flatnonzero(~is_normal & is_normal.any())
+        self.faults = {paths[place]: str(labels[place]) for place in places}
 
     def _named(self, files: list[Path]) -> dict[Path, str]:
         """The labels in tables, and in file names if the cluster was made from such.

@@ -52,6 +52,7 @@ class _File:
     size, mark: see `mark_of`; as of the last read.  rows: that have been read.
     cutter: has the rows after the last window while the file grows.
     first: number of rows before the cutter's first one.  whole: see `Arrival`.
+    is_fault: whether anomaly detection must not learn it.
     """
 
     path: Path
@@ -67,19 +68,20 @@ class _File:
     first: int = 0
     whole: int = 0
     is_refused: bool = False
+    is_fault: bool = False
 
 
 class RecordingFolder(WindowSource):
     """Trains on the files in folders of classes, and predicts the windows of all others.
 
-    A model without labels learns from all files.
+    A model without labels judges all files, and learns those that `train` would.
     """
 
     def __init__(self, path: Path, schema: Schema, given: FileFormat) -> None:
         super().__init__(path, schema, given, str(path))
         self._recordings: dict[str, _File] = {}
         self._listing = Listing(path, schema, given)
-        self._copies: dict[tuple[str, int, bytes], None] = {}
+        self._copies: dict[tuple[str, bool, int, bytes], None] = {}
         self._left = math.inf
         self._has_scanned = False
 
@@ -108,13 +110,17 @@ class RecordingFolder(WindowSource):
             file = _former(name := name_in(self.path, path), stamp, before, inodes)
             if file is None or file.label != label:
                 file = _File(path, label, stamp, is_old=not self._has_scanned)
+                if file.is_old and self._listing.is_example_of_fault(path):
+                    file.taken = stamp  # it does not show how the machine is now
             else:
                 file.is_still = stamp == file.seen and time.time() - stamp.touched_s >= 1
             file.seen = stamp
+            file.is_fault = path in self._listing.faults
             file.is_still |= is_still(stamp.changed_ns, time.time())
             recordings[name] = file
             file.path = path
         self._recordings = recordings
+        self.notes = self._listing.notes
         due = {name: x for name, x in self._recordings.items() if x.taken != x.seen}
         # Training prefers the newest rows, so one class must not come last.
         labelled = sorted((name for name, x in due.items() if x.label and x.is_still), key=_mixed)
@@ -128,16 +134,18 @@ class RecordingFolder(WindowSource):
         return [*labelled, *others]
 
     def _newest_of(self, names: list[str]) -> list[str]:
-        left = PREDICTED_BYTES if self.is_supervised else LEARNT_BYTES
-        count = 0
+        """Files that are only judged do not take the room of those that are learnt."""
+        left = {False: PREDICTED_BYTES, True: LEARNT_BYTES}
+        newest: list[str] = []
         for name in reversed(names):
             file = self._recordings[name]
-            if left <= 0 or (self.is_supervised and count >= self.room):
+            is_learnt = not (self.is_supervised or file.is_fault)
+            if left[is_learnt] <= 0 or (not is_learnt and len(newest) >= self.room):
                 file.taken = file.seen
             else:
-                left = left - file.seen.size
-                count = count + 1
-        return names[len(names) - count :]
+                left[is_learnt] -= file.seen.size
+                newest.append(name)
+        return newest[::-1]
 
     def read(self, name: str) -> Arrival | None:
         """Passes new windows on to predictions, and returns those for training.
@@ -168,7 +176,7 @@ class RecordingFolder(WindowSource):
         if file.size and (stamp.size < file.size or mark_of(path, file.size) != file.mark):
             file.rows, file.cutter, file.whole = 0, None, 0  # a recorder has used the name again
         file.size, file.mark = stamp.size, mark_of(path, stamp.size)
-        copy = (file.label, file.size, file.mark)
+        copy = (file.label, file.is_fault, file.size, file.mark)
         is_new = not file.rows
         is_copy = is_new and copy in self._copies
         self._copies[copy] = None
@@ -187,7 +195,7 @@ class RecordingFolder(WindowSource):
             self._judge(file, recording, levels, is_empty=not parts)
         for each in () if file.label else parts:
             self.add(each)
-        if not parts or is_copy:
+        if not parts or is_copy or file.is_fault:
             return None
         features = np.concatenate([each.features for each in parts])
         return self.to_learn(features, [file.label] * len(features), file.whole)

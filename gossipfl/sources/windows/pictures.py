@@ -23,7 +23,6 @@ from gossipfl.sources.folder import REFUSED_MAX
 from gossipfl.sources.windows.files import Listing, Stamp
 from gossipfl.sources.windows.source import WindowSource
 from gossipfl.sources.windows.stream import Windows
-from gossipfl.tasks.window_anomalies.labels import find_faults
 
 # Pictures that each scan after the first decodes, so that it ends soon.
 SCAN_MAX: Final = 100
@@ -47,7 +46,7 @@ class _Picture:
 class PictureFolder(WindowSource):
     """Trains on the pictures in folders of classes, and predicts all others.
 
-    A model without labels judges all pictures, and learns those that no folder calls a fault.
+    A model without labels judges all pictures, and learns those that `train` would.
     """
 
     def __init__(self, path: Path, schema: Schema, given: FileFormat) -> None:
@@ -85,11 +84,12 @@ class PictureFolder(WindowSource):
         due = self._due()
         self._waiting = {}
         predicted = [each for each in due if not self._seen[each][1]]
+        if is_first:
+            predicted = [x for x in predicted if not self._listing.is_example_of_fault(x)]
         shown = {*predicted[-OLD_PREDICTED if is_first else 0 :]}
-        faults = set() if self.is_supervised or not due else self._faults()
         for path in due[: self.rows_max(2**31) if is_first else SCAN_MAX]:
             stamp, label = self._taken[path] = self._seen[path]
-            is_learnt = bool(label) if self.is_supervised else path not in faults
+            is_learnt = bool(label) if self.is_supervised else path not in self._listing.faults
             if not (is_learnt or path in shown) or (picture := self._decode(path, label)) is None:
                 continue
             if path in shown:
@@ -116,6 +116,7 @@ class PictureFolder(WindowSource):
         now_s = time.time()
         self._damaged = self._damaged & seen.keys()
         self._seen = seen
+        self.notes = self._listing.notes
         self._taken = {path: x for path, x in self._taken.items() if seen.get(path) == x}
         due = [
             path
@@ -127,11 +128,6 @@ class PictureFolder(WindowSource):
         labelled = sorted((x for x in due if seen[x][1]), key=lambda x: _key(name_in(self.path, x)))
         others = sorted((x for x in due if not seen[x][1]), key=lambda x: seen[x][0].changed_ns)
         return [*labelled, *others]
-
-    def _faults(self) -> set[Path]:
-        names = [name_in(self.path, each) for each in self._seen]
-        found = find_faults(names, dict(self.format.labels))
-        return {path for path, is_fault in zip(self._seen, found, strict=True) if is_fault}
 
     def _decode(self, path: Path, label: str) -> _Picture | None:
         name = name_in(self.path, path)

@@ -45,6 +45,7 @@ class WindowSource(Source):
 
     The reading of a channel is its level: the standard deviation in a window.
     place: its name in messages.  room: number of the newest windows that it keeps.
+    notes: for the user, about the windows that it does not learn.
     """
 
     has_rows_in_files: ClassVar[bool] = False
@@ -55,6 +56,7 @@ class WindowSource(Source):
         self.room = max(2, min(NEWEST_MAX, NEWEST_BYTES // (4 * schema.inputs)))
         self.found_problems = Problems()
         self.is_supervised = task_of(schema).is_supervised
+        self.notes: tuple[str, ...] = ()
         self._unknown = Counter[str]()
         self._newest = deque[Windows]()
         self._lock = threading.Lock()
@@ -121,7 +123,11 @@ class WindowSource(Source):
         if not kept.any():
             return None
         dataset = Dataset(
-            features=features[kept], targets=targets[kept], columns=schema.names, source=self.place
+            features=features[kept],
+            targets=targets[kept],
+            columns=schema.names,
+            source=self.place,
+            notes=self.notes,
         )
         return Arrival(self._builder.completed(dataset), whole=whole)
 

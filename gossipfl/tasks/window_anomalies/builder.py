@@ -18,7 +18,15 @@ from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.npz_source import load_npz
 from gossipfl.data.recordings.folder import has_recordings, without_masks
 from gossipfl.data.recordings.media import medium_of
-from gossipfl.tasks.window_anomalies.labels import Labels, choose_labels, find_normal, inner_folders
+from gossipfl.tasks.window_anomalies.labels import (
+    Labels,
+    describe_left_out,
+    find_normal,
+    given_labels,
+    inner_folders,
+    is_listed,
+    labels_of_clips,
+)
 
 
 class WindowBuilder(ExampleBuilder):
@@ -49,7 +57,7 @@ class WindowBuilder(ExampleBuilder):
         if not is_normal.any():
             note = f'no class is called "normal", so all count as normal: {first_names(names, 5)}'
             return attrs.evolve(windows, notes=(*windows.notes, Doubt(note)))
-        left = [Doubt(f"left out, because not normal: {first_names(names, 5)}")] * bool(names)
+        left = [describe_left_out(names)] * bool(names)
         return attrs.evolve(windows.take(np.flatnonzero(is_normal)), notes=(*windows.notes, *left))
 
     def labelled(
@@ -86,10 +94,8 @@ class WindowBuilder(ExampleBuilder):
                 attrs.evolve(found, clips=unlabelled), self.schema, needs_target=False
             )
             names = [clip.name for clip in found.clips]
-            labels = np.array(["/".join(clip.labels) for clip in found.clips])
-            is_listed = {*found.target} & {*found.columns} and find_normal(labels).any()
-            if not (field or is_listed):
-                labels = choose_labels(names, labels, dict(given.labels))
+            labels = given_labels(found) if field else labels_of_clips(found, dict(given.labels))
+            if not (field or is_listed(found)):
                 is_normal = find_normal(labels) | (not any(labels))
                 if inner := inner_folders([*compress(names, is_normal)]):
                     note = f"these count as normal too: {first_names(inner, 5)}; move faults out"

@@ -3,12 +3,18 @@
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
+from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
+from gossipfl.common.listing import first_names
+from gossipfl.data.known_format import Doubt
 from gossipfl.tasks.teaching.words import means_normal
+
+if TYPE_CHECKING:
+    from gossipfl.data.recordings.clips import Collection
 
 Labels = NDArray[np.str_]
 
@@ -43,10 +49,26 @@ def choose_labels(names: Sequence[str], usual: Labels, meant: Mapping[str, str])
     return np.array(["" if word.isdigit() else word for word in words])
 
 
-def find_faults(names: Sequence[str], meant: Mapping[str, str]) -> Mask:
-    """Which paths are not normal, although others are. See `choose_labels`."""
-    is_normal = find_normal(choose_labels(names, np.full(len(names), ""), meant))
-    return ~is_normal & is_normal.any()
+def labels_of_clips(found: "Collection", meant: Mapping[str, str]) -> Labels:
+    """Those of a table that calls some recording normal, or else see `choose_labels`."""
+    if is_listed(found):
+        return given_labels(found)
+    return choose_labels([clip.name for clip in found.clips], given_labels(found), meant)
+
+
+def given_labels(found: "Collection") -> Labels:
+    """The label that each recording would have in a classifier, or ""."""
+    return np.array(["/".join(clip.labels) for clip in found.clips])
+
+
+def is_listed(found: "Collection") -> bool:
+    """Whether a table has the labels, and calls some recording normal."""
+    return bool({*found.target} & {*found.columns} and find_normal(given_labels(found)).any())
+
+
+def describe_left_out(labels: Sequence[str]) -> Doubt:
+    """The note about these classes, which are not normal."""
+    return Doubt(f"left out, because not normal: {first_names(labels, 5)}")
 
 
 def inner_folders(names: Sequence[str]) -> list[str]:

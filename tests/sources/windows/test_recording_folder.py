@@ -7,12 +7,18 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.config import NodeConfig
+from gossipfl.data.format import PLAIN
+from gossipfl.data.schema_inference.extractors import with_extractor
 from gossipfl.errors import DataError
 from gossipfl.runtime.observer import Observer
 from gossipfl.sources.registry import open_source
 from gossipfl.sources.training_rows import read_rows
+from gossipfl.sources.windows.folder import RecordingFolder
+from gossipfl.tasks.anomaly_detection.proposal import window_schema
+from gossipfl.tasks.registry import task_of
 from tests.sources.windows.signals import SOUND, as_windows, tone, wav
 
 
@@ -146,3 +152,46 @@ def test_a_table_can_have_the_labels_and_a_file_name_does_not(tmp_path):
     node = Node(tmp_path / "in")
     assert sorted(node.rows.readings.train.targets) == [0, 0, 1, 1]
     np.testing.assert_array_equal(node.look(), as_windows(tone(200, seed=2)))
+
+
+ANOMALIES = window_schema(
+    with_extractor(evolve(SOUND, classes=(), values=1), "small", lambda: as_windows(tone(5000)))
+)
+
+
+def learnt_and_judged(source) -> tuple[list[str], int, set[str]]:
+    """The files that are learnt in one look, the windows that were judged so far, and the notes."""
+    arrivals = {name: source.read(name) for name in source.fresh()}
+    learnt = {name: each.dataset for name, each in arrivals.items() if each is not None}
+    return sorted(learnt), source.since(0)[1], {x for each in learnt.values() for x in each.notes}
+
+
+@pytest.mark.parametrize(
+    ("normal", "fault", "label"),
+    [
+        ("normal/a.wav", "faulty/a.wav", "faulty"),
+        ("0/a.wav", "1/a.wav", "1"),
+        ("normal_01.wav", "anomaly_01.wav", "anomaly"),
+        ("a.wav", "b.wav", "worn"),
+    ],
+)
+def test_anomaly_detection_learns_the_recordings_that_train_takes(tmp_path, normal, fault, label):
+    put(tmp_path / normal, wav(tone(500)))
+    put(tmp_path / fault, wav(tone(500, hz=200)))
+    if label == "worn":
+        (tmp_path / "labels.csv").write_text("file,label\na.wav,ok\nb.wav,worn\n")
+    note = f"left out, because not normal: {label}"
+    source = RecordingFolder(tmp_path, ANOMALIES, PLAIN)
+    assert learnt_and_judged(source) == ([normal], 5, {note})
+    assert note in task_of(ANOMALIES).builder.read(tmp_path).notes
+
+
+def test_a_new_recording_is_judged_in_any_folder(tmp_path):
+    put(tmp_path / "normal/a.wav", wav(tone(500)))
+    put(tmp_path / "new/b.wav", wav(tone(500, seed=1)))
+    source = RecordingFolder(tmp_path, ANOMALIES, PLAIN)
+    assert learnt_and_judged(source) == (["normal/a.wav"], 10, set())
+    put(tmp_path / "faulty/c.wav", wav(tone(500, hz=200)))
+    assert learnt_and_judged(source) == ([], 15, set())
+    shutil.copy2(tmp_path / "new/b.wav", tmp_path / "normal/b.wav")
+    assert learnt_and_judged(source)[0] == ["normal/b.wav"]
