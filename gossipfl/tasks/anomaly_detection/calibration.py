@@ -37,6 +37,7 @@ from gossipfl.tasks.anomaly_detection.detectors.normal import (
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.relations import LASTING_TESTS
 from gossipfl.tasks.anomaly_detection.detectors.scorer import Scorer
+from gossipfl.tasks.anomaly_detection.detectors.weather import watch_steady
 from gossipfl.tasks.live.predictions import Stretch
 from gossipfl.tasks.sensitivity import FALSE_EVENTS
 
@@ -160,10 +161,13 @@ def with_relations(
 ) -> NormalReadings:
     """With the relations in sound rows f32[n, w], or in these and `more`.
 
-    Only sound rows can be a rare state.
+    Only sound rows can be a rare state. They cover days, so they also show what is no weather.
     """
     rare = [sound[each.rows] for each in layout.rare_readings(sound) if each.is_state]
     rows = sound if more is None else np.concatenate([sound, more])
+    symptoms = [x for x in range(layout.scored) if x not in (*layout.causes, *layout.ignored)]
+    limits = watch_steady(readings.limits, sound, layout.weather, symptoms)
+    readings = attrs.evolve(readings, limits=limits)
     return readings.related(layout.without_cameras(rows), [*map(layout.without_cameras, rare)])
 
 

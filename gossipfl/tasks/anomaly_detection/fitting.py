@@ -32,7 +32,7 @@ from gossipfl.tasks.anomaly_detection.readings import (
     scored_names,
     scores_readings,
 )
-from gossipfl.tasks.anomaly_detection.roles import find_roles
+from gossipfl.tasks.anomaly_detection.roles import find_roles, guessed_weather
 from gossipfl.tasks.anomaly_detection.summary import rare_notes
 
 # Smallest size of an error, as a share of the range of known readings.
@@ -204,7 +204,9 @@ def layout_of(
     clocks = tuple(order.index(places[0]) for rule, places in rules if rule.kind == "clock")
     causes, ignored = find_roles(schema, lanes, named or {})
     sways = (*map(sway_of, scored_names(schema)),)
-    return Layout(changing(schema), len(sways), clocks, schema.rare, causes, ignored, sways)
+    weather = guessed_weather(schema, causes, named or {})
+    scored = len(sways)
+    return Layout(changing(schema), scored, clocks, schema.rare, causes, ignored, sways, weather)
 
 
 def _as_known(readings: NormalReadings, model: UsableModel) -> NormalReadings:

@@ -90,6 +90,13 @@ def find_roles(
     return (*np.flatnonzero(causes & ~ignored).tolist(),), (*np.flatnonzero(ignored).tolist(),)
 
 
+def guessed_weather(schema: Schema, causes: Columns, named: Mapping[str, str]) -> Columns:
+    """The causes that are no set points, and whose role the owner has not given."""
+    names = scored_names(schema)
+    guessed = (place for place in causes if names[place] not in named)
+    return tuple(place for place in guessed if not _WANTED.search(name_words(names[place])))
+
+
 def roles_sentence(schema: Schema, causes: Columns, ignored: Columns) -> str:
     """Names the columns that are not blamed, or is empty."""
     names = [*map(without_unit, scored_names(schema))]

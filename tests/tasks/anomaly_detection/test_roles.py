@@ -5,15 +5,17 @@ import pytest
 
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
+from gossipfl.tasks.anomaly_detection.calibration import with_relations
+from gossipfl.tasks.anomaly_detection.detectors.normal import measure_readings
+from gossipfl.tasks.anomaly_detection.fitting import layout_of
 from gossipfl.tasks.anomaly_detection.roles import find_roles
 
 ROWS = np.arange(2000)
 NOISE = np.random.default_rng(0).normal(size=len(ROWS))
 
 
-def roles(columns: dict, named: dict | None = None) -> dict[str, str]:
-    names = tuple(columns)
-    schema = Schema(
+def schema_of(names: tuple[str, ...]) -> Schema:
+    return Schema(
         columns=names,
         target=names,
         values=len(names),
@@ -21,6 +23,11 @@ def roles(columns: dict, named: dict | None = None) -> dict[str, str]:
         anomalies="levels",
         kinds=[(name, "level") for name in names],
     )
+
+
+def roles(columns: dict, named: dict | None = None) -> dict[str, str]:
+    names = tuple(columns)
+    schema = schema_of(names)
     causes, ignored = find_roles(schema, np.stack([*columns.values()], 1, dtype="f4"), named or {})
     return {
         x: "cause" if at in causes else "ignored" if at in ignored else ""
@@ -62,3 +69,28 @@ def test_the_owner_overrules_a_role():
     columns = {"ambient": NOISE, "starts": ROWS // 400, "load": NOISE}
     named = {"ambient": "symptom", "starts": "symptom", "load": "cause"}
     assert roles(columns, named) == {"ambient": "", "starts": "", "load": "cause"}
+
+
+STEADY = 22 + 0.4 * NOISE
+POWER = np.random.default_rng(1).normal(3000, 40, len(ROWS))
+
+
+def is_anomaly(name: str, cause, power, reading: float, named: dict | None = None) -> bool:
+    """Whether this reading of the cause is one, after these normal readings."""
+    lanes = np.stack([cause, power], 1, dtype="f4")
+    layout = layout_of(schema_of((name, "power")), lanes, named)
+    normal = with_relations(measure_readings(lanes, layout), lanes, layout)
+    return bool(normal.single(np.float32([[reading, 3000]])).is_anomaly[0])
+
+
+@pytest.mark.parametrize("cause", [STEADY, np.full(len(ROWS), 22)])
+def test_steady_weather_that_explains_nothing_can_be_the_fault(cause):
+    assert is_anomaly("ambient", cause, POWER, 35)
+    assert not is_anomaly("ambient", cause, POWER, 26)
+
+
+def test_real_weather_set_points_and_named_causes_are_not_the_fault():
+    assert not is_anomaly("ambient", STEADY, POWER + 50 * NOISE, 35)
+    assert not is_anomaly("rain", np.maximum(0, NOISE), POWER, 4.5 * NOISE.max())
+    assert not is_anomaly("setpoint", STEADY, POWER, 35)
+    assert not is_anomaly("ambient", STEADY, POWER, 35, {"ambient": "cause"})

@@ -69,6 +69,7 @@ class Layout:
     causes, ignored: places of columns, see `find_roles`.
     sways: `sway_of` each column that can be blamed, or none. The first fog would pass every fine
         test of a camera's column, and a real change is large. So only its range counts.
+    weather: the causes that are such only by a name of weather.
     """
 
     changing: Mask
@@ -78,6 +79,7 @@ class Layout:
     causes: tuple[int, ...] = ()
     ignored: tuple[int, ...] = ()
     sways: tuple[float, ...] = ()
+    weather: tuple[int, ...] = ()
 
     def without_ignored(self, readings: Float32Array) -> Float32Array:
         """Rows f32[n, w] as if these columns had no sensors."""
