@@ -5,7 +5,7 @@ of only a few sensors. Other tables have more rows than the time grid.
 """
 
 from collections.abc import Collection
-from typing import Final
+from typing import Final, Protocol
 
 import attrs
 import numpy as np
@@ -13,7 +13,6 @@ import numpy as np
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.survey import survey
 from gossipfl.data.cleaning.timeline import join_clock
-from gossipfl.data.readers.selection import Selection
 from gossipfl.data.recipe import Grid
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.resampling.expiry import HOLD_S
@@ -29,7 +28,20 @@ MEASURED: Final = ("number", "flag", "category")
 HEADER: Final = ("time", "entity_id", "state")
 
 
-def is_scattered(table: Table, selection: Selection, grid: Grid | None) -> bool:
+class Wanted(Protocol):
+    """The part of a reader's `Selection` that decides what the rows of a table are."""
+
+    @property
+    def names(self) -> Collection[str] | None: ...
+
+    @property
+    def target(self) -> str | None: ...
+
+    @property
+    def has_sparse_rows(self) -> bool: ...
+
+
+def is_scattered(table: Table, selection: Wanted, grid: Grid | None) -> bool:
     """Whether single rows have too few readings to be examples.
 
     grid: of the cluster. Its devices can have a single sensor.
@@ -53,7 +65,7 @@ def is_scattered(table: Table, selection: Selection, grid: Grid | None) -> bool:
     return len(readings) == 1 or bool(filled[:, filled.any(axis=0)].mean() <= FILLED_MAX)
 
 
-def needs_changes(table: Table, selection: Selection, grid: Grid | None) -> bool:
+def needs_changes(table: Table, selection: Wanted, grid: Grid | None) -> bool:
     """Whether a table has to become a log of changes, because its rows are no examples."""
     if grid is not None and find_roles(table.header, selection.target, selection.names) is None:
         return _is_finer(table, grid) or is_scattered(table, selection, grid)
