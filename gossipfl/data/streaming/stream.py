@@ -32,7 +32,7 @@ from gossipfl.data.readers.text.precedents import (
 )
 from gossipfl.data.readers.text.reader import plan, with_whole
 from gossipfl.data.readers.text.row_filter import find_filter
-from gossipfl.data.readers.text.unit_line import units_in, with_stated_units
+from gossipfl.data.readers.text.unit_line import clear_units_in, units_in, with_stated_units
 from gossipfl.data.schema import Schema
 from gossipfl.data.streaming.stream_header import Header, find_header
 from gossipfl.data.table import Table, joined
@@ -172,12 +172,14 @@ class _Rows:
         names = self._header.layout.names
         if self._given.where and not find_filter(names, self._given, self._name).keeps(cells):
             return None
-        if self._wanted is None and self._has_numbers and not any(map(is_reading, cells)):
-            if units := units_in(cells, names):
-                layout = attrs.evolve(self._header.layout, units=units)
-                self._header = attrs.evolve(self._header, layout=layout)
-            return None
-        return cells
+        if not self._has_numbers or any(map(is_reading, cells)):
+            return cells
+        is_below_header = self._wanted is None
+        units = (units_in if is_below_header else clear_units_in)(cells, names)
+        if units:
+            layout = attrs.evolve(self._header.layout, units=units)
+            self._header = attrs.evolve(self._header, layout=layout)
+        return None if units or is_below_header else cells
 
     def read(self, lines: Sequence[int], rows: Sequence[Cells]) -> Table | None:
         """The rows with these line numbers, or None if they have no reading."""

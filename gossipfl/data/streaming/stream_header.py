@@ -15,7 +15,7 @@ from gossipfl.data.readers.text.header import TITLES_MAX, find_layout
 from gossipfl.data.readers.text.layout import HEAD_LINES, Cells, Layout, is_blank, split, split_line
 from gossipfl.data.readers.text.records import all_names, find_reader
 from gossipfl.data.readers.text.sections import names_in
-from gossipfl.data.readers.text.unit_line import units_below_header
+from gossipfl.data.readers.text.unit_line import units_in_heading
 from gossipfl.data.records.cells import Reader
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.table import Table, missing_columns
@@ -90,7 +90,7 @@ def find_header(
         return Header(Layout(",", tuple(wanted), 1), 0, tuple(waiting), reader, sure=True), lines
     layout = find_layout(waiting, name, (target, *wanted), given)
     _refuse_changes(name, layout.names, wanted)
-    layout = attrs.evolve(layout, units=units_below_header(waiting, layout))
+    layout = attrs.evolve(layout, units=units_in_heading(waiting, layout))
     rows = tuple(waiting[layout.first - 1 :])
     return Header(layout, layout.first - 1, rows, sure=True), lines
 
@@ -109,7 +109,9 @@ def _read_header(
     """Reads up to the first line that names a required column. Raises DataError without one."""
     first: Header | None = None
     refused: DataError | None = None
+    heading: list[str] = []
     for number, line in enumerate(itertools.islice(lines, TITLES_MAX), 1):
+        heading.append(line)
         if is_blank(line) or line.strip().startswith("sep="):
             continue
         reader = find_reader([line], wanted, live=True)
@@ -129,7 +131,8 @@ def _read_header(
                 raise refused from None
             refused = error
             continue
-        header = Header(layout, number)
+        units = units_in_heading(heading, attrs.evolve(layout, header=number, first=number + 1))
+        header = Header(attrs.evolve(layout, units=units), number)
         if layout.first == 1:  # the names are known from earlier files
             return attrs.evolve(header, number=number - 1, waiting=(line,))
         if not wanted or any(find_name(each, layout.names) is not None for each in wanted):

@@ -22,7 +22,7 @@ from gossipfl.data.readers.text.collectors import Collector, Counts, Numbers, Ti
 from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_blanks, split_plainly
 from gossipfl.data.readers.text.remarks import is_remark
 from gossipfl.data.readers.text.sections import NAMES_MAX, HeaderChanged, names_in
-from gossipfl.data.readers.text.unit_line import units_in
+from gossipfl.data.readers.text.unit_line import clear_units_in, units_in
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 
@@ -153,10 +153,14 @@ class Builder:
         # A repeated header can have ended the previous block.
         may_have_units = bool(units)
         has_titles = not all(map(self._titles.isdisjoint, rows))
+        above: Cells = []
         for cells in rows if has_titles else rows[:1]:
             found = names_in(cells, names) if has_titles else ()
             if found not in ((), names):
                 raise HeaderChanged
+            if units and found and clear_units_in(above, names) not in ((), units):
+                raise HeaderChanged
+            above = cells
             if may_have_units and not found and units_in(cells, names) not in ((), units):
                 raise HeaderChanged
             may_have_units = bool(found) and not self._layout.has_only_words

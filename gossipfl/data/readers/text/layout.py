@@ -41,7 +41,7 @@ class Layout:
     where: the rows to read.
     rate_hz: that the lines above the rows state, or 0.
     holds: what each column has in the first rows, or () if that is unknown.
-    units: what a line below the names states for each column, or () without such a line.
+    units: what a line beside the names states for each column, or () without such a line.
     """
 
     separator: str

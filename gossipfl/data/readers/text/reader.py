@@ -43,7 +43,7 @@ from gossipfl.data.readers.text.row_filter import find_filter
 from gossipfl.data.readers.text.sections import HeaderChanged, SectionReader, has_other_header
 from gossipfl.data.readers.text.siblings import find_siblings, note_sibling
 from gossipfl.data.readers.text.torn import IntactLines
-from gossipfl.data.readers.text.unit_line import units_below_header, with_stated_units
+from gossipfl.data.readers.text.unit_line import units_in_heading, with_stated_units
 from gossipfl.data.records.cells import CaptureReader, Numbered, Reader
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.resampling.scattered import HEADER
@@ -206,7 +206,7 @@ def begin_text(
     request = _request(selection, given, likely)
     for sibling in find_siblings(path, request):
         if sample := sibling.sample(head, given):
-            layout = attrs.evolve(sibling.layout, units=units_below_header(head, sibling.layout))
+            layout = attrs.evolve(sibling.layout, units=units_in_heading(head, sibling.layout))
             with suppress(DataError):  # a new guess decides
                 table, reader = _begin(_Text(file, layout, sample), selection, given)
                 if reader.wanted == sibling.wanted:
@@ -323,7 +323,7 @@ def _open(
             return _of_monitor(file, head, monitor)
         layout = find_layout(head, str(path), likely, given, is_new=selection.is_new)
         layout = attrs.evolve(layout, rate_hz=stated_rate(head[: layout.first - 1]))
-        layout = attrs.evolve(layout, units=units_below_header(head, layout))
+        layout = attrs.evolve(layout, units=units_in_heading(head, layout))
         if has_other_header(head, layout):
             return _in_sections(_Text(file, layout, ()))
         first = filter(

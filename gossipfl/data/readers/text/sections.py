@@ -11,7 +11,7 @@ from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import clean_text, without_unit
 from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_line
-from gossipfl.data.readers.text.unit_line import units_in
+from gossipfl.data.readers.text.unit_line import clear_units_in, units_in
 from gossipfl.data.records.cells import Record
 
 # Comparing every row with the header would be slow in longer ones.
@@ -67,9 +67,10 @@ class SectionReader:
 
     header: in force at the next line, so that appended lines can be read.
     units: names of columns whose unit changes -> the first name of each.
-    stated: names -> the unit in force, from a line below a header.
+    stated: names -> the unit in force, from a line beside a header.
     all_stated: names -> all such units in the file.
     titles: the first words of the lines above the first header, which are repeated with it.
+    above: the cells of a line of units whose names are still to come.
     """
 
     layout: Layout
@@ -78,6 +79,7 @@ class SectionReader:
     stated: dict[str, str] = field(factory=dict)
     all_stated: dict[str, set[str]] = field(factory=dict)
     titles: set[str] = field(factory=set)
+    above: Cells = field(factory=list)
     is_below_header: bool = False
     is_below_units: bool = False
     is_merged: bool = False
@@ -114,6 +116,9 @@ class SectionReader:
             if names:
                 self.header = names
                 self.is_below_header = True
+                if units := clear_units_in(self.above, names):
+                    self._note_units(units)
+                self.above = []
                 continue
             if self._take_heading(number, cells):
                 continue
@@ -134,6 +139,12 @@ class SectionReader:
             self._note_units(units)
             self.is_below_units = True
             return True
+        if self.layout.units and not self.layout.has_only_words:
+            if clear_units_in(cells, ["column"] * len(cells)):
+                self.above = cells
+                return True
+            if any(map(is_reading, cells)):
+                self.above = []
         self.is_below_units = self.is_below_units and not any(map(is_reading, cells))
         is_title = not self.header and number < self.layout.header
         if is_title and cells[0].strip() and not is_reading(cells[0]):

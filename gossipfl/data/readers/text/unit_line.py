@@ -1,4 +1,4 @@
-"""Reads the line of units that many loggers write directly below the names."""
+"""Reads the line of units that many loggers write below or above the names."""
 
 from collections.abc import Iterable, Sequence
 from shlex import quote
@@ -16,6 +16,7 @@ from gossipfl.data.table import Column
 
 # Beside these, Min is no unit of time.
 _STATISTICS: Final = frozenset({"max", "avg", "mean", "smp", "tot", "std"})
+_PHASES: Final = frozenset("ABC")
 
 
 def units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
@@ -33,15 +34,34 @@ def units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
     return units if any(units) else ()
 
 
-def units_below_header(lines: Sequence[str], layout: Layout) -> tuple[str, ...]:
-    """The same for the line that follows the header in these first lines of a text."""
-    between = lines[layout.header : layout.first - 1] if layout.header else ()
-    line = next((each for each in layout.cut(between) if not is_blank(each)), "")
-    cells = split_line(line, layout.separator)
-    # Between blanks, a column without a unit has no cell, so the others would be shifted.
-    if layout.separator == " " and len(cells) != layout.width:
+def clear_units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
+    """The same for a line that can as well be a title, or name channels. Most cells are units."""
+    units = units_in(cells, names)
+    # The first cell can be the title of the line, or the format of the times.
+    texts = [cell.strip() for cell in cells[1:] if cell.strip(" -")]
+    are_phases = len({*texts}) > 1 and _PHASES.issuperset(texts)
+    is_whole = len(cells) >= len(names)
+    is_clear = 2 * sum(map(bool, units)) > len(texts) > 0
+    return units if is_whole and is_clear and not are_phases else ()
+
+
+def units_in_heading(lines: Sequence[str], layout: Layout) -> tuple[str, ...]:
+    """Those of the line with the most units above the first row.  lines: the first of a text."""
+    if not layout.header:
         return ()
-    return units_in(cells, layout.names)
+    below = _cells_of(lines[layout.header : layout.first - 1], layout)
+    above = _cells_of(lines[: layout.header - 1], layout)
+    stated = [units_in(cells, layout.names) for cells in below[:1]]
+    stated += [clear_units_in(cells, layout.names) for cells in (*below[1:], *reversed(above))]
+    return max(stated, key=lambda units: sum(map(bool, units)), default=())
+
+
+def _cells_of(lines: Sequence[str], layout: Layout) -> list[Cells]:
+    rows = [split_line(line, layout.separator) for line in layout.cut(lines) if not is_blank(line)]
+    if layout.separator != " ":
+        return rows
+    # Between blanks, a column without a unit has no cell, so the others would be shifted.
+    return [cells if len(cells) == layout.width else [] for cells in rows]
 
 
 def with_stated_units(

@@ -1,4 +1,4 @@
-"""A line of units below the names counts like units in the names."""
+"""A line of units below or above the names counts like units in the names."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from gossipfl.data.streaming.stream import stream_rows
 from gossipfl.tasks.reading import infer_schema, read
 
 TOA5 = '"TOA5","hall","CR1000"\n"x","temp","power"\n"","{}","kW"\n"Smp","Min","Avg"\n'
-HEADERS = TOA5, "x,temp,power\n,{},kW\n", "x,temp,power\n,[{}],[kW]\n"
+HEADERS = TOA5, "x,temp,power\n,{},kW\n", "x,temp,power\n,[{}],[kW]\n", ",{},kW\nx,temp,power\n"
 CELSIUS = [row % 7 * 5 for row in range(300)]
 
 
@@ -84,3 +84,17 @@ def test_a_row_of_words_below_a_repeated_header_is_no_line_of_units(tmp_path, se
     table = read_text(path, Selection())
     assert len(table.lines) == 600
     assert table.column("size").words == ("L", "S", "XL")
+
+
+@pytest.mark.parametrize(
+    ("heading", "units"),
+    [
+        ("Roof\n,V,kW\nx,left,right\n", ["", "V", "kW"]),
+        ("x,left,right\n,mains,inverter\n,V,kW\n", ["", "V", "kW"]),
+        (",A,C\nx,left,right\n", ["", "", ""]),
+        ("Station,Bath,W\nx,left,right\n", ["", "", ""]),
+    ],
+)
+def test_other_lines_of_the_heading_count_if_they_clearly_have_units(tmp_path, heading, units):
+    table = read_text(write(tmp_path / "a.csv", section(heading, "")), Selection(target="x"))
+    assert [each.measured_in for each in table.columns] == units
