@@ -6,11 +6,10 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.answers.assessing.bounds import Ends, find_bounds
+from gossipfl.answers.assessing.bounds import Ends, crowd_at_zero, find_bounds, stops_at_zero
 from gossipfl.answers.assessing.rows import (
     GROUP_ROWS,
     IMPUTED_MAX,
-    extent_of,
     fit_imputer,
     joined_extent,
     make_background,
@@ -19,10 +18,11 @@ from gossipfl.answers.measured.experience import Experience
 from gossipfl.answers.measured.intervals import calibrate, find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.outliers import extent_of
 from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.rehearsal.summary import Summary
@@ -52,21 +52,23 @@ class Met:
     """What some rows have held.
 
     extent: f64[2, width], NaN where it is unknown.  lowest: f64[values], or None.
-    ends: of the values, for their bounds.
+    ends: of the values, for their bounds.  is_crowded: see `crowd_at_zero`.
     """
 
     extent: Float64Array
     lowest: Float64Array | None = None
     ends: Ends | None = None
+    is_crowded: Mask | None = None
 
     @classmethod
     def in_rows(cls, features: Float32Array, targets: np.ndarray, width: int) -> "Met":
-        has_values = targets.ndim == 2 and targets.size
-        lowest = targets.min(0).astype(np.float64) if has_values else None
-        ends = Ends.of(targets) if has_values else None
-        if width > min(WIDTH_MAX, features.shape[1]):
-            return cls(np.full((2, width), np.nan), lowest, ends)
-        return cls(extent_of(features[:, -width:]), lowest, ends)
+        extent = np.full((2, width), np.nan)
+        if width <= min(WIDTH_MAX, features.shape[1]):
+            extent = extent_of(features[:, -width:])
+        if targets.ndim != 2 or not targets.size:
+            return cls(extent)
+        lowest = targets.min(0).astype(np.float64)
+        return cls(extent, lowest, Ends.of(targets), crowd_at_zero(targets))
 
     @classmethod
     def unknown(cls, schema: Schema) -> "Met":
@@ -93,7 +95,9 @@ def met_in_summaries(summaries: Sequence[Summary], manifest: Manifest) -> tuple[
     rounding = LEVEL_ROUNDING * deviations_of(schema.target_scale, schema.values)
     levels = np.array([summary.level for summary in summaries])
     lowest = levels.min(0) + rounding
-    return (Met(extent, lowest, Ends(np.array([lowest, levels.max(0) - rounding]))),)
+    level_ends = Ends(np.array([lowest, levels.max(0) - rounding]))
+    is_crowded = crowd_at_zero(levels) | (np.abs(levels) <= rounding).any(0)
+    return (Met(extent, lowest, level_ends, is_crowded),)
 
 
 def can_have_experience(manifest: Manifest) -> bool:
@@ -213,7 +217,9 @@ def _find_limits(
         lowest.append(np.array([mean for mean, _ in scale]))
     was_negative = np.min(lowest, axis=0) < 0
     floor, ceiling = find_bounds([part.ends for part in met if part.ends is not None])
-    floor = np.where(was_negative, floor, np.maximum(floor, np.float32(0)))
+    is_crowded = np.any([part.is_crowded for part in met if part.is_crowded is not None], axis=0)
+    stops = stops_at_zero(manifest.schema.units, np.asarray(is_crowded)) & ~was_negative
+    floor = np.where(stops, np.maximum(floor, np.float32(0)), floor)
     has_floor = (floor > -UNLIMITED).any()
     has_ceiling = (ceiling < UNLIMITED).any()
     return floor if has_floor else None, ceiling if has_ceiling else None

@@ -9,7 +9,6 @@ from gossipfl.answers.measured.experience import BACKGROUND_ROWS
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.imputation import Imputer
-from gossipfl.data.transforms.outliers import faulty_readings
 from gossipfl.data.transforms.steps import UNLIMITED
 
 # Each number of the background is a mean of at least this many readings.
@@ -21,15 +20,6 @@ PENALTY: Final = 3.0
 RIDGE_MIN: Final = 0.005
 # The table of an imputer grows with the square of the inputs, also in exports for chips.
 IMPUTED_MAX: Final = 64
-
-
-def extent_of(rows: Float32Array) -> Float64Array:
-    """f64[2, width]: the least and the most of f32[n, width], without faults such as 3e9."""
-    extent = np.array([rows.min(0), rows.max(0)], np.float64)
-    for place, faults in faulty_readings(rows).items():
-        sound = rows[~faults, place]
-        extent[:, place] = sound.min(), sound.max()
-    return extent
 
 
 def joined_extent(extents: Sequence[Float64Array]) -> Float32Array:

@@ -14,7 +14,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.dataset import pieces
 
 # At most one of this number of readings is a fault. More frequent numbers are normal for the
@@ -29,6 +29,11 @@ BEYOND: Final = 1e5
 # A stuck sensor repeats one number, at least this many times as far out as the readings of other
 # nodes.
 STUCK: Final = 50.0
+# A range is known only where this many readings lie close together: within this share of the range
+# before them. Fewer rows than the last number lie further apart by chance, so the share grows.
+SEVERAL: Final = 3
+CLOSE: Final = 0.5
+CLOSE_ROWS: Final = 40
 
 Numbers = NDArray[Any]
 
@@ -55,6 +60,35 @@ def faulty_readings(values: Float32Array, code_width: float = CODE_WIDTH) -> dic
         if 0 < 2 * faults.sum() <= np.count_nonzero(distances):
             found[column] = faults
     return found
+
+
+def extent_of(rows: Float32Array) -> Float64Array:
+    """f64[2, width]: the least and the most of f32[n, width], without faults and isolated ends."""
+    ascending = np.sort(rows, axis=0)
+    extent = _supported_ends(ascending)
+    for place, faults in faulty_readings(ascending).items():
+        extent[:, place] = _supported_ends(ascending[~faults, place, None])[:, 0]
+    return extent
+
+
+def _supported_ends(ascending: Float32Array) -> Float64Array:
+    return np.array([-_highest_supported(-ascending[::-1]), _highest_supported(ascending)])
+
+
+def _highest_supported(ascending: Float32Array) -> Float64Array:
+    """f64[width]: the highest of f32[n, width] that has others close below it."""
+    count = len(ascending)
+    if count < ONE_IN:
+        return ascending[-1].astype(np.float64)
+    doubtful = max(SEVERAL - 1, count // ONE_IN)
+    top = ascending[-doubtful - SEVERAL :][::-1].astype(np.float64)
+    readings = top[: doubtful + 1]
+    neighbours = top[SEVERAL - 1 :]
+    spans = neighbours - ascending[doubtful]
+    is_supported = readings - neighbours <= CLOSE * max(1, CLOSE_ROWS / count) * spans
+    is_supported |= spans <= 0  # a rare flag is valid
+    is_supported[-1] = True
+    return np.asarray(readings[is_supported.argmax(0), np.arange(readings.shape[1])])
 
 
 def faulty_nodes(means: Numbers, deviations: Numbers) -> dict[int, Mask]:

@@ -7,6 +7,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
+from gossipfl.data.transforms.outliers import extent_of
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.clocks import PHASE_KNOTS, with_phases
 
@@ -98,10 +99,11 @@ class Grid:
         own = with_phases(readings, self.clocks)[:, self.columns]
         return bool(((self._ends[0] <= own) & (own <= self._ends[-1])).all())
 
-    def extent(self, width: int) -> Float64Array:
-        """f64[2, width]: the lowest and the highest sound readings, or NaN for other columns."""
-        extent = np.full((2, width), np.nan)
-        extent[:, self.columns] = self._ends[1:3]
+    def extent(self, readings: Float32Array) -> Float64Array:
+        """f64[2, width]: the ends of the sound ones of f32[n, width], or NaN for other columns."""
+        extent = np.full((2, readings.shape[1]), np.nan)
+        sound = extent_of(readings[:, self.columns])
+        extent[:, self.columns] = sound.clip(*self._ends[1:3])
         for sine in self.clocks:
             extent[:, sine : sine + 2] = np.nan
         return extent

@@ -62,7 +62,7 @@ class Outlook:
             return None
         targets = np.sort(self.lessons.targets, axis=0)
         second = min(1, (len(targets) - 1) // 2)  # one lesson can be a typo
-        extent = grid.extent(self.lessons.readings.shape[1])
+        extent = grid.extent(self.lessons.readings)
         values = targets[[second, -1 - second]]
         bounds = UNBOUNDED.repeat(values.shape[1], 1)
         correction = Correction(

@@ -51,6 +51,7 @@ def train(tmp_path_factory):
     features, power = readings(1500, 0)
     targets = {
         "power": power,
+        "light [lx]": power,
         "balance": power - 6,
         "capped": np.minimum(power - features[:, 2] / 5, 6),
         "state": np.where(features[:, 2] > 4, "windy", "calm"),
@@ -196,9 +197,10 @@ def test_a_curve_that_has_levelled_off_does_not_go_on(train):
     assert train("capped").predict(rows([-1, 7, 4, 0])) == pytest.approx(6, abs=0.5)
 
 
-def test_only_a_target_that_was_never_negative_stays_so(train, model):
+def test_only_a_target_that_cannot_be_negative_stays_so(train, model):
     heat = rows([30, 17, 0, 0])
-    assessment = assess(model, heat)
+    assert assess(model, heat).answers < -3
+    assessment = assess(train("light [lx]").trained, heat)
     assert assessment.answers == assessment.low == 0
     assert train("balance").predict(heat) < -9
 

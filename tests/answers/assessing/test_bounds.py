@@ -6,7 +6,11 @@ import pytest
 import gossipfl
 from gossipfl.answers.assessing.assessment import assess
 from gossipfl.answers.assessing.bounds import Ends, find_bounds
+from gossipfl.answers.assessing.measuring import Met, within_limits
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.steps import UNLIMITED
+from gossipfl.learning.quick.grid import Grid
 
 DEMAND = np.random.default_rng(0).uniform(-20, 140, (300, 1)).astype("f4")
 VALVE = DEMAND.clip(20, 100)
@@ -40,3 +44,48 @@ def test_the_rows_of_one_machine_do_not_bound_the_model_of_its_start(tmp_path):
     gossipfl.train(tmp_path / "wide.csv", target="valve", linear=True).save(start)
     model = gossipfl.train(tmp_path / "narrow.csv", start=start)
     assert model.predict(DEMAND).max() > 100
+
+
+EVEN = np.linspace(0.1, 20, 300)
+SKEWED = np.random.default_rng(0).exponential(5, 300)
+
+
+@pytest.mark.parametrize(
+    ("target", "values", "stops"),
+    [
+        ("greenhouse [°C]", EVEN, False),
+        ("greenhouse [°F]", SKEWED, False),
+        ("greenhouse", EVEN, False),
+        ("greenhouse", EVEN.round(), False),
+        ("grid [W]", EVEN, False),
+        ("dust [µg/m³]", EVEN, True),
+        ("dust", SKEWED, True),
+        ("heating [W]", (EVEN - 0.6).clip(0), True),
+    ],
+)
+def test_zero_is_a_floor_only_if_the_unit_or_the_labels_show_it(target, values, stops):
+    manifest = Manifest(cluster="test", schema=Schema(columns=("x",), target=target))
+    own = Met.in_rows(DEMAND, values[:, None].astype("f4"), 1)
+    answer = within_limits(manifest, [own, Met.unknown(manifest.schema)], np.float32([[-5]]))
+    assert answer.item() == (0 if stops else -5)
+
+
+@pytest.mark.parametrize("count", [20, 400])
+@pytest.mark.parametrize("glitches", [[150], [-60], [80, 90], [-60, 150]])
+def test_isolated_readings_do_not_widen_the_known_range(count, glitches):
+    loads = np.float32([*np.linspace(10, 30, count), *glitches])[:, None]
+    assert Met.in_rows(loads, loads, 1).extent.ravel().tolist() == [10, 30]
+
+
+@pytest.mark.parametrize(
+    ("usual", "rare"), [(np.linspace(10, 30, 400), [54, 55, 56]), ([0] * 400, [1])]
+)
+def test_a_few_close_readings_and_a_rare_flag_are_known(usual, rare):
+    loads = np.float32([*usual, *rare])[:, None]
+    assert Met.in_rows(loads, loads, 1).extent.max() == max(rare)
+
+
+def test_a_glitch_among_the_newest_lessons_does_not_widen_the_known_range():
+    loads = np.float32([*np.linspace(10, 30, 200), 150])[:, None]
+    powers = loads.astype(np.float64)
+    assert Grid.measure(loads, powers, powers).extent(loads).ravel().tolist() == [10, 30]
