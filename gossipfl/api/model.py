@@ -27,6 +27,7 @@ from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_absent
 from gossipfl.data.readers.device_formats import beside_node
+from gossipfl.data.schema_inference.hints import dropped_columns
 from gossipfl.errors import ConfigError
 from gossipfl.exports.export import Form, export_model, note_untrained
 from gossipfl.exports.model_files import FOREIGN, write_model_file
@@ -417,12 +418,16 @@ def train(
     if group is not None and not isinstance(data, tuple):
         raise ConfigError("group is for arrays (X, y): it has a value for each of their rows")
     source = find_data(data, group)
-    manifest, given = spec.begin(source)
+    proposals: list[Any] = []
+    manifest, given = spec.begin(source, proposals.append)
     if layers is not None:
         layers.check(manifest)
     if spec.start is None:
         warn_caller(extractor_hints(source, spec, manifest.schema))
     warn_caller(rising_channels(source, manifest.schema))
+    for proposal in proposals:
+        unusable = [each for each in getattr(proposal, "findings", ()) if each.is_unusable]
+        warn_caller(dropped_columns(unusable, manifest.schema))
     prepare_model(manifest)
     with reading_progress():
         outcome = train_baseline(manifest, source, spec.plan(manifest), given)

@@ -59,6 +59,7 @@ def command(
     from gossipfl.cli.output.models import describe_layers
     from gossipfl.cli.output.reports import print_lines, print_rounding
     from gossipfl.data.recordings.folder import has_recordings, testing_part
+    from gossipfl.data.schema_inference.hints import dropped_columns
     from gossipfl.exports.model_files import write_model_file
     from gossipfl.exports.rounding import compare
     from gossipfl.offline_training.run import train_baseline
@@ -77,7 +78,8 @@ def command(
     def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
         hints.extend(proposal.hints)
         doubts.extend(getattr(proposal, "doubts", ()))
-        for note in proposal.notes:
+        dropped = dropped_columns(getattr(proposal, "findings", ()), proposal.schema)
+        for note in (*proposal.notes, *dropped):
             click.echo(f"note: {note}", err=True)
 
     manifest, given = spec.begin(data, show)

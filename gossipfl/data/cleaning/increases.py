@@ -1,5 +1,6 @@
 """Converts totals, such as those of energy meters, to what is added from row to row."""
 
+import re
 from collections.abc import Collection
 from typing import Final
 
@@ -7,6 +8,9 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.data.cells.unit_table import METERED
+from gossipfl.data.cells.units import quantity_of
+from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cleaning.meters import RESTART_SHARE, follow, only_rises
 from gossipfl.data.cleaning.timeline import Timeline, in_given_order
 from gossipfl.data.table import Column, Table, joined
@@ -22,11 +26,33 @@ COUNTED_SHARE: Final = 0.9
 CATCHING_ROWS: Final = 10
 # A step of this share of the reading is no step.
 ROUNDING: Final = 1e-9
+# The quantities of which there are meters. Those of angles count turns.
+_SUMMED: Final = (*METERED, "length", "area", "mass", "charge", "information", "duration", "angle")
+_LEVELS: Final = r"pressure(?: drop)?|druck|temperature?|humidity"
+_ENDS_IN_LEVEL: Final = re.compile(rf"(?:{_LEVELS})$")
+_HAS_LEVEL: Final = any_word(rf"{_LEVELS}|temp|dp|delta p")
+_COUNTS: Final = any_word(
+    r"totals?|sum|meter|count(?:s|er)?|cumulative|accumulated|hours?|time|cycles|starts|energy"
+)
+
+
+def is_never_counted(name: str, quantity: str) -> bool:
+    """Whether a column is no total, although it may only rise, as the pressure of a filter does.
+
+    name: from `name_words`.  quantity: that of its unit, or "".
+    """
+    if quantity:
+        return quantity not in _SUMMED
+    return bool(
+        _ENDS_IN_LEVEL.search(name) or (_HAS_LEVEL.search(name) and not _COUNTS.search(name))
+    )
 
 
 def is_total(column: Column) -> bool:
     """Whether numbers, sorted by time, only rise, as meter readings do."""
     if column.kind != "numbers" or len(column) < TOTAL_ROWS:
+        return False
+    if is_never_counted(name_words(column.name), quantity_of(column.measured_in)):
         return False
     values = column.values[~column.missing]
     if len(values) < TOTAL_ROWS or (np.diff(values) > 0).sum() < TOTAL_VALUES:

@@ -13,6 +13,7 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
 from gossipfl.data.cells.words import any_word, name_words
+from gossipfl.data.cleaning.increases import is_never_counted
 from gossipfl.data.cleaning.meters import climbs, is_net, only_rises, restart_rows
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.table import Column, Table
@@ -38,8 +39,6 @@ _MEASURES: Final = any_word(
     r"temp|temperature?|setpoint|humidity|pressure|power|energy|voltage|ppm|lux|price"
     r"|consumption|verbrauch|leistung|solltemperatur"
 )
-# The pressure across a filter only rises, too.
-_NEVER_COUNTED: Final = re.compile(r"(?:pressure(?: drop)?|druck|temperature?|humidity)$")
 _DIAGNOSTIC: Final = any_word(
     r"up ?time|rssi|lqi|link ?quality|snr|dbm|signal (?:strength|level|quality)|wi ?fi"
     r"|heap|free (?:mem|memory|ram)|(?:boot|restart|reboot|mqtt) count|millis|f ?cnt|last seen"
@@ -114,8 +113,7 @@ def infer_kind(column: Column, times: Float64Array | None) -> ColumnKind:
     )
     is_stored = bool(_STORED.search(name)) or (quantity == "volume" and _runs_down(values))
     is_stored = is_stored and not (_FLOWS.search(name) or _TOTAL.search(name))
-    is_level = quantity in ("temperature", "power", "pressure", "voltage", "current", "share")
-    if not (is_level or (not quantity and _NEVER_COUNTED.search(name))):
+    if not is_never_counted(name, quantity):
         is_named = (is_amount or bool(_TOTAL.search(name))) and not is_stored
         # A power or the charge of a battery can also rise all day, and fall at midnight.
         own = None if times is None or is_stored or _MEASURES.search(name) else times[there]
@@ -145,7 +143,7 @@ def presume_kind(sensor: str, unit: str, low: float, high: float) -> ColumnKind:
     if quantity in METERED:
         is_stored = _STORED.search(name) and not (is_counted or _FLOWS.search(name))
         return "level" if is_stored else "total"
-    is_rate = _RATE.search(name) or _NEVER_COUNTED.search(name) or (unit and not symbol)
+    is_rate = _RATE.search(name) or is_never_counted(name, "") or (unit and not symbol)
     if is_counted and quantity in _MAY_ADD_UP and not is_rate:
         return "total"
     is_switch = (low, high) == (0, 1) or _SWITCH.search(name)

@@ -40,6 +40,7 @@ CURVE_ROWS_MIN: Final = 10
 ROWS_LOOKED_AT: Final = 20_000
 # A column that falls in a larger share of its rows is a sawtooth, and no meter.
 RESTARTS_SHARE: Final = 0.05
+DROPPED_MAX: Final = 20
 
 
 def rising_targets(timeline: Timeline, schema: Schema) -> Iterator[str]:
@@ -68,6 +69,23 @@ def restarting_totals(
                 f"{name} seems to be a total, and is an input as it is: --increase {quote(name)} "
                 f"uses what is added per row, and --without {quote(name)} leaves it out"
             )
+
+
+def dropped_columns(findings: Sequence[Finding], schema: Schema) -> Iterator[str]:
+    """A sentence that names the columns which the model does not read, if there are any.
+
+    Times are no inputs anyway, and the owner knows those of `--without`.
+    """
+    read = {*schema.row_columns, *schema.target}
+    unread = [each for each in findings if each.name and each.reason and each.name not in read]
+    # Totals and mostly missing columns come first, because the model may need them.
+    named = [each for each in unread if each.is_unusable]
+    named += [each for each in unread if not each.is_unusable and each.kind != "time"]
+    dropped = [f"{each.name}: {each.reason}" for each in named]
+    if dropped and schema.row_columns:
+        others = len(dropped) - DROPPED_MAX
+        more = [f"and {others:,} more, which `gossipfl data show` lists"] if others > 0 else []
+        yield f"the model leaves out {'; '.join([*dropped[:DROPPED_MAX], *more])}"
 
 
 def find_hints(

@@ -11,7 +11,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.cursors.files import data_files
 from gossipfl.data.preprocessing.labels import label_key, meant_labels
 from gossipfl.data.schema_inference.columns import spelling
-from gossipfl.data.schema_inference.hints import restarting_totals
+from gossipfl.data.schema_inference.hints import dropped_columns, restarting_totals
 from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.operator.definitions.deriving import derive_from_file
@@ -37,7 +37,7 @@ def with_models(
     """The tasks, with a manifest for each that needs a new one. It blocks.
 
     name: of the cluster.  classes: those of other machines and devices.
-    say: gets a sentence for each total among the inputs.
+    say: gets a sentence for each total among the inputs, and one on the dropped columns.
     Raises TooFewRows if waiting helps, and otherwise ConfigError or DataError.
     """
     machine = next(iter(config.machines.values()))
@@ -85,15 +85,17 @@ def _make_manifest(
         if not others:
             reason = ONE_VALUE if options.get("predict") == "value" else ONE_CLASS
             raise TooFewRows(reason.format(target=target, label=label[:60]))
-    show = partial(_say_totals, say)
+    show = partial(_say_columns, say)
     return derive_from_file(name, options, path, show=show, given=machine.format, classes=others)
 
 
-def _say_totals(say: Callable[[str], None], found: object) -> None:
+def _say_columns(say: Callable[[str], None], found: object) -> None:
     if isinstance(found, Proposal):
         table = found.examples.timeline.table
         for hint in restarting_totals(table, found.kinds, found.findings, found.schema):
             say(f"{hint}. These are options of `gossipfl cluster define`")
+        for hint in dropped_columns(found.findings, found.schema):
+            say(hint)
 
 
 def _only_label(path: Path, machine: NodeConfig, target: str) -> str | None:

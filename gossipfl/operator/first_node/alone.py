@@ -300,12 +300,17 @@ class Definer:
         self, device: Device, tasks: Sequence[Task], classes: Sequence[str]
     ) -> None:
         name = self._operator.manifest.cluster
+        remarks: list[str] = []
         try:
-            tasks = await run_in_thread(with_models, name, tasks, self._config, classes)
+            tasks = await run_in_thread(
+                with_models, name, tasks, self._config, classes, remarks.append
+            )
             tasks = await run_in_thread(self._hide_scales, device, tasks, None)
         except TooFewRows as error:
             device.definitions.waiting = f"It waits: {error}."
             raise
+        for remark in remarks:
+            device.observer.emit("data.warning", warning=remark)
         first = next(iter(self._config.machines.values()))
         await self._sign(device, self._hidden(tasks, [first]))
 
