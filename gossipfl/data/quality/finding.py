@@ -14,7 +14,8 @@ from gossipfl.data.transforms.statistics import Moments
 class Cause(Enum):
     STRAY = auto()  # single values that their inputs do not explain
     NONSENSE = auto()  # a past stretch of such labels, or of a stuck input
-    BROKEN = auto()  # such a stretch that still lasts
+    BROKEN = auto()  # such a stretch of labels that still lasts
+    FROZEN = auto()  # the newest rows, in which an input is stuck
     SENSELESS = auto()  # labels that have never followed their inputs
     INTERLUDE = auto()  # a past stretch of values that follow another law
     FORMER_UNIT = auto()  # the rows before a column changed its unit

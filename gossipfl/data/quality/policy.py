@@ -19,6 +19,7 @@ POLICY: Final = {
     Cause.STRAY: Action.LIMIT,
     Cause.NONSENSE: Action.SKIP,
     Cause.BROKEN: Action.SKIP | Action.WARN | Action.PAUSE,
+    Cause.FROZEN: Action.SKIP,
     Cause.SENSELESS: Action.SKIP | Action.WARN | Action.PAUSE,
     Cause.INTERLUDE: Action.NONE,
     Cause.FORMER_UNIT: Action.SKIP,

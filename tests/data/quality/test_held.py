@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.quality.finding import Reference
+from gossipfl.data.quality.finding import Cause, Reference
 from gossipfl.data.quality.screen import screen
 from gossipfl.data.schema import Schema
 
@@ -48,3 +48,20 @@ def test_a_steady_input_was_stuck_only_if_the_target_moved_on(power, is_stuck):
         rows.targets[300:400] = power
     texts = [finding.text for finding in screen(rows, SCHEMA, Reference()).findings]
     assert ("100 rows in which sun was stuck or missing" in texts) == is_stuck
+
+
+@pytest.mark.parametrize("reported", [(), (("sun", "4 days"),)])
+def test_an_input_that_is_still_stuck_is_left_out_and_one_problem(reported):
+    rows = panel()
+    rows.features[740:] = 300
+    screened = screen(rows, SCHEMA, Reference(stuck=reported))
+    assert np.flatnonzero(screened.skipped).tolist() == [*range(740, 840)]
+    assert [x.column for x in screened.findings if x.cause is Cause.STUCK] == ["sun"]
+
+
+def test_one_row_that_is_corrected_again_and_again_is_no_stuck_input():
+    rows = panel()
+    rows.features[740:] = 300
+    rows.targets[740:790] = 1500
+    rows.targets[790:] = 2500
+    assert not any(x.column == "sun" for x in screen(rows, SCHEMA, Reference()).findings)

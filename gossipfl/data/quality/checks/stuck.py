@@ -80,46 +80,69 @@ class Stuck(Check):
 
 
 class StuckInputs(Check):
-    """Finds past stretches in which the labels have moved on without one of their inputs."""
+    """Finds stretches in which the labels have moved on without one of their inputs."""
 
     def __init__(self, schema: Schema, lanes: Sequence[Lane]) -> None:
         self._outputs = schema.outputs
         self._lanes = lanes if schema.windowing.length == 1 and schema.width <= WIDTH_MAX else ()
+        self._frozen: list[str] = []
 
     def look(self, rows: Dataset, new: int | None) -> Iterator[Finding]:
+        self._frozen = []
         if not rows.is_labelled or len(rows) < FIRST_ROWS:
             return
         for lane in self._lanes:
             if finding := self._find(rows, lane):
+                if finding.cause is Cause.FROZEN:
+                    self._frozen.append(lane.name)
                 yield finding
                 assert finding.rows is not None
                 rows = rows.take(np.flatnonzero(~finding.rows))
+
+    def compare(self, reference: Reference) -> Iterator[Finding]:
+        reported = dict(reference.stuck)
+        for name in self._frozen:
+            if name not in reported:
+                text = f"{name} no longer changes, although the labels do"
+                yield Finding(cause=Cause.STUCK, column=name, text=text)
 
     def _find(self, rows: Dataset, lane: Lane) -> Finding | None:
         readings = rows.features[:, lane.place]
         is_stuck = np.zeros(len(rows), np.bool_)
         for start, end in zip(*_odd_runs(readings, USUAL_TIMES), strict=True):
-            # The first rows can be older than the sensor, and `Runs` reports the last ones.
-            if start > 0 and end < len(rows):
+            # The first rows can be older than the sensor.
+            if start > 0 and (end < len(rows) or _keeps_moving(rows.targets[start:])):
                 is_stuck[start:end] = readings.min() < readings[start] < readings.max()
         if not is_stuck.any() or np.count_nonzero(np.diff(readings)) < FIRST_ROWS:
             return None
         law = Law.of(rows, ~is_stuck, self._outputs)
-        stuck = rows.take(spread(np.flatnonzero(is_stuck)))
-        labels = stuck.target_matrix(self._outputs)
-        errors = labels - law.answer(stuck.features)
-        is_harmed = min(errors.var(0).sum(), labels.var(0).sum()) > HARMED * law.usual
+        if is_stuck[-1]:  # a problem is shown for this run, so earlier ones are no evidence for it
+            newest = np.arange(runs(readings)[0][-1], len(rows))
+            is_stuck[newest] = self._is_harmed(law, rows, newest)
+        is_harmed = is_stuck.any() and self._is_harmed(law, rows, np.flatnonzero(is_stuck))
         others = rows.features[spread(np.flatnonzero(~is_stuck))]
         if not (is_harmed and law.relies_on(others, lane.place)):
             return None
         numbers = distinct(readings[is_stuck])
         return Finding(
-            cause=Cause.NONSENSE,
+            cause=Cause.FROZEN if is_stuck[-1] else Cause.NONSENSE,
             column=lane.name,
             text=f"{count_rows(int(is_stuck.sum()))} in which {lane.name} was stuck or missing",
             rows=is_stuck,
             among=lambda x: np.isin(x.features[:, lane.place], numbers) & law.are_wrong(x),
         )
+
+    def _is_harmed(self, law: Law, rows: Dataset, places: IndexArray) -> bool:
+        stuck = rows.take(spread(places))
+        labels = stuck.target_matrix(self._outputs)
+        errors = labels - law.answer(stuck.features)
+        return bool(min(errors.var(0).sum(), labels.var(0).sum()) > HARMED * law.usual)
+
+
+def _keeps_moving(labels: Numbers) -> bool:
+    """A program that corrects the answer to one row changes its label only once or twice."""
+    changes = (labels[1:] != labels[:-1]).reshape(len(labels) - 1, -1).any(1)
+    return bool(changes.sum() >= HOLDS_MIN)
 
 
 def _find_held(rows: Dataset, place: int) -> tuple[Mask, Band] | None:
