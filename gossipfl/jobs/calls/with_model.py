@@ -1,6 +1,7 @@
 """Checks calls by the definition of a model, and passes their results to its training rows."""
 
 import math
+from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from http import HTTPStatus
@@ -39,7 +40,7 @@ from gossipfl.jobs.calls.requests import (
 from gossipfl.jobs.running import RunningJob
 from gossipfl.sources.lessons.calls.examples import lesson_readings_needed
 from gossipfl.sources.lessons.calls.spelling import write_spelling
-from gossipfl.sources.lessons.result_values import check_value
+from gossipfl.sources.lessons.result_values import NEIGHBOURS, check_value
 from gossipfl.sources.lessons.results.joining import Joined
 from gossipfl.sources.source import Source
 
@@ -101,6 +102,7 @@ class WithModel:
         self._late = job.late_results_of(machine)
         self._present = PresentAnswerer(job, machine)
         self._ready_s = math.inf
+        self._recent: deque[list[Cell]] = deque(maxlen=NEIGHBOURS)
         self.lessons = None if self._late is None else self._late.lessons
         self.has_log = self._source.has_log
         self.has_classes = bool(self._manifest.schema.classes)
@@ -270,11 +272,13 @@ class WithModel:
                     raise Refusal("value", "must be a number, not true or false", UNFIT)
                 given = float(cell)
             try:
-                cells.append(check_value(given, self._naming, place))
+                earlier = (each[place] for each in self._recent)
+                cells.append(check_value(given, self._naming, place, others=earlier))
             except DataError as error:
                 if not (classes and may_be_new):
                     raise Refusal("value", str(error), UNFIT) from None
                 cells.append(given if isinstance(given, str) else label_text(given))
+        self._recent.append(cells)
         return tuple(cells)
 
     def close(self) -> None:

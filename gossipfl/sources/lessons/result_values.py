@@ -1,6 +1,7 @@
 """Checks the values of results."""
 
 import math
+from collections.abc import Iterable
 from shlex import quote
 from typing import Final, Protocol
 
@@ -9,7 +10,8 @@ from attrs import evolve
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.numbers import FLOAT32_MAX
-from gossipfl.data.cleaning.codes import CODES
+from gossipfl.data.cleaning.codes import APART_IF_RARE, CODES, COMMON
+from gossipfl.data.cleaning.everyday import OF_THERMOMETERS, is_everyday, names_thermometer
 from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.format import FileFormat
@@ -25,6 +27,8 @@ NEW_CLASS: Final = (
     f"The cluster can add a class that {CLASS_ROWS_MIN} rows have, in the log or in a file of "
     "results in the folder of --data"
 )
+# A suspected code is compared with this many values before it.
+NEIGHBOURS: Final = 200
 _CODES: Final = np.array(CODES, np.float32)
 
 
@@ -41,10 +45,13 @@ class Naming(Protocol):
     def own_format(self) -> FileFormat: ...
 
 
-def check_value(cell: float | str, source: Naming, place: int = 0, unit: str = "") -> Cell:
+def check_value(
+    cell: float | str, source: Naming, place: int = 0, unit: str = "", others: Iterable[Cell] = ()
+) -> Cell:
     """The text of a class, or a number. Raises DataError if the model cannot learn it.
 
     place: of the target.  unit: of the number, if it states one.
+    others: values of this target that came with it, or shortly before.
     """
     classes = source.schema.classes
     if not classes:
@@ -54,7 +61,7 @@ def check_value(cell: float | str, source: Naming, place: int = 0, unit: str = "
             number = math.nan
         if not abs(number) <= FLOAT32_MAX:
             raise DataError(f"{cell!r:.40} is not a number")
-        _check_code(number, source, place, unit)
+        _check_code(number, source, place, unit, others)
         return number
     word = cell if isinstance(cell, str) else label_text(cell)
     if is_new_class(word, source):
@@ -71,7 +78,9 @@ def is_new_class(cell: Cell, source: Naming) -> bool:
     return word not in source.schema.classes and not _means_class(word, source)
 
 
-def _check_code(number: float, source: Naming, place: int, unit: str) -> None:
+def _check_code(
+    number: float, source: Naming, place: int, unit: str, others: Iterable[Cell]
+) -> None:
     """Refuses a number that stands for a missing reading, such as -9999."""
     schema = source.schema
     given = source.own_format
@@ -86,6 +95,9 @@ def _check_code(number: float, source: Naming, place: int, unit: str) -> None:
             raise DataError(f"{number:.7g} means no reading, as --missing says")
     elif is_listed and schema.target_scale:
         (column,) = with_units([evolve(number_column(own, np.zeros(1)), unit=unit)], given)
+        code = CODES[int((rounded == _CODES).argmax())]
+        if _can_be_real(code, own, column.measured_in or schema.units[place], others):
+            return
         (factor, shift), _ = change_to(column, name, schema.units[place], given, "the result")
         mean, deviation = schema.target_scale[place]
         distance = abs(number * factor + shift - mean) / deviation
@@ -94,6 +106,16 @@ def _check_code(number: float, source: Naming, place: int, unit: str) -> None:
                 f"{number:.7g} is a sensor's code for no reading, and far from the usual values; "
                 f"if it is real, start the node with --missing {quote(f'{own}=')}"
             )
+
+
+def _can_be_real(code: float, name: str, unit: str, others: Iterable[Cell]) -> bool:
+    """The target's scale alone cannot say so, because it can be from a few quiet hours."""
+    is_of_thermometers = code in OF_THERMOMETERS and code in COMMON
+    if is_everyday(code, name, unit) or (is_of_thermometers and not names_thermometer(name, unit)):
+        return True
+    numbers = np.array([each for each in others if isinstance(each, float)])
+    near = numbers[np.abs(numbers - code) <= APART_IF_RARE * abs(code)]
+    return not np.isin(near.astype(np.float32), _CODES).all()
 
 
 def _means_class(word: str, source: Naming) -> bool:

@@ -14,6 +14,7 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import Names, find_name
+from gossipfl.data.cleaning.everyday import has_usual_range
 from gossipfl.data.cursors.files import Mark, Stamp, data_files
 from gossipfl.data.preprocessing.examples import STEP_RATIO
 from gossipfl.data.readers.faults import file_errors
@@ -27,7 +28,6 @@ from gossipfl.data.table import Table
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.sources.folder import REFUSED_MAX
-from gossipfl.sources.live.codes import has_usual_range
 from gossipfl.sources.live.columns import COLUMNS, Columns, RecordedColumn
 from gossipfl.sources.live.day import (
     Day,

@@ -1,6 +1,8 @@
 """Calls on a device whose log has other units than the cluster."""
 
+from contextlib import nullcontext
 from decimal import Decimal
+from types import SimpleNamespace
 from uuid import UUID
 
 import numpy as np
@@ -10,6 +12,7 @@ import gossipfl
 from gossipfl.cli.support import result_import
 from gossipfl.data.format import FileFormat
 from gossipfl.data.results.matching import Result
+from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.client import encode
@@ -80,6 +83,24 @@ def test_a_code_is_refused_if_it_is_far_from_the_usual_values(source):
     for code, unit in (-9999, ""), ("6553.5", ""), (999, "bar"):
         with pytest.raises(DataError, match="code for no reading"):
             check_value(code, source, unit=unit)
+
+
+@pytest.mark.parametrize(
+    ("target", "number", "others", "is_real"),
+    [
+        ("PM25", 185, [], True),
+        ("power [W]", 999, [], True),
+        ("PM25", 999, [12.0, 870.0], True),
+        ("PM25", 999, [12.0, 999.0], False),
+        ("oven [°C]", 185, [170.0], True),
+        ("room [°C]", 85, [21.0], False),
+    ],
+)
+def test_a_scale_from_quiet_hours_makes_no_code_of_a_value(target, number, others, is_real):
+    schema = Schema(columns=("x",), target=target, target_scale=[(15, 4)])
+    naming = SimpleNamespace(schema=schema, own_targets=(target,), own_format=FileFormat())
+    with nullcontext() if is_real else pytest.raises(DataError, match="code for no reading"):
+        assert check_value(number, naming, others=others) == number
 
 
 def test_the_owner_decides_what_a_code_is(source):

@@ -1,12 +1,12 @@
 """Follows the files of results in a node's folder."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from gossipfl.data.results.lines import names_in
-from gossipfl.data.results.matching import Result
+from gossipfl.data.results.matching import Cell, Result
 from gossipfl.data.results.reader import Reading, ResultFile, combine
 from gossipfl.errors import DataError
-from gossipfl.sources.lessons.result_values import check_value
+from gossipfl.sources.lessons.result_values import NEIGHBOURS, check_value
 from gossipfl.sources.source import Source
 
 
@@ -73,13 +73,14 @@ class ResultFiles:
     def _checked(self, name: str, lines: Sequence[Result]) -> list[Result]:
         checked = []
         reason = ""
-        for line in lines:
+        for number, line in enumerate(lines):
             try:
                 units = line.units or ("",) * len(line.values)
-                values = [
-                    None if cell is None else check_value(cell, self._source, place, units[place])
-                    for place, cell in enumerate(line.values)
-                ]
+                values = list(line.values)
+                for place, cell in enumerate(line.values):
+                    if cell is not None:
+                        others = _values_around(lines, number, place)
+                        values[place] = check_value(cell, self._source, place, units[place], others)
                 checked.append(line._replace(values=tuple(values)))
             except DataError as error:
                 reason = str(error)
@@ -88,3 +89,8 @@ class ResultFiles:
             fate = "wait for their class" if self._source.schema.classes else "are left out"
             self._source.warnings.append(f"{name}: {count} results {fate}: {reason}")
         return checked
+
+
+def _values_around(lines: Sequence[Result], number: int, place: int) -> Iterator[Cell]:
+    for line in lines[max(0, number - NEIGHBOURS) : number + NEIGHBOURS]:
+        yield from line.values[place : place + 1]

@@ -1,0 +1,46 @@
+"""Says by a column's name and unit whether a number that can be a code is an everyday reading."""
+
+import re
+from typing import Final
+
+from gossipfl.data.cells.units import find_unit, quantity_of
+from gossipfl.data.cells.words import name_words
+
+OF_THERMOMETERS: Final = (-127.0, -196.6, -273.15, 85.0, 185.0, -45.0, 130.0, -46.85)
+_THERMOMETER: Final = re.compile(r"\b(?:\w*temp\d*|\w*temperatur\w*|ds18\w*|dallas)\b")
+_OTHER: Final = re.compile(r"humid|feucht|power|watt|level|batt|speed|position|bright|percent")
+# Unit -> the range of everyday readings, in which a code is likelier a reading: a house exports
+# 999 W. The largest integers of registers, also in tenths, remain suspects.
+_USUAL: Final[dict[str, tuple[float, float]]] = {
+    **dict.fromkeys(("W", "VA", "var"), (-10_000, 10_000)),
+    **dict.fromkeys(("lx", "ppm", "ppb", "rpm", "mV", "mA", "W/m²"), (0, 5000)),
+    **dict.fromkeys(("hPa", "mbar"), (850, 1100)),
+    "%": (0, 100),
+    "°": (0, 360),
+}
+_OF_REGISTERS: Final = {
+    limit / part for limit in (32_767, -32_768, 65_535) for part in (1, 10, 100)
+}
+_POWER: Final = re.compile(r"\b(?:\w*power|watts?|\w*leistung)\b")
+
+
+def has_usual_range(unit: str) -> bool:
+    """Whether the unit decides which codes are readings."""
+    return (find_unit(unit) or unit) in _USUAL
+
+
+def names_thermometer(name: str, unit: str) -> bool:
+    quantity = quantity_of(find_unit(unit) or unit)
+    return quantity == "temperature" if quantity else bool(_THERMOMETER.search(name_words(name)))
+
+
+def is_everyday(code: float, name: str, unit: str) -> bool:
+    """Whether the name or the unit of a column shows that a suspected code is a reading."""
+    if names_thermometer(name, unit):
+        return False
+    unit = find_unit(unit) or unit
+    words = name_words(name)
+    if code in OF_THERMOMETERS and (quantity_of(unit) or _OTHER.search(words)):
+        return True
+    low, high = _USUAL.get(unit or ("W" if _POWER.search(words) else ""), (0, 0))
+    return low <= code <= high and code not in _OF_REGISTERS
