@@ -30,7 +30,7 @@ from gossipfl.common.arrays import Float32Array, pack_floats, unpack_floats
 from gossipfl.common.plugins import PluginError
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat, decode_known
-from gossipfl.data.preprocessing.filling import agreed_scale
+from gossipfl.data.preprocessing.filling import agreed_scale, code_table
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import transform
@@ -147,11 +147,14 @@ class UsableModel(ABC):
         The means replace missing readings if the recipe has no number for them. The model sees
         them as 0. With experience, the scale has an imputer, which estimates them instead.
         """
+        schema = self.manifest.schema
         scale = self._plain_row_scale()
-        if self.experience is None or self.experience.imputer is None:
+        imputer = None if self.experience is None else self.experience.imputer
+        codes = code_table(schema, self.known.input_codes) if self.known.input_codes else None
+        if imputer is None and codes is None:
             return scale
-        scale = scale or agreed_scale(self.manifest.schema)
-        return scale and attrs.evolve(scale, imputer=self.experience.imputer)
+        scale = scale or agreed_scale(schema)
+        return scale and attrs.evolve(scale, imputer=imputer, codes=codes)
 
     def _plain_row_scale(self) -> Scale | None:
         width = self.manifest.schema.width

@@ -8,6 +8,7 @@ as "commas between semicolons are decimal marks".
 """
 
 import codecs
+import math
 import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final, Literal
@@ -21,7 +22,7 @@ from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.opaque_texts import hidden_among
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, without_unit
-from gossipfl.data.known_format import NOTHING_KNOWN, KnownFormat
+from gossipfl.data.known_format import NAMES_MAX, NOTHING_KNOWN, KnownFormat
 from gossipfl.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -237,6 +238,7 @@ class FileFormat(FormatFields):
             known,
             whole=tuple(name for name in known.whole if find(name)),
             codes=tuple((name, code) for name, code in known.codes if find(name)),
+            input_codes=self._input_codes(schema),
             texts=hidden_among(known.texts, (rule.values for rule in schema.recipe)),
             units=tuple(
                 (name, unit)
@@ -244,6 +246,19 @@ class FileFormat(FormatFields):
                 if conversion(unit, usual.get(find(name) or "", "")) != (1.0, 0.0)
             ),
         )
+
+    def _input_codes(self, schema: "Schema") -> tuple[tuple[str, float], ...]:
+        """See `KnownFormat`. A setting names all codes of its column."""
+        columns = schema.row_columns
+        inputs = dict(zip(self.own(columns, schema), columns, strict=True))
+        find = Names(inputs).find
+        found: dict[str, list[float]] = {}
+        for name, code in self.known.codes:
+            if own := find(name):
+                found.setdefault(own, []).append(code)
+        found |= self.codes(inputs)
+        pairs = ((inputs[own], code) for own, codes in found.items() for code in codes)
+        return tuple(dict.fromkeys(pair for pair in pairs if math.isfinite(pair[1])))[:NAMES_MAX]
 
     @property
     def date_order(self) -> DayFirst:

@@ -75,6 +75,7 @@ class KnownFormat:
     time_zone: the local time.
     units: pairs of a column and the unit of its numbers.
     codes: pairs of a column and a number that stands for its missing readings.
+    input_codes: those of a model's inputs and those of `--missing`, by the cluster's names.
     steps: are subtracted from the inputs of the model. Only releases up to 0.7 add any.
     sources: words in the paths of all recordings of the training, such as Accelerometer.
     texts: those of the device's own rows that the model has under opaque names.
@@ -90,6 +91,9 @@ class KnownFormat:
     steps: tuple[Step, ...] = attrs.field(default=(), validator=max_len(STEPS_MAX))
     sources: tuple[str, ...] = attrs.field(default=(), validator=max_len(SOURCES_MAX))
     texts: tuple[str, ...] = attrs.field(default=(), validator=max_len(NAMES_MAX))
+    input_codes: tuple[tuple[str, float], ...] = attrs.field(
+        default=(), validator=max_len(NAMES_MAX)
+    )
 
     def then(self, later: "KnownFormat") -> "KnownFormat":
         """These facts, and those that only a later file has shown."""
@@ -106,6 +110,7 @@ class KnownFormat:
             steps=tuple(dict.fromkeys((*self.steps, *later.steps)))[:STEPS_MAX],
             sources=self.sources or later.sources,
             texts=tuple(dict.fromkeys((*self.texts, *later.texts)))[:NAMES_MAX],
+            input_codes=later.input_codes or self.input_codes,
         )
 
     def encode(self) -> bytes:

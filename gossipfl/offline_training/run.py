@@ -2,7 +2,7 @@
 
 import sys
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +19,6 @@ from gossipfl.answers.combined import combine
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import SEED_MAX
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.dataset import Dataset, check_trainable, joined_rows
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NOTHING_KNOWN, Doubt, KnownFormat
@@ -29,7 +28,6 @@ from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.npz_source import load_npz
 from gossipfl.data.recordings.folder import has_examples, has_recordings
 from gossipfl.data.schema_inference.rows import ALIKE, likeness
-from gossipfl.data.table import Table
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.errors import DataError
 from gossipfl.exports.local_zone import clock_zone
@@ -352,8 +350,7 @@ def read_for_training(
     timeline = examples.timeline
     known = given.after(timeline.table.known).known_for(task.schema)
     zone = clock_zone(task.schema, given, utc=timeline.utc)
-    codes = tuple(_hidden_codes(timeline.table, known.codes))
-    known = attrs.evolve(known, time_zone=zone, codes=codes, headers=())
+    known = attrs.evolve(known, time_zone=zone, headers=())
     return examples.dataset, known, task.fitter(task.schema).reference(examples, given)
 
 
@@ -367,14 +364,3 @@ def _with_groups(data: Path | Arrays, task: Task, given: FileFormat) -> Dataset:
     groups = as_windows(arrays.at_rate(given.rate), task.schema).groups
     assert groups is not None
     return attrs.evolve(rows, groups=groups, recordings=np.unique(groups, return_inverse=True)[1])
-
-
-def _hidden_codes(table: Table, codes: Iterable[tuple[str, float]]) -> Iterator[tuple[str, float]]:
-    """Those that a single row does not show by its distance from the mean."""
-    for name, code in codes:
-        column = table.find(name)
-        if column is not None:
-            readings = column.numbers()[~column.missing]
-            distance = np.abs(code - readings.mean()) / max(readings.std(), 1e-6)
-            if not lone_codes(np.array([code]), 0.0, distance[None])[0]:
-                yield name, code

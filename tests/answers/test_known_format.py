@@ -46,14 +46,14 @@ def test_models_know_the_unit_of_numbers_only_if_it_differs_from_their_own(tmp_p
     assert known(path, units={"power": "kW"}).units == (("power", "W"),)
 
 
-def test_models_know_codes_that_a_single_row_does_not_show(tmp_path):
+def test_models_know_the_codes_of_their_inputs(tmp_path):
     outdoor = [round(10 + 25 * math.sin(n / 60), 1) for n in range(400)]
     for place in range(20, 400, 30):
         outdoor[place] = 85.0 if place % 60 == 20 else -127.0
     lines = [f"{value},{n % 7}.5\n" for n, value in enumerate(outdoor)]
     path = write(tmp_path, "outdoor,lamp\n" + "".join(lines))
     found = known(path)
-    assert found.codes == (("outdoor", 85.0),)
+    assert found.codes == found.input_codes == (("outdoor", -127.0), ("outdoor", 85.0))
     schema = propose_schema(path, ("lamp",)).schema
     filled = np.float32(schema.recipe[0].fill)
     row = write(tmp_path, "outdoor\n85.0\n", "row.csv")

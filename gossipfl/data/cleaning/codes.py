@@ -41,6 +41,11 @@ OFTEN: Final = 5
 REAL_PEAKS: Final = 10
 # Successive rows in which a sudden code is no reading.
 SUDDEN_ROWS: Final = 2
+# Numbers of this size are codes beside readings that are this many times smaller.
+HUGE: Final = 99_000.0
+HUGE_TIMES: Final = 50.0
+# The most different codes of one sensor.
+KINDS_MAX: Final = 3
 
 
 def stands_out(place: int, codes: Numbers, offset: float, present: Numbers) -> bool:
@@ -76,13 +81,48 @@ def stands_out(place: int, codes: Numbers, offset: float, present: Numbers) -> b
     return bool(apart > APART_IF_RARE if repeated else fine and apart > APART)
 
 
+def failure_codes(present: Numbers, offset: float) -> Numbers:
+    """The unlisted numbers among these that repeat, and are too far out to be readings.
+
+    A positive number has to be huge, because a heater can have exactly 2,000 W beside its standby.
+    """
+    none = present[:0]
+    if present.size < MEASURED:
+        return none
+    lowest = present.min()
+    if lowest + offset >= 0 and float(present.max()) + offset < HUGE:
+        return none  # nearly all columns end here
+    sizes = np.abs(present.astype(np.float64) + offset)
+    is_far = sizes >= HUGE
+    times = HUGE_TIMES
+    repeats = 2
+    variety = KINDS_MAX + 1
+    if not is_far.any():
+        is_far = present == lowest
+        times = FAR
+        repeats = OFTEN
+        variety = MEASURED
+    if not repeats <= is_far.sum() <= present.size / 2:
+        return none
+    if sizes[is_far].min() <= times * sizes[~is_far].max():
+        return none
+    codes, counts = np.unique(present[is_far], return_counts=True)
+    is_measured = np.unique(present[~is_far]).size >= variety
+    return codes if is_measured and len(codes) <= KINDS_MAX and counts.max() >= repeats else none
+
+
+def written(value: np.floating[Any], offset: float) -> float:
+    """The number of a cell, with the fewest digits that give this value."""
+    return float(value) + offset if offset else float(str(value))
+
+
 def unlisted_codes(present: Numbers, offset: float) -> Iterator[tuple[float, int]]:
-    """(number, rows) of other whole numbers that stand out as codes do. They can be real states."""
+    """(number, rows) of other numbers that stand out as codes do. They can be real states."""
     if present.size < MEASURED + OFTEN:
         return
     for edge, sign in (present.min(), -1), (present.max(), 1):
-        number = float(edge) + offset
-        if number % 1 or number * sign <= 0 or number in CODES:
+        number = written(edge, offset)
+        if number * sign <= 0 or number in CODES:
             continue
         rest = present[present != edge]
         count = present.size - rest.size
@@ -94,7 +134,8 @@ def unlisted_codes(present: Numbers, offset: float) -> Iterator[tuple[float, int
         steps = np.diff(np.unique(rest))
         if steps.size < MEASURED or gap < FAR * np.median(steps):
             continue
-        if number < 0 <= rest.min() + offset or gap > APART * np.ptp(rest):
+        is_only_negative = number < 0 <= rest.min() + offset and not number % 1
+        if is_only_negative or gap > APART * np.ptp(rest):
             yield number, count
             yield from unlisted_codes(rest, offset)  # a far code hides nearer ones
             return

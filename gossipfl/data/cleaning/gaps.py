@@ -10,6 +10,7 @@ so they only use the scale of the manifest.
 import shlex
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
+from ctypes import c_float
 from typing import Final
 
 import numpy as np
@@ -19,9 +20,11 @@ from gossipfl.data.cleaning.codes import (
     CODES,
     RARE,
     Numbers,
+    failure_codes,
     interruptions,
     stands_out,
     unlisted_codes,
+    written,
 )
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.table import Column, count_rows
@@ -55,11 +58,16 @@ def mark_sentinels(column: Column) -> tuple[str, tuple[float, ...]]:
             (p for p in edges.tolist() if stands_out(p, codes, column.offset, present)), None
         )
         if place is None:
+            far = {written(x, column.offset): x for x in failure_codes(present, column.offset)}
+        else:
+            far = {CODES[place]: codes[place]}
+        if not far:
             break
-        same = values == codes[place]
-        values[same] = np.nan
-        found.append(f"{CODES[place]:.12g} in {count_rows(int(same.sum()))}")
-        outside.append(CODES[place])
+        for code, value in far.items():
+            same = values == value
+            values[same] = np.nan
+            found.append(f"{code:.12g} in {count_rows(int(same.sum()))}")
+            outside.append(code)
         present = values[~np.isnan(values)]
     least = present.min(initial=np.inf)
     most = present.max(initial=-np.inf)
@@ -106,6 +114,8 @@ def remove_codes(column: Column, known: Iterable[tuple[str, float]]) -> None:
     for name, code in known:
         if name == column.name:
             same = values == np.asarray(code - column.offset, values.dtype)
+            if code % 1:  # a small file keeps more digits of a large number
+                same |= column.numbers().astype(np.float32) == np.float32(code)
             rest = values[~same & ~np.isnan(values)]
             if not (rest < code - column.offset).any() or not (rest > code - column.offset).any():
                 values[same] = np.nan
@@ -132,6 +142,7 @@ class RecentReadings:
     def __init__(self, known: Collection[tuple[str, float]]) -> None:
         """known: pairs of a column and its code."""
         self._known = known
+        self._rounded = {c_float(code).value for _, code in known}
         self._recent: deque[dict[str, float]] = deque(maxlen=RECENT_ROWS)
 
     def mark(self, numbers: Iterable[Column]) -> None:
@@ -139,10 +150,11 @@ class RecentReadings:
         numbers = list(numbers)
         readings = {c.name: float(c.values[0]) + c.offset for c in numbers}
         self._recent.append(readings)
-        if _AS_READ.isdisjoint(readings.values()):
+        if _AS_READ.isdisjoint(readings.values()) and not self._rounded:
             return
         for column in numbers:
-            if readings[column.name] in _AS_READ:
+            reading = readings[column.name]
+            if reading in _AS_READ or c_float(reading).value in self._rounded:
                 past = np.array([each.get(column.name, np.nan) for each in self._recent])
                 compared = Column(name=column.name, kind="numbers", values=past.astype(np.float32))
                 remove_codes(compared, self._known)

@@ -135,6 +135,8 @@ def make_features(
                 lane[:] = _inputs(column, rule, change, table.source)
             if rule.kind == "number":
                 _remove_steps(lane, timeline, name, given)
+            if scale is not None and scale.codes is not None and column.name not in settled:
+                _remove_stated_codes(lane, column, rule, scale.codes[:, start], given)
             measured = rule.kind == "number" and column.kind == "numbers"
             measured &= column.name not in settled and not (schema.extractor or schema.is_signal)
             if measured and scale is not None and name not in schema.increases:
@@ -166,6 +168,20 @@ def make_features(
         scale.imputer.fill(values, np.repeat(of_columns, widths, axis=0).T)
     unnamed = (name for name, own in zip(names, columns, strict=True) if _is_placeholder(own))
     return Features(values, missing, tuple(notes), absent, frozenset(unnamed) & {*schema.optional})
+
+
+def _remove_stated_codes(
+    lane: Float32Array, column: Column, rule: ColumnRule, codes: Float32Array, given: FileFormat
+) -> None:
+    """Replace a model's codes in the inputs f32[n, 1] by NaN.  codes: minus the rule's offset.
+
+    Those that it has found by itself can be real in another file, so its reader has judged them.
+    """
+    if column.kind == "numbers":
+        found = [code - rule.offset for name, code in given.known.codes if name == column.name]
+        stated = codes[~np.isin(codes, np.array(found, np.float32))]
+        readings = (column.numbers() - rule.offset).astype(np.float32)
+        lane[np.isin(readings, stated)] = np.nan
 
 
 def _is_placeholder(column: Column | None) -> bool:

@@ -1,6 +1,7 @@
 """Replaces missing readings in the inputs of a model."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from typing import Final
 
 import numpy as np
 
@@ -10,8 +11,12 @@ from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.transforms.steps import (
+    UNLIMITED,
     Fill,
 )
+
+# Each code of a column costs an exported model a comparison for every input.
+CODES_MAX: Final = 8
 
 
 def fill_examples(examples: Float32Array, schema: Schema, scale: Scale | None) -> None:
@@ -84,7 +89,7 @@ def find_unknown_texts(
 
 
 def fill_step(schema: Schema, scale: Scale | None) -> Fill:
-    """The same as `fill_examples`, for exported models, which do not recognise codes of sensors.
+    """The same as `fill_examples`, for exported models, which recognise only the model's codes.
 
     Without a recipe or statistics, the replacement is 0.
     """
@@ -97,11 +102,33 @@ def fill_step(schema: Schema, scale: Scale | None) -> Fill:
             sources[places[-1]] = places.start
     rows = schema.readings // schema.width
     imputer = scale.imputer if scale else None
-    return Fill(rows, bool(reach_of(schema)), values, sources, text_places(schema), imputer)
+    codes = scale.codes if scale else None
+    return Fill(rows, bool(reach_of(schema)), values, sources, text_places(schema), imputer, codes)
+
+
+def code_table(schema: Schema, known: Iterable[tuple[str, float]]) -> Float32Array | None:
+    """`Fill.codes`, or None without any.  known: pairs of an input and one of its codes."""
+    if not schema.has_readings_as_inputs:
+        return None
+    rules = schema.named_rules
+    places = dict(zip(schema.row_columns, schema.places, strict=True))
+    table = np.full((CODES_MAX, schema.width), UNLIMITED, np.float32)
+    counts = np.zeros(schema.width, np.int64)
+    for name, code in known:
+        rule = rules.get(name)
+        if rule is None or rule.kind not in ("number", "flag") or name in schema.increases:
+            continue
+        place = places[name][0]
+        if counts[place] < CODES_MAX and abs(code - rule.offset) <= float(UNLIMITED):
+            table[counts[place], place] = code - rule.offset
+            counts[place] += 1
+    return table[: counts.max()] if counts.any() else None
 
 
 def _remove_codes(rows: Float32Array, schema: Schema, scale: Scale) -> None:
     """Replace codes of sensors in rows f32[n, width] by NaN, in place."""
+    if scale.codes is not None:
+        rows[(rows[:, None] == scale.codes).any(1)] = np.nan
     for name, rule, places in zip(schema.row_columns, schema.rules, schema.places, strict=True):
         if rule.kind == "number" and name not in schema.increases:
             lane = rows[:, places[0]]

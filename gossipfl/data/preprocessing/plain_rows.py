@@ -50,7 +50,7 @@ class PlainRows:
     def __init__(self, schema: Schema, given: FileFormat, lanes: Mapping[str, Lane]) -> None:
         """lanes: those that the rows have, by the cluster's names."""
         self._zone = given.zone
-        self._known_codes = {code for _, code in given.known.codes}
+        self._known_codes = {c_float(code).value for _, code in given.known.codes}
         self._lanes: Sequence[Lane] = ()
         rules = schema.named_rules
         clocks = {name: Lane(MOMENT, rule) for name, rule in rules.items() if rule.kind == "clock"}
@@ -65,6 +65,7 @@ class PlainRows:
         scale: shows that a number such as 85 is a reading. Without one, it can be a code.
         """
         inputs: list[float] = []
+        codes = None if scale is None else scale.codes
         for key, rule, factor, shift in self._lanes:
             cell = row[key]
             if rule.values:
@@ -76,12 +77,16 @@ class PlainRows:
                 return None
             elif rule.kind == "clock":
                 inputs += self._read_clock(cell, rule.unit)
+            elif codes is not None and np.float32(cell - rule.offset) in codes[:, len(inputs)]:
+                return None
             elif rule.kind == "flag":
                 if cell in _CODES:
                     return None
                 inputs.append(c_float(cell).value != 0)
             else:  # rounded as in a table, since private clusters recognise a row by its bits
                 number = c_float(cell).value if abs(cell) <= OFFSET_MIN else cell
+                if self._known_codes and c_float(cell).value in self._known_codes:
+                    return None
                 inputs.append(number * factor + shift - rule.offset)
                 if cell in _CODES and not self._is_reading(cell, inputs, scale):
                     return None
@@ -91,7 +96,7 @@ class PlainRows:
 
     def _is_reading(self, code: float, inputs: list[float], scale: Scale | None) -> bool:
         """inputs: the last one is that of the code."""
-        if scale is None or code in self._known_codes:
+        if scale is None:
             return False
         distances = scale.distances(np.array(inputs[-1:], np.float32), len(inputs) - 1)
         return not lone_codes(np.array([code]), 0.0, distances)[0]

@@ -29,11 +29,11 @@ BEYOND: Final = 1e5
 # A stuck sensor repeats one number, at least this many times as far out as the readings of other
 # nodes.
 STUCK: Final = 50.0
-# A range is known only where this many readings lie close together: within this share of the range
-# before them. Fewer rows than the last number lie further apart by chance, so the share grows.
+# A range is known only where this many readings lie close together: within this multiple of the
+# range before them. Fewer rows than the last number lie further apart by chance, so it grows.
 SEVERAL: Final = 3
-CLOSE: Final = 0.5
-CLOSE_ROWS: Final = 40
+CLOSE: Final = 1.0
+CLOSE_ROWS: Final = 30
 
 Numbers = NDArray[Any]
 
@@ -72,7 +72,8 @@ def extent_of(rows: Float32Array) -> Float64Array:
 
 
 def _supported_ends(ascending: Float32Array) -> Float64Array:
-    return np.array([-_highest_supported(-ascending[::-1]), _highest_supported(ascending)])
+    lowest = -_highest_supported(-ascending[::-1])
+    return np.stack([lowest, _highest_supported(ascending)])
 
 
 def _highest_supported(ascending: Float32Array) -> Float64Array:

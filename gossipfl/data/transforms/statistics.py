@@ -135,11 +135,13 @@ class Scale:
     """The scale is applied as (x - mean) * inverse_deviation; both are f32[g].
 
     imputer: estimates missing readings. Only the `row_scale` of a model has one.
+    codes: see `Fill`. The same holds for them.
     """
 
     mean: Float32Array
     inverse_deviation: Float32Array
     imputer: Imputer | None = None
+    codes: Float32Array | None = None
 
     def is_measured(self, place: int) -> bool:
         """Whether readings gave the scale of an input. Without any, it is the identity."""

@@ -91,7 +91,7 @@ class Cast:
 
 @frozen(eq=False)
 class Fill:
-    """Replaces NaN in the readings [rows, width].
+    """Replaces NaN and codes in the readings [rows, width].
 
     is_held: whether the previous reading in the example is tried first.
     values: f32[width], the replacements.
@@ -100,6 +100,7 @@ class Fill:
     texts: the places of the inputs of each text, with its mark. If all of them are 0 afterwards,
         the text is unknown, and gets the inputs of `neutral`.
     imputer: then overwrites the replacements with estimates. Only for single rows.
+    codes: f32[k, width], numbers that stand for a missing reading. UNLIMITED fills spare places.
     """
 
     rows: int
@@ -108,6 +109,7 @@ class Fill:
     sources: NDArray[np.int32]
     texts: tuple[range, ...] = ()
     imputer: Imputer | None = None
+    codes: Float32Array | None = None
 
     @property
     def neutral(self) -> Float32Array:

@@ -129,21 +129,33 @@ class Flow:
 def reading(program: Program, fill: Fill) -> str:
     """The expression for feature i, with missing readings replaced."""
     width = len(fill.values)
+    _use_is_missing(program, fill)
+    missing = "@NAME@_is_missing"
     before = list[str]()
     if fill.marks.any():
         table = program.table("marked", (np.arange(width) - fill.sources).astype(np.uint8))
         before += [
             f"uint32_t marked = i - {table}[i % {width}]; /* the reading, if i is its mark */",
-            "if (marked != i && (@NAME@_is_nan(features + marked) || @NAME@_is_nan(features + i)))",
+            f"if (marked != i && ({missing}(features, marked) || {missing}(features, i)))",
             "    return 1.0f;",
         ]
     if fill.is_held:
-        before += [f"while (@NAME@_is_nan(features + i) && i >= {width})", f"    i -= {width};"]
+        before += [f"while ({missing}(features, i) && i >= {width})", f"    i -= {width};"]
     value = number(fill.values[0])
     if np.ptp(fill.values):
         value = f"{program.table('replacements', fill.values)}[i % {width}]"
     program.use("reading", BEFORE="".join(f"    {line}\n" for line in before), REPLACEMENT=value)
     return _with_neutral_texts(program, fill) if fill.texts else "@NAME@_reading(features, i)"
+
+
+def _use_is_missing(program: Program, fill: Fill) -> None:
+    comparisons = ""
+    if fill.codes is not None:
+        width = len(fill.values)
+        table = program.table("missing_codes", fill.codes)
+        for start in range(0, fill.codes.size, width):
+            comparisons += f"\n        || features[i] == {table}[{start} + i % {width}]"
+    program.use("is_missing", CODES=comparisons)
 
 
 def _with_neutral_texts(program: Program, fill: Fill) -> str:

@@ -62,18 +62,23 @@ def numpy_file(model: UsableModel) -> bytes:
         mean = np.resize(scale.mean, inputs)
         inverse = np.resize(scale.inverse_deviation, inputs)
         reach = REACH
-    replacements = np.resize(filling_of(model).values, inputs).astype(np.float64)
+    fill = filling_of(model)
+    replacements = np.resize(fill.values, inputs).astype(np.float64)
+    codes = np.zeros((0, inputs))
+    if fill.codes is not None:
+        codes = np.tile(np.where(fill.codes == UNLIMITED, np.nan, fill.codes), fill.rows)
     if (offsets := offsets_of(model, np.float64)) is not None:
         mean = mean + offsets
         replacements = replacements + offsets
-    arrays: dict[str, Any] = {"inverse_deviation": inverse, "reach": reach}
+        codes = codes + offsets
+    arrays: dict[str, Any] = {"inverse_deviation": inverse, "reach": reach, "codes": codes}
     for place, (weights, biases) in enumerate(matrices):
         arrays |= {f"weights{place}": weights, f"biases{place}": biases}
     arrays = {name: np.asarray(array, np.float32) for name, array in arrays.items()}
     # In float64, because readings such as air pressure are large compared with their deviation.
     arrays |= {"mean": mean.astype(np.float64), "replacements": replacements}
     arrays |= {name: np.array(entries) for name, entries in legend(model).items()}
-    if (imputer := filling_of(model).imputer) is not None:
+    if (imputer := fill.imputer) is not None:
         for name, values in asdict(imputer).items():
             is_shifted = offsets is not None and name in ("mean", "low", "high")
             arrays[f"imputer_{name}"] = values + offsets if is_shifted else values

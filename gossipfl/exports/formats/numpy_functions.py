@@ -8,6 +8,11 @@ from typing import Any
 import numpy as np
 
 
+def remove_codes(x: Any, codes: Any) -> Any:
+    """Replaces the numbers that stand for a missing reading by NaN."""
+    return np.where((x[..., None, :] == codes).any(-2), np.float32("nan"), x)
+
+
 def replace_missing(x: Any, values: Any, sources: Any, is_held: bool) -> Any:
     """Replaces NaN by the previous reading in a window, or by `values`, and sets its mark to 1."""
     found = x.copy()

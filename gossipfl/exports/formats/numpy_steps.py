@@ -67,6 +67,8 @@ class Script:
                     assert_never(step)
 
     def _fill(self, fill: primitive.Fill) -> None:
+        if fill.codes is not None:
+            self.call("remove_codes", "x", self.array("codes", fill.codes))
         if fill.imputer is not None:
             self.add("np.isnan(x)", "gaps")
         rules = self.array("replacements", fill.values), self.array("marked", fill.sources)

@@ -30,6 +30,7 @@ def _write(graph: Graph, step: Step, x: str) -> str:
                 "Cast", x, to=graph.onnx.helper.np_dtype_to_tensor_dtype(np.dtype(kind))
             )
         case Fill():
+            x = _without_codes(graph, step, x)
             filled = _with_neutral_texts(graph, step, _filled(graph, step, x))
             return filled if step.imputer is None else _imputed(graph, step.imputer, x, filled)
         case primitive.Apply(function, operand):
@@ -55,6 +56,12 @@ def _write(graph: Graph, step: Step, x: str) -> str:
             own = graph.add("Max", graph.add("ReduceL2", x, axes=[1]), np.float32(least))
             return graph.add("Mul", x, graph.add("Div", np.float32(length), own))
     assert_never(step)
+
+
+def _without_codes(graph: Graph, fill: Fill, rows: str) -> str:
+    for codes in () if fill.codes is None else fill.codes:
+        rows = graph.add("Where", graph.add("Equal", rows, codes), np.float32("nan"), rows)
+    return rows
 
 
 def _filled(graph: Graph, fill: Fill, rows: str) -> str:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import msgpack
 import numpy as np
-from attrs import frozen
+from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TrainedModel, UsableModel
@@ -124,7 +124,9 @@ def filling_of(model: UsableModel) -> Fill:
     """How missing readings are replaced. For inputs that a task computes, it is their mean."""
     schema = model.manifest.schema
     if _own_names(model) is None:
-        return fill_step(schema, model.row_scale)
+        fill = fill_step(schema, model.row_scale)
+        # A task's function removes the codes itself, and can pass changes in place of readings.
+        return evolve(fill, codes=None) if wrapper_of(model) else fill
     means = np.zeros(1, np.float32) if model.scale is None else model.scale.mean
     return Fill(1, False, np.resize(means, schema.inputs), np.arange(schema.inputs, dtype=np.int32))
 

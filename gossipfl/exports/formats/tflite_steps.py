@@ -28,6 +28,7 @@ def _write(graph: Graph, step: Step, x: Tensor) -> Tensor:
         case primitive.Cast():
             return x
         case Fill():
+            x = _without_codes(graph, step, x)
             filled = _with_neutral_texts(graph, step, _filled(graph, step, x))
             return filled if step.imputer is None else _imputed(graph, step.imputer, x, filled)
         case primitive.Apply(function, operand):
@@ -54,6 +55,15 @@ def _write(graph: Graph, step: Step, x: Tensor) -> Tensor:
             own = graph.each("MAXIMUM", own, np.float32(least))
             return graph.each("MUL", x, graph.each("DIV", np.float32(length), own))
     assert_never(step)
+
+
+def _without_codes(graph: Graph, fill: Fill, rows: Tensor) -> Tensor:
+    """It needs no other operators than the standardisation."""
+    for codes in () if fill.codes is None else fill.codes:
+        distances = graph.each("ABS", graph.each("SUB", rows, codes))
+        is_reading = graph.each("GREATER", distances, np.float32(0), kind="BOOL")
+        rows = graph.each("SELECT_V2", is_reading, rows, np.full_like(codes, np.nan))
+    return rows
 
 
 def _filled(graph: Graph, fill: Fill, rows: Tensor) -> Tensor:

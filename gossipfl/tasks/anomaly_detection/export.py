@@ -60,6 +60,7 @@ def score_wrapper(model: UsableModel) -> Wrapper:
     constants: dict[str, Constant] = {
         **{name: value for each in _SHARED for name, value in vars(each).items() if name.isupper()},
         "ROW": schema.width,
+        "CODES": len(tables["row_codes"]),
         "COLUMNS": len(names),
         "FORECAST": len(places),
         "LANES": len(lanes),
@@ -98,7 +99,9 @@ def _row_tables(model: UsableModel) -> Tables:
         tolerated[places] = rule.marked * schema.windowing.length
     fill = fill_step(schema, model.row_scale)
     fills = fill.values * (1 - fill.marks)
-    return {"context": context, "changing": changes, "tolerated": tolerated, "fills": fills}
+    tables: Tables = {"context": context, "changing": changes, "tolerated": tolerated}
+    codes = np.zeros((0, schema.width), np.float32) if fill.codes is None else fill.codes
+    return tables | {"fills": fills, "row_codes": codes}
 
 
 def _add_schedule(

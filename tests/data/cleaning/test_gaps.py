@@ -151,3 +151,24 @@ def test_a_far_code_does_not_hide_a_nearer_one():
     values[90:96] = -200
     notes = name_suspects(Column(name="a", kind="numbers", values=values))
     assert [note.split("add ")[1] for note in notes] == ["--missing a=4000", "--missing a=-200"]
+
+
+@pytest.mark.parametrize(
+    ("readings", "numbers", "are_codes"),
+    [
+        (np.linspace(0.05, 0.3, 200), [-99999.992], True),
+        (np.arange(200) % 7 + 2, [-100_000], True),
+        (np.linspace(980, 1030, 200), [9.9e37, -1e30], True),
+        (np.linspace(0, 60, 200), [-999.25], True),
+        (np.linspace(0.4, 0.6, 200), [2000], False),  # a heater beside its standby
+        (np.linspace(0, 90_000, 200), [120_000], False),  # a saturated light sensor
+        (np.arange(200) % 2, [100_000], False),
+        (np.linspace(0, 30, 200), [-40], False),
+    ],
+)
+def test_a_repeated_number_far_outside_all_readings_is_missing(readings, numbers, are_codes):
+    values = np.float32([*readings, *np.repeat(numbers, 10)])
+    column = Column(name="a", kind="numbers", values=values)
+    _, codes = mark_sentinels(column)
+    assert sorted(codes) == pytest.approx(sorted(numbers) * are_codes)
+    assert column.missing.sum() == 10 * len(numbers) * are_codes

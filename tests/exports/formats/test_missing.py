@@ -6,6 +6,7 @@ from importlib import import_module
 import numpy as np
 import pytest
 
+import gossipfl
 from gossipfl.answers.trained import IntegerModel
 from gossipfl.data.preprocessing.arrays import flat_features
 from gossipfl.data.schema import Schema
@@ -120,3 +121,44 @@ def test_inputs_of_a_forecast_of_the_next_hours_are_replaced_by_their_means(tmp_
     model = trained((), (schema.inputs,), schema=schema)
     raw = np.full((1, schema.inputs), np.nan, np.float32)
     assert difference(model, model.scale.mean[None], in_python(model, raw, tmp_path)) <= 1e-4
+
+
+@pytest.fixture(scope="module")
+def boiler(tmp_path_factory):
+    """A model file whose log has -127 and -99999.992, and whose owner has stated the code 45."""
+    rng = np.random.default_rng(0)
+    flow = rng.uniform(30, 60, 500).round(1)
+    table = np.c_[flow, flow - 8 + rng.normal(size=500), rng.uniform(40, 50, 500), 20 * flow]
+    table[::60, 0] = -127
+    table[5::60, 1] = -99999.992
+    log = tmp_path_factory.mktemp("boiler") / "log.csv"
+    np.savetxt(log, table, "%.3f", ",", header="t1,back,air,power", comments="")
+    settings = {"missing": ["air=45"], "columns": ["flow=t1"]}
+    gossipfl.train(log, target="power", **settings).save(log.with_suffix(".model"))
+    return gossipfl.load(log.with_suffix(".model"))
+
+
+CODED = np.float32([[-127, 47, 41], [55, -99999.992, 41], [55, 47, 45], [45, 37, 41]])
+BLANK = np.float32([[np.nan, 47, 41], [55, np.nan, 41], [55, 47, np.nan], [45, 37, 41]])
+
+
+def in_npz(model, raw, _):
+    return run_numpy(numpy_file(model), raw)
+
+
+@pytest.mark.parametrize("run", [in_onnx, in_litert, in_tflite_micro, in_c, in_python, in_npz])
+def test_the_codes_of_a_model_are_missing_in_its_exports(run, boiler, tmp_path):
+    assert run(boiler.trained, CODED, tmp_path) == pytest.approx(
+        run(boiler.trained, BLANK, tmp_path)
+    )
+
+
+def test_the_codes_of_a_model_are_missing_in_its_predictions(boiler, tmp_path):
+    names = boiler.trained.manifest.schema.row_columns
+    expected = pytest.approx(boiler.predict(BLANK), rel=1e-5)
+    np.savetxt(tmp_path / "new.csv", CODED, "%.3f", ",", header=",".join(names), comments="")
+    assert boiler.predict(CODED) == expected
+    assert boiler.predict(tmp_path / "new.csv") == expected
+    rows = [dict(zip(names, row, strict=True)) for row in CODED.tolist()]
+    with pytest.warns(UserWarning, match="is missing"):
+        assert np.ravel([boiler.predict(row) for row in rows]) == expected

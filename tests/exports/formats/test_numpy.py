@@ -28,7 +28,8 @@ MODELS = {
 
 def run_numpy(content: bytes, rows: np.ndarray) -> np.ndarray:
     model = np.load(io.BytesIO(content))
-    x = np.where(np.isnan(rows), model["replacements"], rows)
+    is_code = (np.float32(rows)[:, None] == model["codes"]).any(1)
+    x = np.where(np.isnan(rows) | is_code, model["replacements"], rows)
     x = (x - model["mean"]) * model["inverse_deviation"]
     far = abs(x) > model["reach"]
     x[far] = model["reach"] ** 2 / x[far]

@@ -12,6 +12,7 @@ import gossipfl
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.format import PLAIN
+from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.windows import Windowing
@@ -274,3 +275,9 @@ def test_calibrated_relations_and_causes_in_c_are_those_of_python(tmp_path):
     assert [found[row][1] for row in expected.rows[unusual]] == blamed
     assert model.state.readings.relations is not None
     assert {"power", "water"} <= {*blamed} <= {"power", "water", "flow", "pressure"}
+
+
+def test_a_known_code_is_judged_like_a_missing_reading(model, rows, tmp_path):
+    model = attrs.evolve(model, known=KnownFormat(input_codes=(("pressure", -127), ("flow", 999))))
+    coded = np.where(np.isnan(rows), np.float32([-127, 999, 0]), rows)
+    assert judged_in_c(model, coded, tmp_path) == judged_in_c(model, rows, tmp_path)
