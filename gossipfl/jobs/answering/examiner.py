@@ -77,8 +77,8 @@ class RowExaminer:
         self._corrected = -1  # the change whose sensor was reported
         match stored and context.saved.kept[ANSWERS][5:]:
             case (weights, twin_weights, int(corrected)):
-                own.weights = Weights.decode(weights)
-                own.twin_weights = Weights.decode(twin_weights)
+                own.weights = Weights.decode(weights, manifest.model())
+                own.twin_weights = Weights.decode(twin_weights, manifest.model())
                 self._corrected = corrected
         self._is_saved = not (self._added or self._former_classes)
         self._removed: int | None = None

@@ -38,7 +38,7 @@ class Judgement:
     """
 
     outputs: Float32Array
-    weights: Weights = attrs.Factory(Weights)
+    weights: Weights
     teaches_twin: bool = True
 
 
@@ -74,7 +74,7 @@ def _weigh(outputs: Float32Array, rows: ModelRows) -> tuple[Float64Array, Weight
     # Even the usual loss must not depend on later rows.
     usual = np.cumsum(_losses(rows, outputs[Kind.OWN])) / np.arange(1, len(rows) + 1)
     least = np.finfo(np.float32).tiny if rows.spec.loss in VALUE_LOSSES else WRONG_SHARE_MIN
-    weights = Weights()
+    weights = Weights.first(rows.spec)
     earlier = weights.update(losses / np.maximum(usual, least), WORTH)
     return shares_of_kinds(earlier), weights
 

@@ -151,8 +151,9 @@ class OwnTraining:
         self.model: OwnModel | None = None
         self.ensemble: Ensemble | None = None
         self.twin: Twin | None = None
-        self.weights = Weights()
-        self.twin_weights = Weights()
+        spec = rows()[0].spec
+        self.weights = Weights.first(spec)
+        self.twin_weights = Weights.first(spec)
         self.held_outputs: tuple[Float32Array, Float32Array | None] | None = None
         self.evaluation: Evaluation | None = None
         self.is_held_lone = False
@@ -350,8 +351,8 @@ class OwnTraining:
         if not has_same_rows:
             self._former.clear()
         if self._fitted_rows and len(history) > RENEWED * self._fitted_rows:
-            self.weights = Weights()
-            self.twin_weights = Weights()
+            self.weights = Weights.first(rows.spec)
+            self.twin_weights = Weights.first(rows.spec)
         steps = 0 if is_base(rows.spec, recipe) else twin_steps(len(history), recipe, now.rounds)
         # The twin does not depend on the shared model.
         keeps_twin = has_same_rows and steps == self._twin_steps and self.twin is not None
@@ -398,7 +399,8 @@ class OwnTraining:
             self.is_held_lone = False
             return
         if alone is None:  # a lone node stays what a twin stands for
-            judgement = Judgement(ensemble.models[Kind.OWN].outputs(held))
+            outputs = ensemble.models[Kind.OWN].outputs(held)
+            judgement = Judgement(outputs, Weights.first(held.spec))
         else:
             judgement = answer_in_turn(ensemble, alone, held, history.held_order)
         self.weights.replace_held(judgement.weights.of_experts)

@@ -14,6 +14,7 @@ import numpy as np
 from attrs import define
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 
 
 class Kind(IntEnum):
@@ -31,9 +32,17 @@ class Kind(IntEnum):
 _PAIRS: Final = np.array([*combinations_with_replacement(Kind, 2)])
 # f64[experts, kinds]: the share of each candidate.
 EXPERTS: Final = np.eye(len(Kind))[_PAIRS].mean(1)
-# The own model is preferred, because a cross-validation on all rows has chosen it.
-_ODDS: Final = np.array([1, 0.1, 0.2, 0.1, 0.02, 0.02, 0.02])[_PAIRS].prod(1)
-PRIOR: Final = _ODDS / _ODDS.sum()
+
+
+def _prior(*, of_twin: float) -> Float64Array:
+    """The own model is preferred, because a cross-validation on all rows has chosen it."""
+    odds = np.array([1, 0.1, of_twin, 0.1, 0.02, 0.02, 0.02])[_PAIRS].prod(1)
+    return np.asarray(odds / odds.sum())
+
+
+PRIOR: Final = _prior(of_twin=0.2)
+# The twin passes NEGLIGIBLE here, so fewer devices are worse than alone. Classes would lose by it.
+PRIOR_FOR_VALUES: Final = _prior(of_twin=0.4)
 # What one row counts, and the share of all weight that it returns to the prior.
 RATE: Final = 0.25
 SHARE: Final = 1e-4
@@ -59,11 +68,19 @@ class Weights:
     """of_experts: f64[experts], with a sum of 1.  tried: the `Change.number` of the last trial.
 
     of_held: the weights that the held-out rows alone have given. `of_experts` contains them.
+    prior: the weights before any row.
     """
 
     of_experts: Float64Array = PRIOR
     tried: int = -1
     of_held: Float64Array = PRIOR
+    prior: Float64Array = PRIOR
+
+    @classmethod
+    def first(cls, spec: Sequential) -> Self:
+        """The weights before any row, for this kind of model."""
+        prior = PRIOR_FOR_VALUES if spec.loss in VALUE_LOSSES else PRIOR
+        return cls(of_experts=prior, of_held=prior, prior=prior)
 
     @property
     def of_kinds(self) -> Float64Array:
@@ -84,7 +101,7 @@ class Weights:
             earlier[row] = weights
             weights = weights * of_row
             weights /= weights.sum()
-            weights += SHARE * worth * (PRIOR - weights)
+            weights += SHARE * worth * (self.prior - weights)
         self.of_experts = weights
         return earlier
 
@@ -104,7 +121,7 @@ class Weights:
         weights /= weights.sum()
         for kind, likelihood in likelihoods.items():
             weights[EXPERTS[:, kind] == 1] = NEW_ODDS * likelihood
-        self.of_experts = (1 - SHARE) * weights / weights.sum() + SHARE * PRIOR
+        self.of_experts = (1 - SHARE) * weights / weights.sum() + SHARE * self.prior
         self.tried = number
 
     def encode(self) -> tuple[bytes, int, bytes]:
@@ -113,13 +130,14 @@ class Weights:
         return of_experts, self.tried, self.of_held.astype("<f8").tobytes()
 
     @classmethod
-    def decode(cls, stored: Any) -> Self:
+    def decode(cls, stored: Any, spec: Sequential) -> Self:
         """The reverse of `encode`, also without its last value. Anything else gives the prior."""
+        first = cls.first(spec)
         match stored:
             case (packed, int(tried), *more) if (weights := _unpack(packed)) is not None:
                 of_held = _unpack(next(iter(more), None))
-                return cls(weights, tried, PRIOR if of_held is None else of_held)
-        return cls()
+                return cls(weights, tried, PRIOR if of_held is None else of_held, first.prior)
+        return first
 
 
 def _unpack(packed: Any) -> Float64Array | None:

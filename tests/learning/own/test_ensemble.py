@@ -12,12 +12,15 @@ from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import OwnModel, Term
 from gossipfl.learning.own.regression import robust_weights
 from gossipfl.learning.own.sensor import find_offset
+from gossipfl.learning.own.training import Moment, OwnTraining, Terms
 from gossipfl.learning.own.twin import fit_twin
 from gossipfl.learning.own.unmet.keeping import Elsewhere
-from gossipfl.learning.own.weights import EXPERTS, PRIOR, Kind, Weights
+from gossipfl.learning.own.weights import EXPERTS, PRIOR, PRIOR_FOR_VALUES, Kind, Weights
 from tests.learning.own.devices import (
+    CLASSES,
     INPUTS,
     RECIPE,
+    VALUES,
     classes,
     joined,
     judged,
@@ -53,8 +56,16 @@ def only(*kinds):
     return weights
 
 
-def test_before_any_new_row_the_own_model_answers():
-    assert Weights().of_kinds[Kind.OWN] == 1
+def test_before_any_new_row_the_own_model_answers_classes():
+    assert Weights.first(CLASSES).of_kinds[Kind.OWN] == 1
+
+
+def test_the_twin_has_a_part_in_the_first_values():
+    rows = values(60, 1)
+    own = OwnTraining(lambda: (rows, None), Terms(recipe=TABLE))
+    own.finish(learnt(values(2000, 0)), Moment(rounds=100))
+    shares = own.ensemble.shares(own.weights)
+    assert shares == pytest.approx({Kind.OWN: 0.76, Kind.TWIN: 0.24}, abs=0.01)
 
 
 @pytest.mark.parametrize("hidden", [(16,), (16, 8)], ids=["joined", "deep"])
@@ -192,12 +203,14 @@ def test_rare_values_that_the_shared_model_foresees_keep_their_weight():
 
 def test_weights_outlast_a_restart():
     weights = only(Kind.TWIN)
-    assert Weights.decode(weights.encode()).of_experts == pytest.approx(weights.of_experts)
+    restored = Weights.decode(weights.encode(), VALUES)
+    assert restored.of_experts == pytest.approx(weights.of_experts)
+    assert restored.prior is PRIOR_FOR_VALUES
 
 
 @pytest.mark.parametrize("packed", [None, b"", bytes(PRIOR.nbytes), (np.nan * PRIOR).tobytes()])
 def test_damaged_weights_give_the_prior(packed):
-    assert Weights.decode((packed, 0)).of_experts is PRIOR
+    assert Weights.decode((packed, 0), CLASSES).of_experts is PRIOR
 
 
 def test_a_stuck_sensor_has_no_offset():

@@ -9,7 +9,16 @@ from gossipfl.learning.own import ensemble
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.training import Moment, OwnTraining, Terms
 from gossipfl.learning.own.weights import EXPERTS, PRIOR, Kind, Weights
-from tests.learning.own.devices import INPUTS, RECIPE, joined, judged, learnt, usual_law, values
+from tests.learning.own.devices import (
+    INPUTS,
+    RECIPE,
+    VALUES,
+    joined,
+    judged,
+    learnt,
+    usual_law,
+    values,
+)
 
 TABLE = attrs.evolve(RECIPE, table=Pieces(((),) * INPUTS))
 LATE = Moment(rounds=600)
@@ -101,14 +110,14 @@ def test_further_fits_and_a_restart_count_the_rows_only_once(misleading):
     of_new = np.repeat(10 * EXPERTS[:, [Kind.TWIN]], 5, axis=1)
     own.weights.update(of_new, 1.0)
     expected = own.weights.of_experts
-    own.weights = Weights.decode(own.weights.encode())
+    own.weights = Weights.decode(own.weights.encode(), own.rows()[0].spec)
     own.finish(misleading, Moment(rounds=2000))
     np.testing.assert_allclose(own.weights.of_experts, expected)
 
 
 def test_stored_weights_without_a_part_of_held_out_rows_are_read():
     stored = np.full(len(PRIOR), 1 / len(PRIOR))
-    weights = Weights.decode((stored.tobytes(), 7))
+    weights = Weights.decode((stored.tobytes(), 7), VALUES)
     np.testing.assert_allclose(weights.of_experts, stored)
     assert weights.tried == 7
     assert weights.of_held is PRIOR

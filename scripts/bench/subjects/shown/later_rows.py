@@ -118,7 +118,6 @@ class Device:
         self._arrived = 0
         self._fitted_rows = 0
         self._own: OwnTraining | None = None
-        self._weights = Weights(), Weights()
         self._answers: list[Answers] = []
         self._looks: list[Gain] = []
         self._calibrated: list[Float32Array] = []
@@ -138,6 +137,7 @@ class Device:
         self._shared = shared
         self._scorer = scorer_of(manifest)
         if is_first:
+            self._weights = Weights.first(manifest.model()), Weights.first(manifest.model())
             self._record = Record(self._scorer)
             self._of_every_second = Record(self._scorer), Record(self._scorer)
             rows = self._inputs(self._train, self._held)
