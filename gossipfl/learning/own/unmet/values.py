@@ -9,7 +9,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, squared_distances
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.regression import ROWS_AT_ONCE, regress
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -26,6 +26,14 @@ PENALTY: Final = 1e-4
 # A hinge begins two deviations beyond this number of extreme readings, so it discloses no row.
 BORDER_ROWS: Final = 10
 HINGES_MAX: Final = 8
+# The teacher's curve applies fully if it misses the own answers and the drawn values by less than
+# these shares of their joint deviation, and not at all from twice as much on. Machines that differ
+# from each other cannot all confirm one curve.
+ALIKE_SHARE: Final = 0.3
+CONFIRMED_SHARE: Final = 0.08
+# The share of the own rows that lie nearest to the drawn ones, and their least number.
+NEAR_SHARE: Final = 0.25
+NEAR_ROWS: Final = 5
 
 
 def keep_values(
@@ -43,6 +51,7 @@ def keep_values(
     One is the shared model at the device's level and size. The other is the value of a drawn row,
     or for probes f32[m, inputs] the shared model at the device's level alone. No summary confirms
     a probe, so it also has the tolerance by which that model misses the own answers.
+    A device that is like the others gets their curve at the drawn rows, without a tolerance.
     can_bend: whether the result may have hidden units.
     between: f32[n, inputs] among the own rows, which the shared model cannot know by heart. Both
         models are then compared there, and drawn rows have the tolerance too. The answers stay
@@ -71,12 +80,38 @@ def keep_values(
     lowest = np.minimum(expected, second) - tolerance
     highest = np.maximum(expected, second) + tolerance
     gaps = np.clip(present, lowest, highest) - present
+    if between is not None and drawn:
+        curve, likeness = _curve_of_others(shared, drawn, between, answers)
+        of_drawn = slice(len(drawn))
+        gaps[of_drawn] += likeness * (curve - present[of_drawn] - gaps[of_drawn])
     gap = np.square(gaps).mean()
     if not gap > noise.mean() > 0:
         return own
     further = Term.sum([shared, _hinges(sample, features)]) if can_bend else shared
     kept = [sample.features] if between is None else [sample.features, between]
     return _close(gaps, gap / noise.mean(), own, further, kept, features)
+
+
+def _curve_of_others(
+    shared: Term, drawn: ModelRows, between: Float32Array, answers: Float64Array
+) -> tuple[Float64Array, Float64Array]:
+    """The teacher's values f64[m, k] at the level of the drawn rows, and how far they apply.
+
+    That share f64[k] is 1 if the drawn values confirm them, and nothing shows that the device
+    differs. The teacher knows the range of a small device worst. So a difference of level counts
+    only next to the drawn rows.
+    answers: f64[n, k] of the own model for the rows f32[n, inputs] of `between`.
+    """
+    curve = shared.outputs(drawn.features)
+    shift = (drawn.targets - curve).mean(0)
+    curve += shift
+    misses = answers - shared.outputs(between) - shift
+    distances = squared_distances(between.astype(np.float64), drawn.features.astype(np.float64))
+    near = np.argsort(distances.min(1))[: max(NEAR_ROWS, int(NEAR_SHARE * len(between)))]
+    at_own = np.sqrt(np.square(misses[near].mean(0)) + misses.var(0)) / ALIKE_SHARE
+    at_drawn = (drawn.targets - curve).std(0) / CONFIRMED_SHARE
+    spread = np.sqrt(drawn.targets.var(0) + answers.var(0)) + np.finfo(np.float32).tiny
+    return curve, np.clip(2 - np.maximum(at_own, at_drawn) / spread, 0, 1)
 
 
 def _find_size(
