@@ -9,16 +9,17 @@ import numpy as np
 
 from gossipfl.answers.own_models import recipe_of
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.arrays import Float64Array
 from gossipfl.learning.independence import independence_of
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import FOR_VALUES
 from gossipfl.learning.own.history import PARTS, ROWS_MIN, History
 from gossipfl.learning.own.line import fit_lines
-from gossipfl.learning.own.lone import train_lone_networks
+from gossipfl.learning.own.lone import left_out_outputs, train_lone_networks
 from gossipfl.learning.own.networks import train_network
-from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.own_model import Term, layers_for
 from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.own.small_classes import Candidate, find_small, refit_small
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # Fewer validation rows cannot choose by themselves, since they have also stopped the networks.
@@ -52,7 +53,7 @@ def with_line(
     if len(held) < HELD_ROWS_MIN:
         stand_ins = _train_stand_ins(history, sample, recipe)
         odds += _log_odds(
-            sample, worth, *(_left_out(fits, sample, parts) for fits in (lines, stand_ins))
+            sample, worth, *(left_out_outputs(fits, sample, parts) for fits in (lines, stand_ins))
         )
     if not math.isfinite(odds):
         return models
@@ -61,6 +62,31 @@ def with_line(
         return models
     kept = round(len(models) * (1 - math.tanh(odds / 2)) / 2)
     return [*models[:kept], *(_as_network(line, model) for model in models[kept:])]
+
+
+def with_small_classes(
+    models: Sequence[TrainedModel], rows: ModelRows, held: ModelRows | None
+) -> Sequence[TrainedModel]:
+    """The networks with the outputs of `refit_small`, whose line takes further hidden units."""
+    spec = rows.spec
+    history = History(rows, held)
+    if spec.loss != "cross-entropy" or not find_small(history).any():
+        return models
+    places, _ = history.sample()
+    sample = history.take(places)
+    recipe = recipe_of(models[0].manifest)
+    stand_ins = _train_stand_ins(history, sample, recipe)
+    networks = [Term.of(spec, model.parameters) for model in models]
+    mean = Term.sum(networks).times(1 / len(networks))
+    candidate = Candidate(mean, mean.outputs(sample.features), trust=0.0)
+    refit = refit_small([candidate], stand_ins, history, recipe)
+    refitted = []
+    for model, network in zip(models, networks, strict=True):
+        term = network.times(refit.matrices[0]).plus(refit.line.offsets)
+        parameters = attrs.evolve(term, slopes=refit.line.slopes).parameters(spec)
+        manifest = attrs.evolve(model.manifest, layers=layers_for(spec, len(parameters)))
+        refitted.append(attrs.evolve(model, manifest=manifest, parameters=parameters))
+    return refitted
 
 
 def _train_stand_ins(history: History, sample: ModelRows, recipe: Recipe) -> list[Term]:
@@ -76,12 +102,6 @@ def _train_stand_ins(history: History, sample: ModelRows, recipe: Recipe) -> lis
         network = train_network(history, start, recipe.settings, is_left_out=is_left_out, seed=part)
         stand_ins.append(Term.of(spec, network.parameters))
     return stand_ins
-
-
-def _left_out(fits: Sequence[Term], sample: ModelRows, parts: IndexArray) -> Float64Array:
-    """f64[n, outputs], for each row by the fit that has left its part out."""
-    outputs = np.stack([fit.outputs(sample.features) for fit in fits])
-    return outputs[parts, np.arange(len(sample))]
 
 
 def _log_odds(rows: ModelRows, worth: float, *outputs: Float64Array) -> float:

@@ -37,7 +37,7 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.baseline import Baseline, Progress, steps_per_epoch
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.offline_training.interleaving import FLATTERED, is_flattered
-from gossipfl.offline_training.line_candidate import with_line
+from gossipfl.offline_training.line_candidate import with_line, with_small_classes
 from gossipfl.tasks.outcome import Outcome, quality
 from gossipfl.tasks.registry import fitter_of, has_plain_outputs, task_of
 from gossipfl.tasks.sensitivity import Sensitivity
@@ -276,11 +276,14 @@ def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course
         runs.append((baseline, _watch(baseline, course, f"model {number + 1}, " * (count > 1))))
         models.append(attrs.evolve(first, parameters=baseline.parameters))
     baseline, last = max(runs, key=lambda run: run[1].number)
-    has_line = course.tries_line and len(train) <= COMBINED_ROWS
-    model = combine(with_line(models, *judge.own_rows()) if has_line else models)
+    if course.tries_line:
+        if len(train) <= COMBINED_ROWS:
+            models = [*with_line(models, *judge.own_rows())]
+        models = [*with_small_classes(models, *judge.own_rows())]
+    model = combine(models)
     rate = baseline.rates.rate
     assert rate is not None
-    if count > 1:  # the combined model has more units
+    if model.manifest.layers != manifest.layers:
         judge = Trainer(model.manifest.model(), *rows, steps, seed=manifest.seed)
     validation = judge.evaluate(model.parameters)
     return _Fitted(model, validation, rate, last.number, last.best, baseline.stopped_early)

@@ -33,6 +33,7 @@ from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
+from gossipfl.learning.own.small_classes import Candidate, find_small, refit_small
 from gossipfl.learning.own.tied import Tied, misleads, prefer_used
 from gossipfl.learning.own.unmet.credible import explains, is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
@@ -51,6 +52,8 @@ LEVEL_PENALTY: Final = 0.3  # of the regression that measures a change of the le
 CONTRADICTED: Final = 0.2
 # In the second fit, all older rows together count as this number of new ones.
 CONTRADICTED_ROWS: Final = 5
+# See `Candidate`. With company, the shared model has learnt further cases than the device's own.
+SHARED_TRUST: Final = 0.5
 # Multiply-adds that take as long as the lines, the robust weights and the teaching of a table.
 TABLE_OPERATIONS: Final = 150_000_000
 
@@ -78,7 +81,7 @@ def fit_own(
     if history.is_old.any() and spec.loss in VALUE_LOSSES:
         history = history.shifted(_change_of_level(history, common, recipe))
     fit = _Fit(history, common, recipe, lone, has_company=elsewhere.has_company)
-    own = fit.solve()
+    own = fit.solve(elsewhere.drawn)
     trusts_shared = fit.trusts_shared
     # New rows that lack a class could not teach it.
     has_all_anew = history.is_old.any() and has_all_classes(history, history.recent)
@@ -162,6 +165,7 @@ class _Fit:
         spec = history.spec
         places, weights = history.sample()
         self.sample = history.take(places)
+        self._history = history
         self.claims: Claims | None = None
         self.uses_shared = True
         self.validated: Float32Array | None = None
@@ -197,8 +201,8 @@ class _Fit:
             self.lone, operations = train_lone_networks(history, self.sample, recipe, lines)
             self.operations += operations
 
-    def solve(self) -> Term:
-        """The own model, before the teachers of `keep_unmet`."""
+    def solve(self, drawn: ModelRows | None = None) -> Term:
+        """The own model, before the teachers of `keep_unmet`.  drawn: see `Elsewhere`."""
         has_classes = self.sample.spec.loss == "cross-entropy"
         if self.trusts_shared and self._has_base and has_classes:
             self.trusts_shared = is_credible(self._shared, lambda: self._outputs[0, 0], self.sample)
@@ -210,8 +214,11 @@ class _Fit:
             reliance = self._candidates.reliance(probabilities)
             self.uses_shared = reliance > RELIANCE_MIN and self.trusts_shared
             own = self._sum(probabilities, lone)
+        if self._has_base and has_classes:
+            candidate = Candidate(own, validated, trust=1.0 if tied is None else SHARED_TRUST)
+            own, validated = self._with_small(candidate, lone, drawn)
         self._record(validated.astype(np.float32))
-        return self._with_rare(own, lone) if self._has_base and has_classes else own
+        return own
 
     @cached_property
     def _lines(self) -> Sequence[Term]:
@@ -271,11 +278,30 @@ class _Fit:
             self.claims = claims and attrs.evolve(claims, weights=self._sampled_weights)
             self.new_errors = wrong_classes(self.sample, validated)[~self._is_old]
 
-    def _with_rare(self, own: Term, lone: Term) -> Term:
-        """A correction outvotes a rare class. The lone networks decide, until a teacher does."""
-        is_rare = find_rare(self.sample.spec, self.sample.targets)
-        is_known = is_rare & (self.sample.class_counts() > 0)
-        return keep_rare(own, lone, self.sample, is_rare, is_known) if is_known.any() else own
+    def _with_small(
+        self, own: Candidate, lone: Term, drawn: ModelRows | None
+    ) -> tuple[Term, Float64Array]:
+        """A correction outvotes a small class, so its output is refitted.
+
+        With too few cases for that, the lone networks decide, until a teacher does.
+        """
+        sample = self.sample
+        term = own.term
+        validated = own.outputs
+        is_small = find_small(self._history)
+        if is_small.any():
+            candidates = [own]
+            if self.trusts_shared:
+                trust = SHARED_TRUST if self._can_tie else 0.0
+                candidates.append(Candidate(self._shared, self._of_shared, trust))
+            refit = refit_small(candidates, self.lone, self._history, self._recipe, drawn)
+            term = refit.term(candidates)
+            validated = refit.outputs
+        is_rare = find_rare(sample.spec, sample.targets)
+        is_known = is_rare & ~is_small & (sample.class_counts() > 0)
+        if is_known.any():
+            term = keep_rare(term, lone, sample, is_rare, is_known)
+        return term, validated
 
     def _robust_weights(self, *, has_habits: bool) -> Float64Array:
         """Beside rows that the shared model knows by heart, all others would look like outliers."""

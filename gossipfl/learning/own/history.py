@@ -127,13 +127,13 @@ class History:
         most = SAMPLE_BYTES // (4 * self.spec.inputs)
         most = min(max(most, SAMPLE_ROWS_MIN), SAMPLE_ROWS_MAX)
         new, new_weights = self._spread_by_class(np.flatnonzero(~self.is_old), most)
-        old = _spread(np.flatnonzero(self.is_old), max(OLD_ROWS, most - len(new)))
+        old = spread(np.flatnonzero(self.is_old), max(OLD_ROWS, most - len(new)))
         old_weight = min(1.0, self.old_rows / max(1, len(old)))
         return np.concatenate([old, new]), np.r_[np.full(len(old), old_weight), new_weights]
 
     def _spread_by_class(self, places: IndexArray, most: int) -> tuple[IndexArray, Float64Array]:
         """A stratified sample. A small class has more than its share, with smaller weights."""
-        chosen = _spread(places, most)
+        chosen = spread(places, most)
         if len(places) <= most or self.rows.spec.loss != "cross-entropy":
             return chosen, np.ones(len(chosen))
         classes = self.targets[:, 0].astype(np.int64)
@@ -142,7 +142,7 @@ class History:
         least = most // (CLASS_PARTS * int(np.count_nonzero(counts)))
         is_small = (shares < least) & (counts > 0)
         parts = [chosen[~is_small[classes[chosen]]]]
-        parts += [_spread(places[classes[places] == x], least) for x in np.flatnonzero(is_small)]
+        parts += [spread(places[classes[places] == x], least) for x in np.flatnonzero(is_small)]
         chosen = np.sort(np.concatenate(parts))
         weights = np.where(is_small, shares / np.clip(counts, 1, max(least, 1)), 1.0)
         return chosen, weights[classes[chosen]]
@@ -175,7 +175,7 @@ class History:
         return History(self.rows, None, self._sources[is_trained], recent, self.encode)
 
 
-def _spread(places: IndexArray, most: int) -> IndexArray:
+def spread(places: IndexArray, most: int) -> IndexArray:
     """At most this number of them. A fixed distance could meet the same hour of each day."""
     if len(places) <= most:
         return places

@@ -8,6 +8,9 @@ from gossipfl.common.arrays import Float32Array, Float64Array, Mask, softmax
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 STEPS: Final = 20
+# `fit_odds` stops after this number of steps, or when a step promises less than this gain.
+NEWTON_STEPS: Final = 50
+NEWTON_GAIN: Final = 1e-3
 
 
 def fit_logistic(
@@ -52,6 +55,46 @@ def fit_logistic(
     result = np.zeros((len(weights), len(inputs), spec.outputs))
     result[..., fitted] = coefficients.swapaxes(1, 2)
     return result
+
+
+def fit_odds(
+    values: Float64Array,
+    is_case: Mask,
+    base: Float64Array,
+    weights: Float64Array,
+    penalties: Float64Array,
+    start: Float64Array | None = None,
+) -> Float64Array:
+    """The coefficients f64[k] for the log odds `base + values @ coefficients` of one class.
+
+    It takes damped Newton steps with the exact Hessian. For a rare class, the bound of
+    `fit_logistic` is a hundred times too large, and its steps as much too short.
+    values: f64[n, k].  is_case, base, weights: [n].  penalties: f64[k], inverse prior variances.
+    """
+
+    def loss_of(coefficients: Float64Array) -> float:
+        of_prior = float(penalties @ np.square(coefficients)) / 2
+        return log_loss(base + values @ coefficients, is_case, weights) + of_prior
+
+    coefficients = np.zeros(len(penalties)) if start is None else start
+    loss = loss_of(coefficients)
+    for _ in range(NEWTON_STEPS):
+        beliefs = (1 + np.tanh((base + values @ coefficients) / 2)) / 2
+        descent = (weights * (is_case - beliefs)) @ values - penalties * coefficients
+        hessian = (values.T * (weights * beliefs * (1 - beliefs))) @ values + np.diag(penalties)
+        step = np.linalg.solve(hessian, descent)
+        while step @ descent > NEWTON_GAIN and (lower := loss_of(coefficients + step)) >= loss:
+            step /= 2
+        if not step @ descent > NEWTON_GAIN:
+            break
+        coefficients = coefficients + step
+        loss = lower
+    return coefficients
+
+
+def log_loss(log_odds: Float64Array, is_case: Mask, weights: Float64Array) -> float:
+    """The weighted sum for the log odds f64[n] of one class."""
+    return float(weights @ np.logaddexp(0, np.where(is_case, -log_odds, log_odds)))
 
 
 def _multiply(stack: Float32Array, matrix: Float32Array) -> Float32Array:

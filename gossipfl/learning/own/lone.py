@@ -12,7 +12,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.networks import PATIENCE, train_network
@@ -82,6 +82,12 @@ def train_lone_networks(
     if lines:
         terms = [Term.sum(pair) for pair in zip(terms, lines, strict=True)]
     return terms, sum(network.operations for network in networks)
+
+
+def left_out_outputs(fits: Sequence[Term], sample: ModelRows, parts: IndexArray) -> Float64Array:
+    """f64[n, outputs], for each row by the fit that has left its part out."""
+    outputs = np.stack([fit.outputs(sample.features) for fit in fits])
+    return outputs[parts, np.arange(len(sample))]
 
 
 def _absolute_error(rows: ModelRows, parameters: Vector) -> float:

@@ -81,6 +81,64 @@ def test_train_is_about_as_good_as_a_line_with_few_rows(tmp_path):
     assert np.median(np.abs(model.predict(readings) - power)[40:]) < 0.08
 
 
+def heat_pump(rng, count: int, outdoor: tuple[float, float], level: float = 0.0):
+    readings = rng.uniform([outdoor[0], 0, 30], [outdoor[1], 10, 80], (count, 3))
+    power = level + 1 + np.maximum(16 - readings[:, 0], 0) * (0.25 + 0.015 * readings[:, 1])
+    return readings, rng.normal(power, 0.25)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(("level", "most"), [(0, 0.32), (2, 1.0)], ids=["alike", "higher"])
+def test_a_small_device_takes_the_curve_of_a_large_one_at_its_level(tmp_path, level, most, seed):
+    rng = np.random.default_rng(seed)
+    frost = -15, 5
+    mild = 5, 22
+    logs = [heat_pump(rng, 60, frost, level), heat_pump(rng, 3000, mild)]
+    models = own_models(tmp_path, logs, seed)
+
+    def error(model, outdoor) -> float:
+        readings, power = heat_pump(rng, 1000, outdoor, level)
+        return np.sqrt(np.square(model.predict(readings) - power).mean())
+
+    small = min(models, key=lambda model: error(model, frost))
+    assert error(small, frost) < 0.35
+    assert error(small, mild) < most
+
+
+def sensor_rows(rng, count: int, is_two_sided: bool = False):
+    """A fault shifts three of eight readings in 1 % of the rows."""
+    is_fault = rng.permutation(count) < count // 100
+    shifts = is_fault * (rng.choice([-1.3, 1.3], count) if is_two_sided else 1)
+    readings = rng.normal(size=(count, 8))
+    readings[:, :3] += np.outer(shifts, [2.2, -1.8, 1.6])
+    return readings, np.where(is_fault, "fault", "ok")
+
+
+def f1_of(model, readings, states) -> float:
+    is_alarm = model.predict(readings) == "fault"
+    is_fault = states == "fault"
+    return 2 * (is_alarm & is_fault).sum() / (is_alarm.sum() + is_fault.sum())
+
+
+@pytest.mark.parametrize(("devices", "count"), [(1, 3000), (1, 12_000), (2, 1200)])
+@pytest.mark.parametrize("is_two_sided", [False, True])
+def test_nodes_find_a_rare_fault_as_well_as_a_line_or_better(
+    tmp_path, devices, count, is_two_sided
+):
+    """The best line has an F1 score of 0.69, or of 0 if the fault has two sides."""
+    rng = np.random.default_rng(0)
+    logs = [sensor_rows(rng, count, is_two_sided) for _ in range(devices)]
+    later = sensor_rows(rng, 30_000, is_two_sided)
+    for model in own_models(tmp_path, logs, 0):
+        assert f1_of(model, *later) > 0.55
+
+
+def test_train_finds_a_rare_fault_as_well_as_a_line():
+    rng = np.random.default_rng(0)
+    model = gossipfl.train(sensor_rows(rng, 3000))
+    assert f1_of(model, *sensor_rows(rng, 30_000)) > 0.65
+
+
 def pump_rows(rng, subject: str, count: int, share: float):
     """Readings and targets, of which this share shows what only one pump meets."""
     is_special = rng.random(count) < share

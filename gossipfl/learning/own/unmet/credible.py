@@ -7,7 +7,9 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.learning.own.logistic import log_loss
 from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.small_classes import CASES_MIN
 from gossipfl.learning.own.unmet.rare import find_rare
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -23,10 +25,8 @@ COARSE_SHARE: Final = 0.15
 APART_SHARE: Final = 0.75
 # It recognises a class if its recall and precision on the drawn rows exceed this.
 RECOGNISED_SHARE: Final = 0.75
-# It misses a class if it finds less than this share of the rows that the device finds by itself.
-# Fewer rows than the second number can be wrong labels that the device has learnt by heart.
-FOUND_SHARE: Final = 0.5
-FOUND_ROWS_MIN: Final = 3
+# A device has learnt a class below this share of a constant's log loss. Wrong labels stay above.
+LEARNT_SHARE: Final = 0.7
 # Weights that differ by less than this share of the largest one differ only by rounding.
 ROUNDING: Final = 1e-5
 
@@ -113,19 +113,22 @@ def find_recognised(teacher: Term, drawn: ModelRows) -> Mask:
     return np.asarray(hits > RECOGNISED_SHARE * np.maximum(count(classes), count(answers)))
 
 
-def find_missed(teacher: Term, own: Term, sample: ModelRows) -> Mask:
-    """bool[classes]: those of which the device has rows, and finds far more than the teacher.
+def find_learnt(own: Term, sample: ModelRows, weights: Float64Array, is_rare: Mask) -> Mask:
+    """bool[classes]: the rare ones whose cases the device's model explains. See small_classes.py.
 
-    Weight decay removes a class with a dozen rows from the shared model of a small cluster.
+    weights: f64[n] of the sample.
     """
     classes = sample.targets[:, 0].astype(np.int64)
-
-    def hits(term: Term) -> Float64Array:
-        is_right = term.outputs(sample.features).argmax(1) == classes
-        return np.asarray(np.bincount(classes, is_right, sample.spec.outputs), np.float64)
-
-    by_own = hits(own)
-    return (by_own >= FOUND_ROWS_MIN) & (hits(teacher) < FOUND_SHARE * by_own)
+    outputs = own.outputs(sample.features)
+    leads = outputs - outputs[:, ~is_rare].max(1, keepdims=True)
+    is_learnt = is_rare & (np.bincount(classes, minlength=len(is_rare)) >= CASES_MIN)
+    for code in np.flatnonzero(is_learnt):
+        is_case = classes == code
+        counted = weights * (is_case | ~is_rare[classes])
+        constant = np.full(len(sample), np.log(counted[is_case].sum() / counted[~is_case].sum()))
+        of_own, of_constant = (log_loss(x, is_case, counted) for x in (leads[:, code], constant))
+        is_learnt[code] = of_own < LEARNT_SHARE * of_constant
+    return is_learnt
 
 
 def _find_present(teacher: Term) -> Mask:

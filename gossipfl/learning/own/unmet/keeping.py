@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
@@ -17,7 +17,7 @@ from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.unmet.classes import distil_classes
 from gossipfl.learning.own.unmet.credible import (
     find_known,
-    find_missed,
+    find_learnt,
     find_recognised,
     has_news,
     knows_values,
@@ -93,7 +93,7 @@ def _distil(
     is_asked = elsewhere.drawn or elsewhere.has_gaps or is_rare.any()
     if not (elsewhere.former or (shared is not None and is_asked)):
         return own
-    places, _ = history.sample()
+    places, weights = history.sample()
     sample = history.take(places)
     table = recipe.table if recipe.pieces else None
     probes = sample.features[:0]
@@ -110,9 +110,8 @@ def _distil(
     elif table is not None and elsewhere.has_gaps:
         probes = draw_probes(sample.features, table, quantiles_of(table))
     can_bend = not is_linear(sample.spec)
-    pupil = _Pupil(
-        sample, is_rare, can_bend, recipe.table if recipe.has_base(sample.spec) else None
-    )
+    base_table = recipe.table if recipe.has_base(sample.spec) else None
+    pupil = _Pupil(sample, weights, is_rare, can_bend, base_table)
     if shared is not None:
         own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
     for teacher in elsewhere.former:
@@ -165,10 +164,12 @@ def is_taught(before: Term, after: Term, history: History, elsewhere: Elsewhere)
 class _Pupil:
     """A device.  is_rare: see `find_rare`.  can_bend: whether its model may have hidden units.
 
+    weights: f64[n] of the sample.
     table: if it `has_base`. Its rows and the drawn ones then have to confirm a teacher.
     """
 
     sample: ModelRows
+    weights: Float64Array
     is_rare: Mask
     can_bend: bool
     table: Pieces | None
@@ -193,10 +194,7 @@ class _Pupil:
             )
         if self.table is not None and sample.spec.loss == "cross-entropy":
             is_known = is_known & find_known(teacher, sample, drawn, self.is_rare)
-            is_known &= ~(self.is_rare & find_missed(teacher, own, sample))
-            if self.is_rare.any():  # a narrow lead of the teacher can be lost in the sum
-                taught = keep_rare(own, teacher, sample, self.is_rare, is_known)
-                is_known &= ~(self.is_rare & find_missed(taught, own, sample))
+            is_known &= ~find_learnt(own, sample, self.weights, self.is_rare)
         if self.is_rare.any():
             own = keep_rare(own, teacher, sample, self.is_rare, is_known)
         if sample.spec.loss == "binary":
