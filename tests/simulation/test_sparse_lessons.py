@@ -44,3 +44,17 @@ async def test_stray_names_are_no_inputs(autojump_clock, cluster, phone, rng, wi
         await trio.sleep(60)
         assert schema_of(phone).row_columns == ("outdoor", "pressure")
         assert (await ask(phone))["value"] == pytest.approx(23, abs=0.4)
+
+
+async def test_phones_that_hear_other_access_points_learn_each_others_rooms(
+    autojump_clock, cluster, phone, rng
+):
+    names = room_names(6)
+    tablet = cluster.admit("tablet", **only_calls(cluster, "tablet"))
+    async with cluster.open():
+        for machine, own in ((phone, names[:4]), (tablet, names[3:])):
+            await teach(machine, [{"value": x, "readings": scan(rng, names, x)} for x in own * 30])
+            await trio.sleep(90)
+        for machine in (phone, tablet):
+            answers = [await ask(machine, scan(rng, names, room)) for room in names]
+            assert [each.get("class") for each in answers] == names

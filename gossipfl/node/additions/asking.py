@@ -21,6 +21,7 @@ from gossipfl.data.quality.spellings import (
     Pair,
     Thing,
     can_be_same,
+    names_are_alike,
     pair_columns,
     pair_of,
 )
@@ -102,7 +103,7 @@ class Asker:
 
     def questions(self) -> list[Question]:
         """Those about columns and labels, and about the units that their answers would need."""
-        pairs = [each for each in self._improved(self._with_target()) if each.is_question]
+        pairs = [each for each in self._improved(self._with_target()) if self._is_question(each)]
         # Without any of the cluster's columns, the machine could not take part.
         must_match = not self._names.keys() & self._schema.required_columns
         likely = [x for x in pairs if x.looks_alike or (must_match and x.lacking.is_expected)]
@@ -116,6 +117,14 @@ class Asker:
         if self._evidence.has_taught:  # its other columns are as they were
             units = [x for x in units if any(x.column == pair.lacking.name for pair in likely)]
         return [*found, *(ask_unit(each, is_of_input=each.column in inputs) for each in units)]
+
+    def _is_question(self, pair: Pair) -> bool:
+        """In sparse rows, all inputs have like readings, and each device hears others."""
+        name = pair.lacking.name
+        schema = self._schema
+        if schema.has_sparse_rows and name in schema.row_columns:
+            return names_are_alike(name, pair.further.name)
+        return pair.is_question
 
     def _written(self, name: str) -> str:
         """The name in the table of a column of the outline."""

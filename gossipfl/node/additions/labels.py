@@ -81,7 +81,7 @@ def ask_labels(
     def cost(label: str, name: str) -> float:
         is_apart = (label, name) in own.apart
         is_lacking = name not in own.since and (has_other_form or not is_apart)
-        if _are_equal_words(label, name) or (is_lacking and names_are_alike(label, name)):
+        if _are_equal_words(label, name) or (is_lacking and _are_alike(label, name)):
             return -3.0
         if not (is_expected and is_lacking):
             return math.inf
@@ -95,7 +95,7 @@ def ask_labels(
     if not same:
         return []
     is_sure = all(
-        names_are_alike(label, name)
+        _are_alike(label, name)
         or (label in leanings and leanings[label][schema.classes.index(name)] >= MEANS)
         for label, name in same.items()
     )
@@ -111,6 +111,12 @@ def ask_labels(
         is_likely=is_sure or has_other_form or len(labels) == len(schema.classes),
     )
     return [question]
+
+
+def _are_alike(label: str, name: str) -> bool:
+    """Single letters tell classes apart as numbers do, such as "room a" and "room b"."""
+    own, other = ([x for x in name_words(each).split() if len(x) == 1] for each in (label, name))
+    return names_are_alike(label, name) and not (own and other and own != other)
 
 
 def _are_equal_words(label: str, name: str) -> bool:

@@ -8,8 +8,8 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.table import Column
 
-# Rows are apart from this Mahalanobis distance on. A classifier then gets three quarters right.
-APART: Final = 1.5
+# Rows are apart from this Mahalanobis distance on. A classifier then gets nine tenths right.
+APART: Final = 2.5
 # Rows that are compared of each side: at most, and next to the change of the labels.
 ROWS_MAX: Final = 200
 ADJACENT_ROWS: Final = 30

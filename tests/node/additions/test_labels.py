@@ -34,6 +34,12 @@ def test_a_label_beside_the_class_that_it_resembles_is_a_new_class():
     assert ask({"running.": 9}, ["running"]) == ({"running.": "running"}, True)
 
 
+def test_a_label_with_another_letter_is_a_new_class():
+    schema = Schema(columns=("load",), target="place", classes=("room a", "room b"))
+    own = Labels(Counter({"room c": 9}), ["room b"], ["room b"], {})
+    assert not ask_labels(schema, own, {}, is_novel=False)
+
+
 def test_labels_that_the_owner_has_answered_raise_no_question():
     assert ask({"runing": 9}, meant={"runing": "runing"}) is None
     assert ask({"a": 9, "b": 9}, meant={"c": "idle"}) is None

@@ -6,6 +6,7 @@ import pytest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import FileFormat
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import outline_of
 from gossipfl.data.table import Column, Table, number_column
@@ -69,3 +70,15 @@ def test_rows_with_other_swings_or_gaps_are_apart(factor):
     readings[:, 100:] *= factor
     inputs = [number_column("x", each) for each in readings]
     assert are_apart(inputs, np.arange(100), np.arange(100, 200))
+
+
+@pytest.mark.parametrize(("name", "asked"), [("ap 7", []), ("hall routr", ["hall router"])])
+def test_in_sparse_rows_only_a_similar_name_stands_for_a_lacking_input(name, asked):
+    recipe = [ColumnRule(marked=True)] * 2
+    schema = Schema(columns=("ap 1", "hall router"), target="x", recipe=recipe)
+    readings = np.random.default_rng(0).normal(-60, 5, (3, 100))
+    columns = map(number_column, ("ap 1", name, "x"), readings)
+    table = Table(source="", columns=(*columns,), lines=np.arange(100))
+    evidence = Evidence(Manifest(cluster="test", schema=schema))
+    questions = Asker(table, outline_of(order(table), {}), FileFormat(), evidence).questions()
+    assert [each.column for each in questions] == asked
