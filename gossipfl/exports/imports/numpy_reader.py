@@ -35,6 +35,7 @@ def read_numpy(content: bytes) -> Found:
     is_exported = arrays.pop("layers", None) is not None
     if is_exported:
         arrays.pop("replacements", None)
+        arrays.pop("codes", None)
         arrays = {name: array for name, array in arrays.items() if not name.startswith("imputer_")}
     names = {
         name: tuple(map(str, arrays.pop(name, np.zeros(0)).ravel()))

@@ -1,5 +1,6 @@
 """Reads the line of units that many loggers write below or above the names."""
 
+import re
 from collections.abc import Iterable, Sequence
 from shlex import quote
 from typing import Final
@@ -17,6 +18,11 @@ from gossipfl.data.table import Column
 # Beside these, Min is no unit of time.
 _STATISTICS: Final = frozenset({"max", "avg", "mean", "smp", "tot", "std"})
 _PHASES: Final = frozenset("ABC")
+# What can stand above the times in a line of units. "Horizontal Units" begins a setting instead.
+_FIRST_CELL: Final = re.compile(
+    r"\W*(?:units?|einheit(?:en)?|date|time|timestamp|datum|zeit|utc|ts|.*(?:yy|jj|hh).*)?\W*",
+    re.IGNORECASE,
+)
 
 
 def units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
@@ -37,7 +43,8 @@ def units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
 def clear_units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
     """The same for a line that can as well be a title, or name channels. Most cells are units."""
     units = units_in(cells, names)
-    # The first cell can be the title of the line, or the format of the times.
+    if not units or not (units[0] or _FIRST_CELL.fullmatch(cells[0][:40])):
+        return ()
     texts = [cell.strip() for cell in cells[1:] if cell.strip(" -")]
     are_phases = len({*texts}) > 1 and _PHASES.issuperset(texts)
     is_whole = len(cells) >= len(names)

@@ -91,6 +91,8 @@ def test_a_row_of_words_below_a_repeated_header_is_no_line_of_units(tmp_path, se
     [
         ("Roof\n,V,kW\nx,left,right\n", ["", "V", "kW"]),
         ("x,left,right\n,mains,inverter\n,V,kW\n", ["", "V", "kW"]),
+        ("Unit,V,kW\nx,left,right\n", ["", "V", "kW"]),
+        ("Horizontal Units,s,s\nx,left,right\n", ["", "", ""]),
         (",A,C\nx,left,right\n", ["", "", ""]),
         ("Station,Bath,W\nx,left,right\n", ["", "", ""]),
     ],
