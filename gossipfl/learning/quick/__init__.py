@@ -8,6 +8,7 @@ grid          the columns and knots of all curves
 clocks        the phase of a sine and a cosine, and curves over it
 changes       change-point detection over the ranges of each column
 sizes         refines the size of these changes
+evidence      limits them to what their lessons show
 filters       Kalman filters for a slow drift
 candidates    both together, and what each had said before a lesson
 weighing      their weights, from their log scores

@@ -27,8 +27,8 @@ _PLACES: Final = HORIZONS[-1] - np.array(HORIZONS)  # among the past states
 class State:
     """What the candidates have learnt until one moment.
 
-    changes: f64[knots of all columns, outputs].  weights: f64[filters, outputs, d].
-    functions: see `Filters`.
+    changes: f64[searches, knots of all columns, outputs], the newest first.
+    weights: f64[filters, outputs, d].  functions: see `Filters`.
     """
 
     grid: Grid
@@ -36,10 +36,10 @@ class State:
     weights: Float64Array
     functions: Float64Array
 
-    def heights(self, shares: Float64Array) -> Float64Array:
-        """Those of the mix, like `changes`.  shares: f64[candidates, lanes]."""
+    def heights(self, changed: Float64Array, shares: Float64Array) -> Float64Array:
+        """Those of the mix, like `changed`, the sum of changes.  shares: f64[candidates, lanes]."""
         weights = (shares[FIRST_FILTER:, :, None] * self.weights).sum(0)
-        heights: Float64Array = (1 - shares[NOTHING]) * self.changes + self.functions @ weights.T
+        heights: Float64Array = (1 - shares[NOTHING]) * changed + self.functions @ weights.T
         return heights
 
 
@@ -112,7 +112,11 @@ class Candidates:
 
     @property
     def state(self) -> State:
-        return State(self.grid, self._heights.last, self._weights.last, self._filters.functions)
+        changes = np.concatenate([each.effects for each in self._changes], axis=2)
+        found = changes.sum(0)
+        squares = np.square(found).sum(0)
+        changes *= (self._heights.last * found).sum(0) / (squares + 1e-300)  # see `Sizes`
+        return State(self.grid, changes, self._weights.last, self._filters.functions)
 
     def learn(
         self, readings: Float32Array, answers: Float64Array, targets: Float64Array

@@ -83,6 +83,11 @@ class Changes:
         growths = _growths(shares, softmax(logits))
         return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.zeros(1), 1.0))
 
+    @property
+    def effects(self) -> Float64Array:
+        """f64[SEARCHES + 1, knots of all columns, outputs]: the heights of each, newest first."""
+        return self._searches[2]
+
     def learn(
         self, places: Float64Array, answers: Float64Array, targets: Float64Array
     ) -> Float64Array:

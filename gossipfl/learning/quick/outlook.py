@@ -1,6 +1,7 @@
 """The quick layer at one moment, and the correction that follows from it at each age."""
 
 from bisect import bisect_right
+from functools import cached_property
 from typing import Final
 
 import numpy as np
@@ -11,6 +12,7 @@ from gossipfl.kernels.reference.curves import FLAT
 from gossipfl.learning.quick.candidates import HORIZONS, State
 from gossipfl.learning.quick.correction import UNBOUNDED, AnsweredRows, Correction
 from gossipfl.learning.quick.curves import Curves
+from gossipfl.learning.quick.evidence import SMALL, Evidence
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.learning.quick.weighing import (
     earlier_shares,
@@ -30,18 +32,20 @@ def stage_of(age: float) -> int:
     return bisect_right(STAGE_AGES, age)
 
 
-@frozen(eq=False, kw_only=True)
+@frozen(eq=False, kw_only=True, slots=False, getstate_setstate=True)
 class Outlook:
     """Later lessons do not change it.
 
     lessons: those that the candidates have learnt.
     first: f64[n, outputs], NaN for rows that the model had learnt before.
+    present: the same of the present model.
     said: see `Candidates.learn`.  usual: f64[outputs], a usual error, or 1 for logits.
     ends: see `Stored`.
     """
 
     lessons: Lessons
     first: Float64Array
+    present: Float64Array
     said: Float64Array
     state: State
     usual: Float64Array
@@ -53,7 +57,7 @@ class Outlook:
     def correction(self, stage: int) -> Correction | None:
         """None if it is too small to matter, or if its numbers overflow."""
         with np.errstate(all="ignore"):
-            heights = self.state.heights(self._present_shares(stage))
+            heights = self.state.heights(self._changed, self._present_shares(stage))
         if not np.abs(heights).max() < 1e30:
             return None
         grid = self.state.grid
@@ -71,6 +75,26 @@ class Outlook:
         if self.has_classes:
             return correction
         return correction.within(self.ends, self.stored, self.usual)
+
+    @cached_property
+    def _changed(self) -> Float64Array:
+        """The sum of the changes, as far as the lessons show them."""
+        changes = self.state.changes
+        is_small = np.abs(changes).max((0, 1)) * len(self.state.grid.columns) <= SMALL * self.usual
+        # Without a model, there is no better answer beyond the lessons.
+        if not self.has_model or not changes.any() or (is_small.all() and not self.has_classes):
+            return np.asarray(changes.sum(0))
+        changes = changes[changes.any((1, 2))]
+        grid = self.state.grid
+        _, tents = grid.locate(self.lessons.readings)
+        targets = self.lessons.targets
+        if self.has_classes:
+            return Evidence(grid, tents, self.present, targets, 1.0).limit(changes)
+        limited = []
+        for lane, usual in enumerate(self.usual.tolist()):
+            evidence = Evidence(grid, tents, self.present[:, [lane]], targets[:, [lane]], usual)
+            limited.append(evidence.limit(changes[:, :, [lane]]))
+        return np.hstack(limited)
 
     def first_answers(self) -> dict[int, Float64Array]:
         """By the key of each lesson."""

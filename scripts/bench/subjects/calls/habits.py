@@ -26,7 +26,7 @@ OLD: Final = small(300, 40)
 EVERY: Final = 5
 # Numbers of lessons in the changed part, and the share that should then be followed, in percent.
 LOOKS: Final = small((1, 3, 7, 20), (1,))
-FOLLOWED_MIN: Final = {7: 60, 20: 75}
+FOLLOWED_MIN: Final = {7: 50, 20: 75}
 ELSEWHERE_MAX: Final = 1.08
 SETTLING_S: Final = small(400, 10)
 PAUSE_S: Final = small(8, 1)
