@@ -355,6 +355,11 @@ class Schema:
         return bool(self.row_columns) and not is_computed
 
     @property
+    def has_single_rows(self) -> bool:
+        """Whether each example is one row of a table, which shares no reading with another."""
+        return self.is_tabular and self.windowing == Windowing()
+
+    @property
     def noun(self) -> str:
         """What results call the examples."""
         if self.pictures:

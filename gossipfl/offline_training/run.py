@@ -23,6 +23,7 @@ from gossipfl.data.dataset import Dataset, check_trainable, joined_rows
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NOTHING_KNOWN, Doubt, KnownFormat
 from gossipfl.data.preprocessing.arrays import Arrays, as_windows, is_one_hot
+from gossipfl.data.quality.copies import find_copied_rows
 from gossipfl.data.quality.finding import Finding
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.npz_source import load_npz
@@ -354,7 +355,19 @@ def read_for_training(
     known = given.after(timeline.table.known).known_for(task.schema)
     zone = clock_zone(task.schema, given, utc=timeline.utc)
     known = attrs.evolve(known, time_zone=zone, headers=())
-    return examples.dataset, known, task.fitter(task.schema).reference(examples, given)
+    reference = task.fitter(task.schema).reference(examples, given)
+    if task.is_supervised and task.schema.has_single_rows and timeline.times is None:
+        return _without_copies(examples.dataset), known, reference
+    return examples.dataset, known, reference
+
+
+def _without_copies(rows: Dataset) -> Dataset:
+    """A copy among the validation rows would flatter the model."""
+    is_copy = find_copied_rows(rows)
+    if not is_copy.any():
+        return rows
+    note = f"{is_copy.sum():,} of {len(rows):,} rows copy an earlier one, and count only once"
+    return attrs.evolve(rows.take(np.flatnonzero(~is_copy)), notes=(*rows.notes, note))
 
 
 def _with_groups(data: Path | Arrays, task: Task, given: FileFormat) -> Dataset:

@@ -139,6 +139,57 @@ async def test_rows_that_are_taught_again_or_older_undo_no_habit(
         assert await evening(hall) == WARM
 
 
+@pytest.mark.parametrize("size", [1, 300])
+async def test_an_exact_schedule_that_is_taught_at_each_start_undoes_no_habit(
+    autojump_clock, cluster, later, size
+):
+    usual = [{"value": 17 if x in (3, 23) else 20.8, "readings": {"hour": x}} for x in HOURS]
+    warm = [*usual[:3], usual[3] | {"value": 23.3}, usual[4]]
+    history = usual * 60  # longer than the layer's window
+    async with thermostat(cluster, history) as hall:
+        await teach(hall, warm * 3)
+        for _ in range(2):
+            await cluster.stop(hall)
+            cluster.start(hall)
+            await trio.sleep(5)
+            for first in range(0, len(history), size):
+                await teach(hall, history[first : first + size])
+            assert (await ask(hall, {"hour": 19}))["value"] == WARM
+        await trio.sleep(60)
+        await teach(hall, usual * 4)
+        assert (await ask(hall, {"hour": 19}))["value"] == USUAL
+
+
+@pytest.mark.parametrize("size", [1, 200])
+async def test_a_history_in_another_order_counts_once(autojump_clock, cluster, later, rng, size):
+    history = days(rng, 40)
+    async with thermostat(cluster, history) as hall:
+        await teach(hall, days(rng, 4, 2.5))
+        await trio.sleep(45)
+        rows = hall.agent.jobs[0].answering.rows
+        judged = len(hall.agent.context.progress.answers)
+        learnt = len(rows.train)
+        shuffled = [history[place] for place in rng.permutation(len(history))]
+        for first in range(0, len(shuffled), size):
+            await teach(hall, shuffled[first : first + size])
+        assert await evening(hall) == WARM
+        await trio.sleep(45)
+        assert rows.seen == 420
+        assert len(rows.train) == learnt
+        assert len(hall.agent.context.progress.answers) < judged + 5  # with newer held-out rows
+
+
+async def test_a_fine_lesson_that_is_repeated_on_purpose_is_followed(
+    autojump_clock, cluster, later, rng
+):
+    fine = EVENING | {"outdoor": 4.12345}
+    async with thermostat(cluster, days(rng, 30)) as hall:
+        for _ in range(12):
+            await teach(hall, [{"value": 23.3, "readings": fine}])
+        await trio.sleep(30)
+        assert await evening(hall) == WARM
+
+
 async def test_a_loop_that_insists_takes_nothing_back(autojump_clock, cluster, later, rng):
     async with thermostat(cluster, days(rng, 30)) as hall:
         assert hall.status()["quick_layer"] is None

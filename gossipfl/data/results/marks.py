@@ -14,12 +14,9 @@ from typing import Final, NamedTuple
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, name_key, unquoted
 from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX
+from gossipfl.data.quality.copies import COARSE_MAX, GRIDS
 from gossipfl.data.results.matching import Cell, Result
 
-# The usual steps of readings within one unit. Tenths of a degree Fahrenheit are 18ths in Celsius.
-GRIDS: Final = (1, 2, 4, 10, 16, 18, 100, 1000)
-# Readings with more steps than this together, or more than three decimals, hardly recur by chance.
-COARSE_MAX: Final = 1000
 # The first fields of a mark are those of release 0.10, which reads them from `privacy.rows`.
 FORMER_FIELDS: Final = 4
 # Texts whose meaning is remembered.

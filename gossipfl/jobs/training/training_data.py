@@ -25,6 +25,7 @@ from gossipfl.errors import StateError
 from gossipfl.gossip.links.sharing import Sharing
 from gossipfl.gossip.mixing.training import Inputs
 from gossipfl.jobs.context import JobContext
+from gossipfl.jobs.training.copied_rows import CopiedRows
 from gossipfl.jobs.training.screening import Screening
 from gossipfl.learning.quality import ROWS_MIN
 from gossipfl.runtime.locks import QuickLock
@@ -60,7 +61,7 @@ class TrainingData(Inputs):
 
     save_error: why the split into training and validation rows could not be saved; None once it is.
     machines: the rows of each machine. No example spans two.
-    screening: decides which of them may teach.
+    screening: decides which of them may teach.  copies: those of each machine.
     find_excluded: for each machine that has one, the function of its `Predictor`.
     before_learning: `refresh` awaits it before the learner gets new rows, and once at the start.
         The rows do not change meanwhile.
@@ -104,6 +105,9 @@ class TrainingData(Inputs):
         # The first windows of a signal are all alike, and would shift the scale of a trained model.
         self._counts_unlabelled = not (sharing.pooled and manifest.schema.has_features)
         self._is_private = "noised" in manifest.protection.rules("updates")
+        # With noise, no row may decide whether another one teaches. The budget has its own rule.
+        may_have = manifest.schema.has_single_rows and not self._is_private
+        self.copies = {name: CopiedRows(each, may_have=may_have) for name, each in machines.items()}
         newest = 0 if self._is_private else context.config.newest_rows
         # If training prefers the newest rows, the validation rows are as new. None: all are used.
         share = context.config.validation * newest
@@ -192,22 +196,29 @@ class TrainingData(Inputs):
         return [rows for each in self._readings.values() for rows in each.kept()]
 
     def kept_once(self) -> list[Dataset]:
-        """See `Readings`."""
-        return [rows for each in self._readings.values() for rows in each.kept_once()]
+        """See `Readings`. It leaves out the copies."""
+        parts = (
+            self.copies[name].leave_out(rows)
+            for name, each in self._readings.items()
+            for rows in each.kept_once()
+        )
+        return [*filter(None, parts)]
 
     def take_unanswered(self) -> list[tuple[Dataset, int]]:
         """See `Readings`. Only for `before_learning`."""
         found = []
         for name, readings in self._readings.items():
             rows, count = readings.take_unanswered()
-            if rows is not None and (sound := self.screening.answerable(name, rows)) is not None:
+            new = self.copies[name].leave_out(rows)
+            if rows and new and (sound := self.screening.answerable(name, new)):
                 found.append((sound, count * len(sound) // len(rows)))
         return found
 
     def count_kept(self, rows: int) -> int:
         """About how many of this number of the newest labelled rows are in `kept_once`."""
         seen = sum(each.seen_training for each in self._readings.values()) + self._seen_held_back
-        return min(rows, seen) * sum(map(len, self.kept_once())) // max(seen, 1)
+        kept = sum(len(part) for each in self._readings.values() for part in each.kept_once())
+        return min(min(rows, seen) * kept // max(seen, 1), sum(map(len, self.kept_once())))
 
     def features_of(self, raw: Dataset, scale: Scale | None) -> Float32Array:
         """f32[n, inputs]: these rows as a model with this scale sees them."""
@@ -314,6 +325,7 @@ class TrainingData(Inputs):
         readings = self._readings[machine]
         removed = readings.removed
         new: Dataset | None = change() if is_brief else await self._run_blocking(change)
+        self.copies[machine].note_change()
         has_removed = readings.removed != removed
         earlier = self._unscreened.get(machine, 0)
         is_appended = earlier is not None and not has_removed
@@ -551,7 +563,7 @@ class TrainingData(Inputs):
         most = self._judges_max
         found = {}
         for name, each in self._readings.items():
-            held = each.held_back
+            held = self.copies[name].leave_out(each.held_back)
             found[name] = held.newest(most) if held and most else held
         return self._allowed("validation", found, as_logged=as_logged)
 
@@ -576,7 +588,7 @@ class TrainingData(Inputs):
                 screened = self.screening.apply(name, raw, is_training=purpose == "training")
                 left_out = self._excluded[key] if find else screened.skipped
                 parts.append(screened.logged if as_logged else screened.rows)
-                chosen.append(np.flatnonzero(~left_out))
+                chosen.append(np.flatnonzero(~(left_out | self.copies[name].among(raw))))
         return mixed_rows(parts, chosen, former)
 
     def _model_inputs(

@@ -7,7 +7,8 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.known_rows import Keys
+from gossipfl.data.quality.copies import keys_of
 from gossipfl.data.quality.repetitions import begin_known_runs, find_repeated_runs
 
 # A row is taught again if it is among this many that follow each other as they did before, each
@@ -16,6 +17,9 @@ REPEATED_MIN: Final = 8
 REPEATED_S: Final = 1.0
 # If a larger share of all rows recurs, as with a fixed schedule, a repetition is no sign of that.
 RECURRING_MAX: Final = 0.75
+# A burst begins after a pause of this many times its usual one. A busy node can stall it.
+PAUSE_FACTOR: Final = 10.0
+STALL_S: Final = 30.0
 
 
 @frozen(eq=False)
@@ -54,26 +58,71 @@ class Lessons:
         return type(self)(*map(np.concatenate, pairs))
 
 
-def keys_of(readings: Float32Array, targets: Float64Array) -> Keys:
-    """u64[n]: equal for rows with the same readings and targets."""
-    cells = np.concatenate([readings, targets], 1, dtype=np.float32).view(np.uint32)
-    columns = np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
-    keys: Keys = mixed(cells + columns).sum(1)
-    return keys
-
-
 def find_repeated(keys: Keys, moments: Float64Array) -> Mask:
     """bool[n]: the rows that a program has taught again, for example at each of its starts.
 
     A loop that insists on one or a few lessons is no such history, since it skips no newer lesson.
     So an echo of one of the last few rows only goes with the row before it.
     """
+    is_echo = _find_echoes(keys)
+    is_quick = np.diff(moments, prepend=moments[:1]) <= REPEATED_S
+    is_repeated = _find_known_runs(keys[~is_echo], is_quick[~is_echo])
+    return np.asarray(is_repeated[np.cumsum(~is_echo) - 1] | _find_schedules(keys, moments))
+
+
+def find_shuffled(keys: Keys, moments: Float64Array) -> Mask:
+    """bool[n]: the quick runs of different rows that have all come before, in any order."""
+    is_known = begin_known_runs(keys, 1)
+    is_echo = _find_echoes(keys)
+    is_quick = np.diff(moments, prepend=moments[:1]) <= REPEATED_S
+    runs = np.cumsum(~is_known | ~is_quick)
+    lengths = np.bincount(runs, is_known & ~is_echo)
+    return np.asarray(is_known & (lengths[runs] >= REPEATED_MIN))
+
+
+def _find_echoes(keys: Keys) -> Mask:
     is_echo = np.zeros(len(keys), np.bool_)
     for distance in range(1, REPEATED_MIN):
         is_echo[distance:] |= keys[distance:] == keys[:-distance]
-    is_quick = np.diff(moments, prepend=moments[:1]) <= REPEATED_S
-    is_repeated = _find_known_runs(keys[~is_echo], is_quick[~is_echo])
-    return np.asarray(is_repeated[np.cumsum(~is_echo) - 1])
+    return is_echo
+
+
+def _find_schedules(keys: Keys, moments: Float64Array) -> Mask:
+    """bool[n]: the bursts that bring the whole exact schedule again with which the rows begin.
+
+    Fewer of its days are no sign of that, because they can end a habit.
+    """
+    is_repeated = np.zeros(len(keys), np.bool_)
+    pauses = np.diff(moments)
+    length = _measure_schedule(keys, pauses)
+    if length < REPEATED_MIN or keys[0] not in keys[1:length]:
+        return is_repeated
+    starts = length + np.flatnonzero(keys[length : len(keys) - length + 1] == keys[0])
+    usual = np.median(pauses[starts[:, None] + np.arange(REPEATED_MIN - 1)], axis=1)
+    begins_burst = (usual <= REPEATED_S) & (pauses[starts - 1] > PAUSE_FACTOR * usual)
+    for start in starts[begins_burst].tolist():
+        is_same = keys[start:] == keys[: len(keys) - start]
+        is_same[1:] &= pauses[start:] <= STALL_S
+        count = int(np.logical_and.accumulate(is_same).sum())
+        cycles = np.flatnonzero(keys[1:length] == keys[0])
+        # A simulation can live through its days quickly, but it pauses before each.
+        is_at_once = PAUSE_FACTOR * np.median(pauses[start + cycles]) < pauses[start - 1]
+        is_repeated[start : start + count] |= count >= length and is_at_once
+    return is_repeated
+
+
+def _measure_schedule(keys: Keys, pauses: Float64Array) -> int:
+    """The rows of the cycles with which these begin, or of their first burst. 0 without cycles."""
+    firsts = np.append(np.sort(np.unique(keys, return_index=True)[1]), len(keys))
+    # The first cycle has brought all its rows once as many known ones follow.
+    ends = np.flatnonzero(np.diff(firsts) > firsts[:-1] + 1)
+    if not ends.size:
+        return 0
+    period = int(firsts[ends[0]]) + 1
+    departure = int(firsts[ends[0] + 1])
+    burst = 1 + int(np.append(pauses > REPEATED_S, True).argmax())
+    length = min(departure - period, burst if burst >= 2 * period else departure)
+    return length if length >= 2 * period else 0
 
 
 def _find_known_runs(keys: Keys, is_quick: Mask) -> Mask:

@@ -286,3 +286,20 @@ def test_a_long_run_of_one_class_displaces_no_other(reading: float) -> None:
         layer.learn(lessons.take(slice(first, first + 10)))
     others = np.float32([[1, 0], [1, -1], [1, 1], [2, 0]])
     assert (model(others) + added(layer, others)).argmax(1).all()
+
+
+def test_an_exact_schedule_is_taught_again_only_if_all_its_days_come_at_once() -> None:
+    def count_repeated(days: int, pause_s: float, between_days_s: float = 0.01) -> int:
+        usual = np.tile(np.arange(5, dtype=np.uint64), 14)
+        warm = np.tile(np.array([0, 1, 2, 9, 4], np.uint64), 3)
+        keys = np.concatenate([usual, warm, usual[: 5 * days]])
+        pauses = np.full(len(keys), 0.01)
+        pauses[85::5] = between_days_s
+        pauses[85] = pause_s
+        is_repeated = find_repeated(keys, pauses.cumsum())
+        assert not is_repeated[:85].any()
+        return int(is_repeated.sum())
+
+    assert count_repeated(14, 0.5) == count_repeated(14, 3600) == 70
+    assert count_repeated(5, 3600) == 0
+    assert count_repeated(14, 0.01) == count_repeated(14, 0.5, 0.5) == 0

@@ -17,6 +17,7 @@ from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.quality.copies import find_copies
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
 from gossipfl.jobs.answering.quick.outputs import ModelOutputs
 from gossipfl.jobs.answering.quick.rows import NewestRows
@@ -261,10 +262,13 @@ class _Feed:
     def learn(self, machine: str, rows: Dataset) -> None:
         layer = self.layer
         assert layer is not None
-        new, repeated = self.rows.add(machine, rows)
-        if repeated.size:  # single lessons show only after a while that they are taught again
-            layer.forget(repeated)
-        if new is not None:
+        new, has_lost = self.rows.add(machine, rows)
+        if has_lost:  # single lessons show only after a while that they are taught again
+            # They have pushed older lessons out of the layer, which count again now.
+            lessons = self.rows.read()
+            if lessons is not None:
+                layer.restart(lessons, _first_answers(layer.outlook), self.rows.read_stored())
+        elif new is not None:
             layer.learn(new)
 
 
@@ -273,7 +277,8 @@ def _first_answers(outlook: Outlook | None) -> dict[int, Float64Array]:
 
 
 def _telling_answers(outlook: Outlook, stage: int) -> Answers | None:
-    is_repeat = find_repeats(outlook.lessons.keys[:, None])
+    lessons = outlook.lessons
+    is_repeat = find_repeats(lessons.keys[:, None]) | find_copies(lessons.readings, lessons.targets)
     targets, first, corrected = outlook.answers(stage, ~is_repeat)
     count = len(targets)
     if count < INTERVAL_ROWS:

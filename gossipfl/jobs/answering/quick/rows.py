@@ -3,21 +3,25 @@
 import math
 from collections.abc import Callable, Sequence
 from functools import reduce
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from attrs import evolve
+from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset, moments_of_rows
+from gossipfl.data.known_rows import Keys
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
-from gossipfl.learning.quick.lessons import Lessons, find_repeated
+from gossipfl.learning.quick.lessons import Lessons, find_repeated, find_shuffled
 from gossipfl.learning.quick.stored import Stored, ends_of, sample_places
 from gossipfl.sources.source import Source
 
-# The newest rows among which a repetition is noticed.
+# The rows among which a repetition is noticed. A program teaches the first ones again, so this
+# many of them are among these. The others are the newest.
 REMEMBERED: Final = 4096
+BEGINNING: Final = 1024
 # Up to this multiple of the upper quartile, a value is no fault code. That spares its screening.
 USUAL: Final = 5.0
 
@@ -31,6 +35,7 @@ class NewestRows:
         self._has_classes = bool(schema.classes)
         self._keys = np.zeros(0, np.uint64)
         self._moments = np.zeros(0)  # of their arrival
+        self._is_repeated = np.zeros(0, np.bool_)
         self._usual: Float64Array | float = -1.0
 
     def read(self, without: Dataset | None = None) -> Lessons | None:
@@ -38,6 +43,7 @@ class NewestRows:
         parts = self._read_parts(_newest, without)
         self._keys = self._keys[:0]
         self._moments = self._moments[:0]
+        self._is_repeated = self._is_repeated[:0]
         lessons = _in_order(parts)
         if lessons is None:
             return None
@@ -70,13 +76,13 @@ class NewestRows:
                     parts.append(self._sound(machine, rows.take(places)))
         return [part for part in parts if part is not None]
 
-    def add(self, machine: str, rows: Dataset) -> tuple[Lessons | None, Float64Array]:
-        """Those of these new rows that count, and the moments of earlier ones that do not."""
+    def add(self, machine: str, rows: Dataset) -> tuple[Lessons | None, bool]:
+        """Those of these new rows that count, and whether earlier ones cease to."""
         lessons = self._sound(machine, rows.take(_newest(rows)) if len(rows) > REMEMBERED else rows)
         if lessons is None:
-            return None, np.zeros(0)
-        new, repeated = self._remember(lessons)
-        return self._as_stated(new), self._stated_times(repeated)
+            return None, False
+        new, has_lost = self._remember(lessons)
+        return self._as_stated(new), has_lost
 
     def _sound(self, machine: str, rows: Dataset) -> Lessons | None:
         screening = self._inputs.screening
@@ -111,25 +117,45 @@ class NewestRows:
                 moments = np.array([stated.get(moment, moment) for moment in moments.tolist()])
         return moments
 
-    def _remember(self, new: Lessons) -> tuple[Lessons | None, Float64Array]:
+    def _remember(self, new: Lessons) -> tuple[Lessons | None, bool]:
         count = len(self._keys)
         may_repeat = len(new) > 1 or new.keys[0] in self._keys
         keys = np.concatenate([self._keys, new.keys])
         moments = np.concatenate([self._moments, new.moments])
-        self._keys = keys[-REMEMBERED:]
-        self._moments = moments[-REMEMBERED:]
+        was_repeated = np.concatenate([self._is_repeated, np.zeros(len(new), np.bool_)])
+        is_repeated = was_repeated
+        if may_repeat:
+            is_repeated = was_repeated | self._find_repeated(keys, moments, count)
+        self._keys = _remembered(keys)
+        self._moments = _remembered(moments)
+        self._is_repeated = _remembered(is_repeated)
         if not may_repeat:
-            return new, moments[:0]
+            return new, False
+        has_lost = bool((is_repeated & ~was_repeated)[:count].any())
+        return new.take(~is_repeated[count:]) or None, has_lost
+
+    def _find_repeated(self, keys: Keys, moments: Float64Array, first_new: int) -> Mask:
         is_repeated = find_repeated(keys, moments)
-        return new.take(~is_repeated[count:]) or None, moments[:count][is_repeated[:count]]
+        is_shuffled = find_shuffled(keys, moments) & ~is_repeated
+        if is_shuffled[first_new:].any():  # only then is a pass over all rows worth its time
+            copies = np.concatenate([each.moments for each in self._inputs.copies.values()])
+            is_repeated |= is_shuffled & np.isin(moments, copies)
+        return is_repeated
+
+
+def _remembered(values: NDArray[Any]) -> NDArray[Any]:
+    """The first and the newest of those of all rows."""
+    if len(values) <= REMEMBERED:
+        return values
+    return np.concatenate([values[:BEGINNING], values[BEGINNING - REMEMBERED :]])
 
 
 def _newest(rows: Dataset) -> IndexArray:
-    return np.argsort(moments_of_rows(rows), kind="stable")[-REMEMBERED:]
+    return _remembered(np.argsort(moments_of_rows(rows), kind="stable"))
 
 
 def _in_order(parts: Sequence[Lessons]) -> Lessons | None:
     if not parts:
         return None
     lessons = reduce(Lessons.joined, parts)
-    return lessons.take(np.argsort(lessons.moments, kind="stable")[-REMEMBERED:])
+    return lessons.take(_remembered(np.argsort(lessons.moments, kind="stable")))
