@@ -6,7 +6,8 @@ A model file has a mark, a checksum, and one msgpack list with these parts:
 2. the parameters, or their integers
 3. the scale of the inputs
 4. a map of facts: the format of its data files, and its experience. A local model adds the whole
-   file of the shared model, or else the manifest that it extends. Readers skip unknown keys.
+   file of the shared model, or else the manifest that it extends. A corrected model adds what it
+   will be when its correction has faded. Readers skip unknown keys.
 5. the state of its task, such as the normal profile of a device
 6. the shared model, if this is a device's own model
 
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
 EXPERIENCE: Final = "experience"
 SHARED: Final = "shared"
 EXTENDS: Final = "extends"
+LASTING: Final = "lasting"
 NO_POSITIONS: Final = (
     "this device has learnt alone so far, and its cluster can still give the inputs and classes "
     "another order"
@@ -274,6 +276,14 @@ class UsableModel(ABC):
             _check("deviations", self.scale.inverse_deviation, groups)
 
 
+@attrs.frozen(eq=False)
+class Lasting:
+    """The parts of a node's model that differ once the quick layer's correction has faded."""
+
+    parameters: Float32Array
+    experience: Experience | None
+
+
 @attrs.frozen(eq=False, slots=False, getstate_setstate=True)
 class TrainedModel(UsableModel):
     """A model with float parameters f32[d]. Raises StateError if its parts do not fit together.
@@ -285,6 +295,7 @@ class TrainedModel(UsableModel):
     extends: the cluster's manifest, if a local model is kept without `stands_for`.
     gives_positions: whether a local model is that of a private first node, whose cluster has no
         model yet. Arrays and exports then have its own order.
+    lasting: set if the parameters contain a correction of the quick layer.
     """
 
     MARK = b"gossipfl model 1\n"
@@ -301,6 +312,7 @@ class TrainedModel(UsableModel):
     is_local: bool = False
     extends: Manifest | None = None
     gives_positions: bool = False
+    lasting: Lasting | None = None
 
     def __attrs_post_init__(self) -> None:
         _check("parameters", self.parameters, self.manifest.model().parameters)
@@ -317,6 +329,19 @@ class TrainedModel(UsableModel):
             parameters=parameters,
             temperature=temperature,
             shared=self.parameters,
+            lasting=None,
+        )
+
+    def faded(self) -> "TrainedModel":
+        """The model with only that part of its correction that lasts. Raises ValueError."""
+        if self.lasting is None:
+            return self
+        return attrs.evolve(
+            self,
+            manifest=self._manifest_for(self.lasting.parameters),
+            parameters=self.lasting.parameters,
+            experience=self.lasting.experience,
+            lasting=None,
         )
 
     @property
@@ -370,7 +395,7 @@ class TrainedModel(UsableModel):
         if self.is_local and self.extends is None:
             raise StateError(NO_SHARED)
         if self.shared is None:
-            return attrs.evolve(self, experience=None) if self.reveals_rows else self
+            return attrs.evolve(self, experience=None, lasting=None) if self.reveals_rows else self
         manifest = self._manifest_for(self.shared)
         return TrainedModel(manifest, self.shared, self.scale, self.known, self.state)
 
@@ -396,8 +421,18 @@ class TrainedModel(UsableModel):
             return self
         experience = self.experience and attrs.evolve(self.experience, is_private=False)
         extends = self._cluster_manifest if self.is_local else None
+        lasting = self.lasting
+        if lasting is not None and lasting.experience is not None:
+            lasting = Lasting(
+                lasting.parameters, attrs.evolve(lasting.experience, is_private=False)
+            )
         return attrs.evolve(
-            self, shared=None, stands_for=None, experience=experience, extends=extends
+            self,
+            shared=None,
+            stands_for=None,
+            experience=experience,
+            extends=extends,
+            lasting=lasting,
         )
 
     def folded(self) -> Self:
@@ -479,13 +514,20 @@ class TrainedModel(UsableModel):
             facts[SHARED] = self.stands_for.encode()
         elif self.is_local:
             facts[EXTENDS] = b"" if self.extends is None else self.extends.body
+        if self.lasting is not None:
+            experience = self.lasting.experience
+            parts = pack_floats(self.lasting.parameters), experience and experience.encode()
+            facts[LASTING] = msgpack.packb(parts)
         return facts
 
     def _divided(self, by: np.float32) -> Self:
         parameters = self.parameters.copy()
         (_, start, _), _ = self.manifest.model().tensors[-2:]
         parameters[start:] /= by
-        return attrs.evolve(self, parameters=parameters, temperature=1.0)
+        lasting = self.lasting
+        if lasting is not None:
+            lasting = Lasting(self.faded()._divided(by).parameters, lasting.experience)
+        return attrs.evolve(self, parameters=parameters, temperature=1.0, lasting=lasting)
 
     def _run(self, inputs: Float32Array) -> Float32Array:
         # Kernels take no memory maps, which is what joblib makes of arrays.
@@ -581,6 +623,8 @@ def decode_model_file(
         if packed := learnt_facts.get(EXPERIENCE):
             experience = decode_experience(packed, manifest.schema)
             model = attrs.evolve(cast("TrainedModel", model), experience=experience)
+        if packed := learnt_facts.get(LASTING):
+            model = _with_lasting(model, packed)
         if not is_part and (packed := learnt_facts.get(SHARED)):
             model = _as_local(model, decode_model_file(packed, state_reader, is_part=True))
         elif EXTENDS in learnt_facts:
@@ -614,6 +658,16 @@ def _as_extending(model: UsableModel, body: bytes) -> TrainedModel:
     if not (isinstance(model, TrainedModel) and isinstance(extends, Manifest | None)):
         raise TypeError("only a model of floats is local")
     return attrs.evolve(model, is_local=True, extends=extends)
+
+
+def _with_lasting(model: UsableModel, packed: bytes) -> TrainedModel:
+    if not isinstance(model, TrainedModel):
+        raise TypeError("only a model of floats has a correction")
+    parameters, measured = msgpack.unpackb(packed)
+    experience = None if measured is None else decode_experience(measured, model.manifest.schema)
+    corrected = attrs.evolve(model, lasting=Lasting(unpack_floats(parameters), experience))
+    corrected.faded()  # raises if the parameters do not suit
+    return corrected
 
 
 def _with_shared(model: UsableModel, packed: bytes) -> TrainedModel:

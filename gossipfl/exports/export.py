@@ -82,6 +82,8 @@ def export_model(
     be written.
     """
     form = _choose_form(path, form)
+    if form != "model" and isinstance(model, TrainedModel):  # no later lesson can correct the file
+        model = model.faded()
     if not (isinstance(model, TrainedModel) and model.reveals_rows):
         origin = offer_shared(model)
     elif own:

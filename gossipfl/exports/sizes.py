@@ -34,7 +34,8 @@ def _measure(model: UsableModel) -> tuple[int, str]:
     # The text of a larger header would take seconds.
     if model.manifest.model().parameters <= DEVICE_PARAMETERS_MAX and not is_pretrained:
         try:
-            return c_header(model.folded(), "model").constant_bytes, "of constants in C"
+            written = model.faded() if isinstance(model, TrainedModel) else model
+            return c_header(written.folded(), "model").constant_bytes, "of constants in C"
         except ConfigError:  # an anomaly detector that is still learning has no header
             pass
     return len(model.encode()), "as a model file"

@@ -4,6 +4,7 @@ from datetime import datetime, timedelta
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 import gossipfl
 from gossipfl.answers.measured.experience import Experience
@@ -11,7 +12,7 @@ from gossipfl.exports.model_files import decode_trained
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.answering.snapshot import Snapshot
 from gossipfl.kernels import engine
-from gossipfl.learning.quick.correction import Correction
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction
 from gossipfl.learning.quick.curves import Curve, Curves
 from gossipfl.learning.quick.layer import QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
@@ -72,3 +73,27 @@ def test_a_model_for_an_export_gains_only_the_units_that_change_an_answer(
     readings = np.float32([[0.5, 1], [1.5, 1], [2.5, 3]])
     changes = folded.outputs(readings) - model.outputs(readings)
     assert changes.ravel() / size == pytest.approx([0.5, 1, 1.5], abs=1e-3)
+
+
+@pytest.mark.parametrize("hidden", [(), (8,)])
+@pytest.mark.parametrize("share", [0, 0.5])
+def test_a_model_file_keeps_what_lasts_of_its_correction(tmp_path, hidden, share) -> None:
+    lines = (f"{x / 7},{z},{2 * x / 7 + z}\n" for x in range(20) for z in (0.5, 1.7, 3.2))
+    (tmp_path / "line.csv").write_text("x,z,y\n" + "".join(lines))
+    gossipfl.train(tmp_path / "line.csv", target="y", hidden=hidden).save(tmp_path / "m")
+    model = decode_trained((tmp_path / "m").read_bytes())
+    correction = Correction(
+        level=np.array([2.0]),
+        curves=Curves.of([], 1),
+        readings=np.full((2, 2), np.nan),
+        values=np.array([[0.0], [9.0]]),
+        bounds=UNBOUNDED,
+    )
+    lasting = evolve(correction, level=share * correction.level) if share else None
+    stored = Correction.decode(evolve(correction, lasting=lasting).encode(), 2, 1)
+    experience = Experience(correction=stored)
+    snapshot = Snapshot(parameters=model.parameters, scale=model.scale, experience=experience)
+    corrected = decode_trained(snapshot.answering(model.manifest).encode())
+    row = np.float32([[1.5, 1]])
+    added = [(x.outputs(row) - model.outputs(row)).item() for x in (corrected, corrected.faded())]
+    assert added == pytest.approx([2, 2 * share], abs=1e-3)

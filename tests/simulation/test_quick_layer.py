@@ -1,6 +1,7 @@
 """Each lesson counts at once, and safely: a thermostat whose owner turns it up in the evenings."""
 
 import re
+import runpy
 from contextlib import asynccontextmanager
 from functools import partial
 
@@ -10,6 +11,7 @@ import trio
 from attrs import evolve
 
 from gossipfl.cli.status import _brief_facts
+from gossipfl.exports.export import export_model
 from gossipfl.exports.model_files import decode_trained
 from gossipfl.fleet.status import NodeStatus
 from gossipfl.jobs.answering.quick import keeper
@@ -76,6 +78,12 @@ def reported(machine: Machine, **options):
     return answered_model(machine.agent.report_model(), machine.agent.context.agreement, **options)
 
 
+def exported(model, folder) -> float:
+    export_model(model, folder / "chip.py", own=True)
+    chip = runpy.run_path(str(folder / "chip.py"))
+    return chip["predict"]([[EVENING[name] for name in chip["FEATURES"]]]).item()
+
+
 def value_of(model) -> float:
     row = [EVENING[name] for name in model.manifest.schema.row_columns]
     return model.outputs(np.float32([row])).item()
@@ -106,6 +114,26 @@ async def test_a_habit_shows_at_once_everywhere_and_after_a_restart(
             assert await evening(hall) == WARM
             await teach(hall, days(rng, 2, 2.5))
             assert await evening(hall) == WARM
+
+
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])
+async def test_an_export_holds_no_holiday(autojump_clock, cluster, later, rng, tmp_path, settings):
+    async with thermostat(cluster, days(rng, 40), **settings) as hall:
+        await teach(hall, [lesson | {"value": 12} for lesson in days(rng, 2)])
+        running = reported(hall)
+        export_model(running, tmp_path / "hall.model", own=True)
+        await cluster.stop(hall)
+        stopped = await trio.to_thread.run_sync(find_model, None, hall.home.path)
+        for model in running, stopped, find_model(tmp_path / "hall.model", tmp_path):
+            assert value_of(model) < 13
+            assert exported(model, tmp_path) > 19
+
+
+async def test_an_export_holds_a_habit(autojump_clock, cluster, later, rng, tmp_path):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        await teach(hall, days(rng, 8, 2.5))
+        assert value_of(hall.agent.jobs[0].answering.model(is_corrected=False)) < 22
+        assert exported(reported(hall), tmp_path) == WARM
 
 
 async def test_withdrawn_and_corrected_lessons_lose_their_effect(

@@ -303,7 +303,7 @@ class AnsweringModel:
         return None if has_release else self.quick.correction()
 
     def _with_correction(self, experience: Experience | None) -> Experience | None:
-        correction = None if self.is_replaced else self.quick.correction()
+        correction = None if self.is_replaced else self.quick.whole_correction()
         if correction is None:
             return experience
         return evolve(experience or Experience(), correction=correction)

@@ -108,7 +108,11 @@ class Snapshot:
             return model
         from gossipfl.jobs.answering.quick.folding import Folding  # most tasks have no layer
 
-        return Folding(model, is_tight=True).corrected(correction)
+        folding = Folding(model, is_tight=True)
+        corrected = folding.corrected(correction)
+        return (
+            model if corrected is model else evolve(corrected, lasting=folding.lasting(correction))
+        )
 
     def chosen(self, agreement: Agreement) -> TrainedModel:
         """The same without the experience and the quick layer."""

@@ -1,7 +1,7 @@
 """What the quick layer adds to a model at one moment."""
 
 from functools import cached_property
-from typing import Final, Self
+from typing import Any, Final, Self
 
 import attrs
 import msgpack
@@ -39,6 +39,7 @@ class Correction:
     values: f64[2, outputs], the same for their targets.
     bounds: f64[2, outputs] for the corrected values, UNBOUNDED where they need none. Only
         corrections of release 0.10 have None.
+    lasting: what will remain of it when it has faded. None if nothing does, or if that is unknown.
     """
 
     level: Float64Array
@@ -46,6 +47,7 @@ class Correction:
     readings: Float64Array
     values: Float64Array
     bounds: Float64Array | None
+    lasting: "Correction | None" = None
 
     def outputs(self, readings: Float32Array) -> Float64Array:
         """f64[n, outputs] for f32[n, width]."""
@@ -76,12 +78,24 @@ class Correction:
         parts = [*map(_pack, (self.level, self.readings, self.values)), curves]
         if self.bounds is not None:
             parts.append(_pack(self.bounds))
+            if self.lasting is not None:
+                parts.append(self.lasting.encode())
         return bytes(msgpack.packb(parts))
 
     @classmethod
     def decode(cls, packed: bytes, width: int, outputs: int) -> Self:
         """The reverse of `encode`. Raises ValueError or TypeError."""
-        level, readings, values, parts, *rest = msgpack.unpackb(packed)
+        parts = [*msgpack.unpackb(packed)]
+        correction = cls._read(parts[:5], width, outputs)
+        if len(parts) <= 5:
+            return correction
+        return attrs.evolve(
+            correction, lasting=cls._read(msgpack.unpackb(parts[5]), width, outputs)
+        )
+
+    @classmethod
+    def _read(cls, fields: Any, width: int, outputs: int) -> Self:
+        level, readings, values, parts, *rest = fields
         curves = tuple(
             Curve(column, _unpack(knots, -1), _unpack(heights, -1, outputs), bool(is_clock))
             for column, knots, heights, is_clock in parts

@@ -7,7 +7,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.answers.measured.experience import Experience
-from gossipfl.answers.trained import TrainedModel
+from gossipfl.answers.trained import Lasting, TrainedModel
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import REACH, apply
@@ -53,6 +53,17 @@ class Folding:
             shared=self._shared,
             experience=self.experience(correction),
         )
+
+    def lasting(self, correction: Correction) -> Lasting:
+        """What remains of the corrected model. Like that, it always has a hidden layer."""
+        if correction.lasting is not None:
+            faded = self.corrected(correction.lasting)
+            return Lasting(faded.parameters, faded.experience)
+        if len(self._spec.layers) > 1:
+            return Lasting(self.model.parameters, self.model.experience)
+        outputs = self._spec.outputs
+        nothing = evolve(correction, level=np.zeros(outputs), curves=Curves.of([], outputs))
+        return Lasting(self._parameters(nothing), self.model.experience)
 
     def experience(self, correction: Correction) -> Experience | None:
         """That of the corrected model. It does not depend on the level and the curves."""

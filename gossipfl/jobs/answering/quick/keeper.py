@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
-from attrs import astuple
+from attrs import astuple, evolve
 
 from gossipfl.answers.local.definition import is_table
 from gossipfl.answers.measured.intervals import find_repeats
@@ -71,6 +71,7 @@ class QuickKeeper:
         self._outlook: Outlook | None = None
         self._stored: Outlook | None = None
         self._corrected: tuple[object, Correction | None] = None, None
+        self._whole: tuple[Correction | None, Correction | None] = None, None
         self._judged: tuple[Float64Array | None, int, Answers | None] = None, 0, None
 
     def use(
@@ -83,7 +84,7 @@ class QuickKeeper:
         if former is not None:
             former.inputs.after_change = None
             former.inputs.wants_each_row = lambda _: False
-            self._inherited = self.correction()
+            self._inherited = self.whole_correction()
             self._first_answers = _first_answers(self._outlook) or self._first_answers
         self._outlook = self._feed = None
         self._progress = progress
@@ -108,6 +109,16 @@ class QuickKeeper:
         if version != self._corrected[0]:
             self._corrected = version, outlook.correction(version[1])
         return self._corrected[1]
+
+    def whole_correction(self) -> Correction | None:
+        """The same with its lasting part, which exports need."""
+        correction = self.correction()
+        outlook = self._outlook
+        if outlook is None or correction is None:
+            return correction
+        if correction is not self._whole[0]:
+            self._whole = correction, evolve(correction, lasting=outlook.correction(LASTING))
+        return self._whole[1]
 
     def stamp(self) -> object:
         """It differs whenever `correction` does, unless that only fades. Any thread can ask."""
