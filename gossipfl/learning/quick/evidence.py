@@ -42,7 +42,7 @@ class Evidence:
 
     @property
     def _has_classes(self) -> bool:
-        return self.targets.shape[1] > 1
+        return len(self.targets.T) > 1
 
     def limit(self, changes: Float64Array) -> Float64Array:
         """The sum of f64[searches, knots of all columns, outputs], whose newest is first."""
