@@ -69,9 +69,8 @@ def _counts(found: Collection, schema: Schema, windows: Counter[int]) -> dict[st
             own = clip.open(found.given, schema)
             seconds = own.rows / own.rate_hz if own.rate_hz else 0.0
             label = clip.labels[0] if clip.labels and schema.classes else "-"
-            classes[spelling_of(label, schema.classes)].append(
-                (count, seconds, own.rate_hz, own.channels)
-            )
+            label = spelling_of(label, schema.classes)
+            classes[label].append((count, seconds, own.rate_hz, own.channels))
     totals = {}
     for label, rows in sorted(classes.items()):
         counts, lengths, rates, channels = zip(*rows, strict=True)
