@@ -1,7 +1,7 @@
 """Compares two packages on each fleet and case of scripts/bench/fleets.
 
-Today's benchmark runs with both, so they get the same rows. The errors themselves are compared:
-the benchmark's ratios would improve if a lone node got worse.
+Each package runs with its own copy of that benchmark, on the same files. The errors themselves are
+compared, because the benchmark's ratios would improve if a lone node got worse.
 """
 
 import json

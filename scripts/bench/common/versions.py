@@ -17,23 +17,21 @@ Versions = dict[str, Variables]
 
 
 def unpack(commit: str) -> Path:
-    """A folder with the package of this commit. Its tests are apart, to hide no others."""
+    """A folder with the code of this commit. Only its own scripts know its internal names."""
     git = "git", "-C", str(ROOT)
     try:
         name = subprocess.check_output([*git, "rev-parse", "--verify", commit], text=True)
-        package = subprocess.check_output([*git, "archive", commit, "gossipfl"])
-        tests = subprocess.check_output([*git, "archive", "--prefix=with-tests/", commit, "tests"])
+        code = subprocess.check_output([*git, "archive", commit, "gossipfl", "scripts", "tests"])
     except (OSError, subprocess.CalledProcessError) as error:
         raise Unavailable(f"a clone with the commit {commit}") from error
     tree = CACHE / "earlier" / name.strip()
-    for archive in (package, tests):
-        extract(archive, tree)
+    extract(code, tree)
     return tree
 
 
 def variables_of(tree: Path) -> Variables:
-    """With these, Python takes gossipfl from this folder, and not from the working directory."""
-    return {"PYTHONPATH": os.pathsep.join([str(tree), str(ROOT)]), "PYTHONSAFEPATH": "1"}
+    """With these, Python takes all code from this folder, and not from the working directory."""
+    return {"PYTHONPATH": str(tree), "PYTHONSAFEPATH": "1"}
 
 
 def warm(versions: Versions) -> None:
@@ -41,5 +39,5 @@ def warm(versions: Versions) -> None:
     for variables in () if SMOKE else versions.values():
         environment = os.environ | variables
         subprocess.run([sys.executable, "-c", WARM], env=environment, check=True)
-        package = Path(variables["PYTHONPATH"].partition(os.pathsep)[0], "gossipfl")
+        package = Path(variables["PYTHONPATH"], "gossipfl")
         subprocess.run([sys.executable, "-m", "compileall", "-q", package], check=True)
