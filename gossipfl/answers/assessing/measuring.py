@@ -177,7 +177,11 @@ def measure_rows(
 
 
 def with_errors(
-    manifest: Manifest, experience: Experience, answers: Float32Array, targets: np.ndarray
+    manifest: Manifest,
+    experience: Experience,
+    answers: Float32Array,
+    targets: np.ndarray,
+    widening: float = 1.0,
 ) -> Experience:
     """With the intervals that follow from these answers; see `calibrate`."""
     if not _has_values(manifest):
@@ -187,7 +191,8 @@ def with_errors(
     targets = targets[counts]
     if experience.limits is not None:
         answers = np.clip(answers, *experience.limits)
-    return evolve(experience, intervals=calibrate(answers, targets) or experience.intervals)
+    intervals = calibrate(answers, targets, widening)
+    return evolve(experience, intervals=intervals or experience.intervals)
 
 
 def met_before(manifest: Manifest) -> list[Met]:

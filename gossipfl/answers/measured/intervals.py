@@ -87,10 +87,15 @@ def find_repeats(rows: NDArray[Any]) -> Mask:
     return is_repeat
 
 
-def calibrate(answers: Float32Array, targets: Float32Array) -> Intervals | None:
-    """From answers f32[n, values] to unlearnt rows, the newest last. None if they are too few."""
+def calibrate(
+    answers: Float32Array, targets: Float32Array, widening: float = 1.0
+) -> Intervals | None:
+    """From answers f32[n, values] to unlearnt rows, the newest last. None if they are too few.
+
+    widening: a factor for all widths.
+    """
     with np.errstate(over="ignore"):
-        errors = np.abs(answers - targets)
+        errors = widening * np.abs(answers - targets)
     is_finite = np.isfinite(errors).all(1)
     if is_finite.sum() < ERRORS_MIN:
         return None

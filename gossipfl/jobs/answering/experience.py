@@ -62,8 +62,9 @@ class ExperienceKeeper:
             experience = evolve(experience, intervals=None)
             self._answers = None
         if answers is not None and answers is not self._answers:
+            errors = answers.together, answers.targets, answering.late.widening
             experience = await self._context.run_blocking(
-                with_errors, self._manifest, experience, answers.together, answers.targets
+                with_errors, self._manifest, experience, *errors
             )
             self._answers = answers
         answering.experience = experience

@@ -31,6 +31,7 @@ from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering import stored, stored_local
 from gossipfl.jobs.answering.encoding import read_experience
 from gossipfl.jobs.answering.handover import Handover, compare, sample_rows
+from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.lone import LoneModel
 from gossipfl.jobs.answering.quick.keeper import QuickKeeper
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
@@ -74,7 +75,7 @@ class AnsweringModel:
     own_met: what the device's own rows have held, which limits the values of the twin.
     teachers: the former shared models, see answers/local/teachers.py.
     experience: goes with each of these models; see experience.py.
-    quick: corrects the one that answers.
+    quick: corrects the one that answers.  late: widens its intervals if labels come late.
     switching: `use` waits while this is held.  on_switch: `use` calls it.
     """
 
@@ -107,7 +108,8 @@ class AnsweringModel:
         self._release = context.progress.release
         self._fitted: FixedModel | None = None
         self._former = self._restore()
-        self.quick = QuickKeeper(context, self._present_model, self._take_correction())
+        self.late = LateLabels(context, self._freeze, kept.get(stored.WIDENING, 1.0))
+        self.quick = QuickKeeper(context, self._present_model, self._take_correction(), self.late)
         self._withdrawals = self._changes.withdrawals
         self._follow_withdrawals()
         self._awaits_local = self._former is not None and self._former.is_local
@@ -276,6 +278,9 @@ class AnsweringModel:
         """The one that answers. Raises StateError without any, and if training has diverged."""
         return self.snapshot(is_corrected=is_corrected).answering(self._context.agreement)
 
+    def _freeze(self) -> Callable[[], TrainedModel]:
+        return partial(self.snapshot().answering, self._context.agreement)
+
     def snapshot(self, *, is_corrected: bool = True) -> Snapshot:
         """The present models.  is_corrected: whether with the quick layer."""
         released = self._releases.in_use
@@ -400,6 +405,7 @@ class AnsweringModel:
         if self._manifest is not None:  # otherwise the store can have them for a later start
             values[stored.TEMPERATURE] = self._progress.temperature
             values[stored.OFFSETS] = self._progress.offsets.tolist()
+        values[stored.WIDENING] = self.late.widening
         values |= self._changes.of_forgetting(self._withdrawals, has_teachers=bool(self.teachers))
         values |= self._changes.of_experience(fixed, experience)
         for name, value in values.items():

@@ -25,6 +25,7 @@ from gossipfl.tasks.live.registry import live_task
 # Names in the store.
 TEMPERATURE: Final = "temperature"
 OFFSETS: Final = "offsets"
+WIDENING: Final = "widening"
 HANDOVER: Final = "handover"
 WITHDRAWALS: Final = "withdrawals"
 EXPERIENCE: Final = "experience"

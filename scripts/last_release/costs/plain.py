@@ -62,12 +62,5 @@ def _memory_mb(variables: dict[str, str], seed: int) -> float:
 def _idle_mb(variables: dict[str, str], seed: int) -> float:
     """In virtual time, since the bytes of real minutes vary by far more than the limit."""
     command = [sys.executable, Path(__file__).with_name("idle_day.py"), str(IDLE_HOURS)]
-    environment = with_own_tests(variables) | {"GOSSIPFL_TEST_SEED": str(seed)}
+    environment = os.environ | variables | {"GOSSIPFL_TEST_SEED": str(seed)}
     return float(subprocess.check_output(command, env=environment)) / 1e6
-
-
-def with_own_tests(variables: dict[str, str]) -> dict[str, str]:
-    """The environment in which a version runs in the simulation of its own tests."""
-    tree = Path(variables["PYTHONPATH"].partition(os.pathsep)[0])
-    path = os.pathsep.join([str(tree), str(tree / "with-tests"), variables["PYTHONPATH"]])
-    return os.environ | variables | {"PYTHONPATH": path}

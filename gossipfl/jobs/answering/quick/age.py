@@ -59,8 +59,17 @@ def age_of(
     if started_s <= newest_s <= now_s + GAP_MIN_S:
         # The rows of one call have no times of their own, and can be from months.
         at_once = len(moments) - int(moments.searchsorted(newest_s - AT_ONCE_S, "right"))
-        return max(by_clock, min(arrival.rows, at_once) / 2)
+        return max(by_clock, min(arrival.rows, at_once) / 2 + _count_pending(moments, arrival))
     age = min(by_clock, arrival.age(now_s))
     if newest_row_s is None or newest_row_s >= started_s:  # it can be the time of a file's change
         return age
     return max(age, (newest_row_s - newest_s) / gap_s)
+
+
+def _count_pending(moments: Float64Array, arrival: Arrival) -> float:
+    """The rows that had followed the newest lesson when its label came, however short their gap."""
+    span_s = float(moments[-1] - moments[0])
+    delay_s = arrival.at_s - float(moments[-1]) - AT_ONCE_S
+    if delay_s <= 0 or span_s <= AT_ONCE_S:
+        return 0.0
+    return delay_s / span_s * (len(moments) - 1)

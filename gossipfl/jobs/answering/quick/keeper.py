@@ -18,6 +18,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.copies import find_copies
+from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
 from gossipfl.jobs.answering.quick.outputs import ModelOutputs
 from gossipfl.jobs.answering.quick.rows import NewestRows
@@ -54,9 +55,13 @@ class QuickKeeper:
     """That of one job.
 
     choose: makes the present model.  inherited: the correction that was stored with it.
+    late: gets all labelled values before the layer does.
     """
 
-    def __init__(self, context: JobContext, choose: Choice, inherited: Correction | None) -> None:
+    def __init__(
+        self, context: JobContext, choose: Choice, inherited: Correction | None, late: LateLabels
+    ) -> None:
+        self._late = late
         self._run_blocking = context.run_blocking
         self._clock = context.environment.wall_clock
         self._started_s = self._clock()
@@ -86,6 +91,7 @@ class QuickKeeper:
             former.inputs.wants_each_row = lambda _: False
             self._inherited = self.whole_correction()
             self._first_answers = _first_answers(self._outlook) or self._first_answers
+            self._late.forget_models()
         self._outlook = self._feed = None
         self._progress = progress
         if inputs is not None and manifest is not None and can_have_layer(manifest):
@@ -97,6 +103,7 @@ class QuickKeeper:
     def forget_model(self) -> None:
         """Another model answers now, so there is no correction until the layer has followed it."""
         self._inherited = self._outlook = None
+        self._late.forget_models()
         if self._feed is not None:
             self._feed.version = None
 
@@ -189,6 +196,10 @@ class QuickKeeper:
         if new is None and (feed.layer is None or not lost):
             return
         async with self._lock:
+            if new is None:
+                self._late.forget()
+            elif not new.classification:
+                await self._late.note(feed.inputs, machine, new, self._progress.newest_row_s)
             if not lost and new is not None:
                 self._arrival = self._arrival.followed_by(len(new), self._clock())
             if not feed.has_lessons or feed.version is None or lost:

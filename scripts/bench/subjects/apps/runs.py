@@ -101,7 +101,7 @@ def _flower_commands(run: Run) -> list[list[str]]:
 def _execute(commands: list[list[str]], folder: Path, tree: Path) -> None:
     """Runs all commands until the first one ends."""
     variables = os.environ | ONE_THREAD | {"FLWR_TELEMETRY_ENABLED": "0"}
-    variables["PYTHONPATH"] = os.pathsep.join([str(tree), str(ROOT)])
+    variables["PYTHONPATH"] = str(tree)
     with (folder / "log").open("w") as log:
         processes = [
             subprocess.Popen([PYTHON, *command], cwd=folder, env=variables, stdout=log, stderr=log)

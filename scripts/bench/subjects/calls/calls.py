@@ -1,6 +1,7 @@
 """Measures the calls `predict` and `learn` on real nodes.
 
 late     the error with labels that come six hours late, divided by that with them in the file
+held     the share of true values in the 90 % intervals, if labels come four to eight hours late
 cost     processor time of `ask` in Python, also with `learn`, beside river's adaptive forest
 paced    processor time and written bytes with both calls once a second, beside the last release
 speed    single requests a second over HTTP while the node trains, beside FastAPI
@@ -23,6 +24,7 @@ from scripts.bench.subjects.calls import (
     cost,
     habits,
     late,
+    late_intervals,
     lessons,
     memory,
     orders,
@@ -42,6 +44,7 @@ PARTS_OF_FLEETS = {
     "stream": stream.measure,
     "habits": habits.measure,
     "cost": cost.measure,
+    "held": late_intervals.measure,
 }
 TAUGHT_FLEETS = "turbines", "heating", "air"
 
