@@ -287,3 +287,12 @@ def test_a_file_that_is_rewritten_in_place_is_read_when_it_is_complete(folder, r
     assert new_rows(folder) == 100
     put(folder, "a.csv", "warm,mood\n" + "2,glad\n" * rows)
     assert [new_rows(folder) for _ in range(3)] == [0, rows, 0]
+
+
+def test_a_growing_file_shows_its_codes_to_the_exports_of_its_node(tmp_path: Path) -> None:
+    rows = [f"{-127 if row % 20 == 5 else row % 9},glad\n" for row in range(100)]
+    (tmp_path / "log.csv").write_text(GOOD + "".join(rows))
+    folder = Folder(tmp_path, SCHEMA, only="log.csv")
+    folder.fresh()
+    folder.read("log.csv")
+    assert folder.known.input_codes == (("warm", -127),)

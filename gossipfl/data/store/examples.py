@@ -19,6 +19,7 @@ from gossipfl.data.cursors.cursor import Cursor, Query, Rows
 from gossipfl.data.cursors.files import Checksum, Mark, size_of
 from gossipfl.data.cursors.rotated import rotated
 from gossipfl.data.format import PLAIN, FileFormat
+from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.preprocessing.features import with_own_texts
 from gossipfl.data.quality.checks.stuck import Runs
@@ -329,6 +330,7 @@ class GrowingFile:
             raise
         self._keep_context(table, roles, timeline)
         self.format = with_own_texts(self.format, timeline.table, self._schema)
+        self.format = self.format.after(KnownFormat(codes=timeline.table.known.codes))
         if timeline.speed != 1:  # a few new rows may not show their rate
             self._rate_hz = timeline.speed * self._schema.rate_hz
         self.report.newest_s = timeline.newest_s(self.format.zone)
