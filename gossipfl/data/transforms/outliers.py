@@ -73,7 +73,8 @@ def extent_of(rows: Float32Array) -> Float64Array:
 
 def _supported_ends(ascending: Float32Array) -> Float64Array:
     lowest = -_highest_supported(-ascending[::-1])
-    return np.stack([lowest, _highest_supported(ascending)])
+    ends: Float64Array = np.stack([lowest, _highest_supported(ascending)])
+    return ends
 
 
 def _highest_supported(ascending: Float32Array) -> Float64Array:
