@@ -81,7 +81,7 @@ def _highest_supported(ascending: Float32Array) -> Float64Array:
     """f64[width]: the highest of f32[n, width] that has others close below it."""
     count = len(ascending)
     if count < ONE_IN:
-        return ascending[-1].astype(np.float64)
+        return np.asarray(ascending[-1], np.float64)
     doubtful = max(SEVERAL - 1, count // ONE_IN)
     top = ascending[-doubtful - SEVERAL :][::-1].astype(np.float64)
     readings = top[: doubtful + 1]
